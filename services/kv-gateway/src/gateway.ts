@@ -57,14 +57,14 @@ import type { GatewayProcessOptions } from "./options";
 import { RequestTraces } from "./middleware/tracing/request-traces";
 import { StreamPacer } from "./middleware/limits/stream-pacer";
 
-/** All options of the process under their own names, and the values that `wiring.ts` works out from them. */
+/** The gateway's process options, plus the values that `wiring.ts` derives from them. */
 export interface GatewayOptions extends Omit<GatewayProcessOptions, keyof RoutingOptions>, RoutingOptions {
   readonly largeAnswerBytesMax: number;
   readonly watchStreamWindowBytes: number;
-  /** A response up to this size is joined even if it exceeds the budget. See `MemoryBudget`. */
+  /** A multi-part response up to this size is joined into one buffer even if it exceeds the memory budget. See `MemoryBudget`. */
   readonly wholeResponseBytes: number;
   readonly watchWindowsBytes?: number | undefined;
-  /** The fan-out in the same process, if there is one. */
+  /** The id of the fan-out in the same process, if there is one. */
   readonly localFanout?: bigint | undefined;
 }
 
@@ -75,7 +75,7 @@ export interface GatewayDependencies {
   readonly subjects: Subjects;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Its seed must be random, because ids come from it. */
+  /** The random number generator. Its seed must be random, because it generates ids. */
   readonly prng: Prng;
   readonly tracer: Tracer;
   readonly logger?: TokenDependencies["logger"];
@@ -96,10 +96,7 @@ export interface GatewayDependencies {
   readonly clientMemory?: ClientMemory | undefined;
   /** Set if there is an audit log. */
   readonly audit?: RequestAudit | undefined;
-  /**
-   * Is called with an unexpected exception while a request is read. Default: it is rethrown. See
-   * `FirstChecks`.
-   */
+  /** Called with an unexpected exception that occurs while a request is decoded. Default: the exception is rethrown. See `FirstChecks`. */
   readonly onBug?: (error: unknown) => void;
 }
 
@@ -109,7 +106,7 @@ export interface GatewayDependencies {
  */
 const RECIPE_CALLS_MAX = 10_000;
 
-/** The API and its actors, without servers and process. */
+/** The core of a gateway: all API services and their actors. Network servers and process setup are not included. */
 export class Gateway {
   readonly auth: AuthApi;
   readonly login: Authenticator;
@@ -124,7 +121,7 @@ export class Gateway {
   readonly snapshots: SnapshotApi;
   readonly alarm: ApiMethod;
   readonly quotas: QuotaApi;
-  /** The quotas that gateways enforce: those with a rate or a limit of watchers. */
+  /** The gateway's cache of the quotas that gateways enforce themselves: rate limits and watcher limits. */
   readonly liveQuotas: QuotaView;
   readonly quotaGuard: QuotaGuard;
   readonly quotaSampler: QuotaSampler;
@@ -169,7 +166,7 @@ export class Gateway {
     this.responseBudget = responseBudget;
     this.activity = new ActivityMeter(options, clock);
     const { limitReached = () => undefined } = dependencies;
-    const history = new HistoryGuard(routing, clock, limitReached);
+    const historyGuard = new HistoryGuard(routing, clock, limitReached);
     this.largeResponses = new LargeResponseDelivery(responseBudget, options.wholeResponseBytes);
     const calls = new ApiCalls(options, {
       clock,
@@ -177,56 +174,56 @@ export class Gateway {
       newestSeen: routing.newestSeen,
       tracer,
       largeResponses: this.largeResponses,
-      listener: createCallListener(this.activity, history, () => this.quotaGuard),
+      listener: createCallListener(this.activity, historyGuard, () => this.quotaGuard),
     });
-    const { authReaders: users } = routing;
-    const view = new AuthView(
+    const { authReaders } = routing;
+    const authView = new AuthView(
       requestTimeoutMs,
       clock,
-      users.linearizable,
-      users.serializable,
+      authReaders.linearizable,
+      authReaders.serializable,
       tracker,
       directory,
       queries,
     );
-    this.users = view;
-    const liveQuotas = new QuotaView(requestTimeoutMs, clock, users.linearizable);
+    this.users = authView;
+    const liveQuotas = new QuotaView(requestTimeoutMs, clock, authReaders.linearizable);
     this.liveQuotas = liveQuotas;
-    view.onQuotaDigest = (digest) => liveQuotas.onDigest(digest);
-    const guard = (this.quotaGuard = new QuotaGuard(options.gateway.toString(16), {
+    authView.onQuotaDigest = (digest) => liveQuotas.onDigest(digest);
+    const quotaGuard = (this.quotaGuard = new QuotaGuard(options.gateway.toString(16), {
       ...dependencies,
       view: liveQuotas,
-      access: () => view.access,
+      access: () => authView.access,
       watchersByUser: () => this.watch.watchersByUser(),
     }));
-    this.quotaSampler = new QuotaSampler((...call) => this.quotas.list(...call), guard, clock);
+    this.quotaSampler = new QuotaSampler((...args) => this.quotas.list(...args), quotaGuard, clock);
     const tokens = (this.#tokens = newTokenProvider(options, {
       now: wallClock,
       logger: dependencies.logger,
-      cluster: { transport: dependencies.transport, subjects, clock, id: () => view.clusterId },
+      cluster: { transport: dependencies.transport, subjects, clock, id: () => authView.clusterId },
     }));
     const passwords = (this.#passwords = new PasswordHasher({
       startThread: dependencies.startPasswordThread,
       cost: options.bcryptCost,
     }));
-    this.login = new Authenticator(view, tokens, tracker, wallClock);
+    this.login = new Authenticator(authView, tokens, tracker, wallClock);
     this.rates = new RequestRates(options, clock, limitReached, {
-      quotas: guard.rates,
+      quotas: quotaGuard.rates,
       activity: this.activity,
     });
     this.streamPacer = new StreamPacer(memory, clock, limitReached);
     this.clientMemory = dependencies.clientMemory ?? new ClientMemory();
-    const attempts = new LoginAttempts(clock);
+    const loginAttempts = new LoginAttempts(clock);
     this.auth = new AuthApi({
       calls,
       clock,
       wallClock,
       proposer,
-      view,
+      view: authView,
       tokens,
       passwords,
       randomTokenKey,
-      attempts,
+      attempts: loginAttempts,
       limitReached,
     });
     this.cluster = new ClusterApi(options, queries, directory, tracker, clock);
@@ -246,7 +243,7 @@ export class Gateway {
       queries,
       directory,
       maintenance,
-      users: view,
+      users: authView,
       quotas: this.quotaSampler,
       probeWatches: (done) => this.watch.probe.check(done),
       login,
@@ -271,12 +268,12 @@ export class Gateway {
       serializable,
       long,
       stepped: routing.stepped,
-      lagging: users,
+      lagging: authReaders,
       jobPolls: routing.jobPolls,
     };
     this.kv = new KvApi(
       { txnOpsMax: options.maxTxnOps },
-      { calls, proposer, history, readers, responseBudget, maintenance, clock, rates: guard.rates },
+      { calls, proposer, history: historyGuard, readers, responseBudget, maintenance, clock, rates: quotaGuard.rates },
     );
     this.lease = new LeaseApi(electionTimeoutMs, {
       calls,
@@ -286,7 +283,7 @@ export class Gateway {
       leaseKeys: routing.leaseKeys,
       leaderState: routing.leaderState,
       serializable: routing.leaseLister,
-      linearizable: users.linearizable,
+      linearizable: authReaders.linearizable,
       randomLeaseId,
     });
     // A stream may live longer than its caller's permission, so each renewal is checked.
@@ -302,21 +299,21 @@ export class Gateway {
     this.membership = new MembershipApi(options, calls, routing.leaderRequests, directory, clock, randomId);
     this.sites = new SiteApi(options, calls, routing, clock);
     this.witness = new WitnessApi(calls, routing.leaderRequests, clock);
-    this.watch = newWatchApi(options, dependencies, routing, guard, this.activity);
+    this.watch = newWatchApi(options, dependencies, routing, quotaGuard, this.activity);
 
-    const store = new RecipeStore({ ...recipeServices(this, audit), clock });
-    this.recipeCalls = new RecipeCalls(RECIPE_CALLS_MAX, calls, store, clock);
-    const recipes = {
+    const recipeStore = new RecipeStore({ ...recipeServices(this, audit), clock });
+    this.recipeCalls = new RecipeCalls(RECIPE_CALLS_MAX, calls, recipeStore, clock);
+    const recipeDependencies = {
       calls: this.recipeCalls,
-      store,
+      store: recipeStore,
       deletions: new DeletionWatcher(this.watch),
       cleanUpInBackground: this.recipeCalls.cleanUpInBackground,
     };
-    this.lock = new LockApi(recipes);
-    this.election = new ElectionApi({ ...recipes, watch: this.watch, clock });
+    this.lock = new LockApi(recipeDependencies);
+    this.election = new ElectionApi({ ...recipeDependencies, watch: this.watch, clock });
   }
 
-  /** Begins to follow changes of users and roles, and the uses of tokens. */
+  /** Starts to track changes of users and roles, quota usage, and the use of tokens. */
   start(): void {
     this.users.start();
     this.quotaGuard.start();
@@ -355,26 +352,23 @@ export class Gateway {
     };
   }
 
-  /** True if this gateway may refuse or delay calls that the gateway of another member would accept. */
+  /** True if clients should rather use another member's gateway, because this gateway may refuse or delay calls that the other would accept. */
   get shouldOffload(): boolean {
     const { directory, tracker } = this.#routing;
-    return (this.#isLimited || tracker.leader === undefined) && directory.all.length > 1;
+    return (this.#mayLimitCalls || tracker.leader === undefined) && directory.all.length > 1;
   }
 
-  /** The state that this gateway reports to the clients that choose a gateway. */
+  /** Returns this gateway's readiness. NATS clients use it to choose a gateway. */
   state(): InstanceState {
     if (this.leaderContact.isLost) return "unready";
-    return this.#isLimited ? "spread" : "ready";
+    return this.#mayLimitCalls ? "spread" : "ready";
   }
 
-  get #isLimited(): boolean {
+  get #mayLimitCalls(): boolean {
     return this.#routing.isFilling || this.rates.isOn || this.#audit?.isRefusing === true;
   }
 
-  /**
-   * False if the other members may be cut off. Their gateways then stay in the queue group for a while, but
-   * don't respond.
-   */
+  /** True if this gateway knows a leader. If not, the other members may be unreachable. Their gateways then stay in the NATS queue group for a while, but don't respond. */
   get knowsLeader(): boolean {
     return this.#routing.tracker.leader !== undefined;
   }
@@ -403,25 +397,22 @@ function rethrow(error: unknown): never {
 
 function createCallListener(
   activity: ActivityMeter,
-  history: HistoryGuard,
-  quotas: () => QuotaGuard,
+  historyGuard: HistoryGuard,
+  getQuotaGuard: () => QuotaGuard,
 ): CallListener {
   return {
     ended: (call, outcome) => {
-      history.ended(call, outcome);
+      historyGuard.ended(call, outcome);
       activity.ended(call, outcome);
     },
     valuesRewritten: (call, values) => {
-      history.valuesRewritten(call);
-      quotas().rates.charge(values, call.caller);
+      historyGuard.valuesRewritten(call);
+      getQuotaGuard().rates.charge(values, call.caller);
     },
   };
 }
 
-/**
- * Returns the services for locks and elections. These change keys for their callers, which the audit log must
- * show.
- */
+/** Returns the KV and Lease methods that locks and elections use. The writing methods are audited, because they change keys on behalf of a client. */
 function recipeServices(
   { kv, lease }: Pick<Gateway, "kv" | "lease">,
   audit: RequestAudit | undefined,
@@ -449,10 +440,10 @@ function newWatchApi(
       return watchers.isActive;
     },
     reserve: (user, count, done) =>
-      watchers.reserve(user, count, (quota) => {
-        if (quota !== undefined)
-          guardTelemetry("metrics", () => refusals.add({ code: "quota-exceeded", quota }));
-        done(quota);
+      watchers.reserve(user, count, (quotaRefusal) => {
+        if (quotaRefusal !== undefined)
+          guardTelemetry("metrics", () => refusals.add({ code: "quota-exceeded", quota: quotaRefusal }));
+        done(quotaRefusal);
       }),
   };
   return new WatchApi(

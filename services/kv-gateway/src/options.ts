@@ -30,14 +30,14 @@ import { INTERVAL_SETTINGS } from "./settings/interval-settings";
 import { LIMIT_SETTINGS } from "./settings/limit-settings";
 
 /** The default of `--max-request-bytes`, as in etcd. */
-const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024;
+const DEFAULT_MAX_REQUEST_BYTES = 1.5 * 1024 * 1024;
 
-/** The largest `--max-txn-ops`. */
-const TXN_OPS_LIMIT = 100_000;
+/** The highest allowed value of `--max-txn-ops`. */
+const HIGHEST_MAX_TXN_OPS = 100_000;
 /** The default of `--max-txn-ops`, as in etcd. */
-const TXN_OPS_MAX = 128;
+const DEFAULT_MAX_TXN_OPS = 128;
 
-/** The options that `quorate member` has under the same names. */
+/** The gateway's settings that `quorate member` also accepts, under the same names. */
 export const GATEWAY_SETTINGS = {
   listenClientUrls: {
     schema: listOf(listenUrl),
@@ -66,12 +66,12 @@ export const GATEWAY_SETTINGS = {
     description:
       "Largest write request; a larger one is refused. Give all members and gateways the same value",
     unit: "bytes",
-    default: REQUEST_BYTES_MAX,
+    default: DEFAULT_MAX_REQUEST_BYTES,
   },
   maxTxnOps: {
-    schema: integer(1, TXN_OPS_LIMIT),
+    schema: integer(1, HIGHEST_MAX_TXN_OPS),
     description: "Largest number of compares, and of operations in a branch, of a transaction",
-    default: TXN_OPS_MAX,
+    default: DEFAULT_MAX_TXN_OPS,
   },
   maxLearners: {
     schema: integer(0, 64),
@@ -152,9 +152,9 @@ export const GATEWAY_SETTINGS = {
 } as const;
 
 /**
- * Returns one sentence for each of {@link GATEWAY_SETTINGS} that can't be used.
+ * Validates the values of {@link GATEWAY_SETTINGS}, and returns an error for each invalid setting.
  *
- * @param otherUrls Further addresses with the same certificate.
+ * @param otherUrls Additional addresses that are served with the same TLS certificate.
  */
 export function checkGatewaySettings(
   settings: OptionsOf<typeof GATEWAY_SETTINGS>,

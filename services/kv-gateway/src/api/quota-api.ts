@@ -15,19 +15,19 @@ export interface QuotaApiDependencies {
   readonly view: QuotaView;
 }
 
-/** How long the response to a new quota waits for its keys to be counted, and the polling interval. */
-const COUNTING_MS_MAX = 3000;
-const COUNTING_PAUSE_MS = 50;
+/** When a quota is set, the response waits at most this long for the members to count the keys under the quota's prefix. */
+const KEY_COUNT_WAIT_MS_MAX = 3000;
+const KEY_COUNT_POLL_MS = 50;
 
-/** The service Quotas. Changes go through the log, and the members check who may make them. */
+/** Implements the Quotas service. Changes go through the Raft log, and the members check the caller's permission. */
 export class QuotaApi {
   constructor(private readonly dependencies: QuotaApiDependencies) {}
 
   readonly set: ApiMethod = (bytes, context, done) =>
     this.dependencies.calls.runChecked(context, done, () => {
       const request = decodeMessage("QuotaSetRequest", quorate.api.v1.QuotaSetRequest, bytes);
-      const deadline = this.dependencies.clock.now() + Math.min(context.timeoutMs / 2, COUNTING_MS_MAX);
-      this.#change("set", quotaDefinitionFromWire(request), context, (outcome) => {
+      const deadline = this.dependencies.clock.now() + Math.min(context.timeoutMs / 2, KEY_COUNT_WAIT_MS_MAX);
+      this.#proposeChange("set", quotaDefinitionFromWire(request), context, (outcome) => {
         if (outcome.kind === "failed") return done(outcome);
         const response = quorate.api.v1.QuotaSetResponse.decode(copyBytes(outcome.bytes));
         this.#respondWhenCounted(response, deadline, context, done);
@@ -37,7 +37,7 @@ export class QuotaApi {
   readonly remove: ApiMethod = (bytes, context, done) =>
     this.dependencies.calls.runChecked(context, done, () => {
       const request = decodeMessage("QuotaRemoveRequest", quorate.api.v1.QuotaRemoveRequest, bytes);
-      this.#change("remove", quotaDefinitionFromWire(request), context, done);
+      this.#proposeChange("remove", quotaDefinitionFromWire(request), context, done);
     });
 
   readonly list: ApiMethod = (bytes, context, done) =>
@@ -52,8 +52,8 @@ export class QuotaApi {
       return calls.send(reader, "quotas", query, context, done);
     });
 
-  /** Proposes a change of a quota. It is made even if its caller has disconnected. */
-  #change(
+  /** Proposes a quota change. The change is made even if the caller disconnects. */
+  #proposeChange(
     action: "set" | "remove",
     definition: QuotaDefinition,
     context: CallContext,
@@ -61,12 +61,12 @@ export class QuotaApi {
   ): void {
     const { calls, proposer, view } = this.dependencies;
     const quota = { ...definition, prefix: copyBytes(definition.prefix) };
-    const why = validateQuotaCommand({ action, ...quota });
-    if (why !== undefined) return fail(done, "quota-invalid", quotaErrorText({ code: "quota-invalid", why }));
+    const invalidReason = validateQuotaCommand({ action, ...quota });
+    if (invalidReason !== undefined) return fail(done, "quota-invalid", quotaErrorText({ code: "quota-invalid", why: invalidReason }));
     const command = encodeQuotaCommand({ action, ...quota });
     if (calls.isTooLarge(command)) return fail(done, "too-large");
     calls.send(proposer, "quota", command, context, (outcome) => {
-      // This gateway knows the change before its caller does.
+      // Update this gateway's cached quotas before responding, so that the caller's next request already sees the change.
       if (outcome.kind === "ok") view.applyChange({ ...quota, limits: withDefaultLimits(quota.limits) });
       done(outcome);
     });
@@ -86,16 +86,16 @@ export class QuotaApi {
     const { prefix, use } = response.quota!;
     if (use?.counting !== true || clock.now() >= deadline)
       return done({ kind: "ok", bytes: quorate.api.v1.QuotaSetResponse.encode(response).finish() });
-    clock.setTimer(COUNTING_PAUSE_MS, () => {
+    clock.setTimer(KEY_COUNT_POLL_MS, () => {
       const query = encodeQuotaQuery({ prefix: prefix!, limit: 1 });
-      const pollContext = { ...context, timeoutMs: Math.max(deadline - clock.now(), COUNTING_PAUSE_MS) };
+      const pollContext = { ...context, timeoutMs: Math.max(deadline - clock.now(), KEY_COUNT_POLL_MS) };
       calls.send(readers.linearizable, "quotas", query, pollContext, (outcome) => {
         const page =
           outcome.kind === "ok" ? quorate.api.v1.QuotaListResponse.decode(outcome.bytes) : undefined;
-        // The quota may have been removed, and the first one may then be that of a longer prefix.
-        const currentUse = page?.quotas.find((quota) => quota.prefix?.length === prefix!.length)?.use;
-        const quota = { ...response.quota, use: currentUse ?? use };
-        this.#respondWhenCounted({ ...response, quota }, currentUse == null ? 0 : deadline, context, done);
+        // If the quota was removed meanwhile, the first listed quota may belong to a longer prefix. So compare the prefix lengths.
+        const currentUsage = page?.quotas.find((quota) => quota.prefix?.length === prefix!.length)?.use;
+        const quota = { ...response.quota, use: currentUsage ?? use };
+        this.#respondWhenCounted({ ...response, quota }, currentUsage == null ? 0 : deadline, context, done);
       });
     });
   }

@@ -1,20 +1,11 @@
 /**
  * Limits the memory that a gateway uses for large responses.
  *
- * A large response is joined from slices, and its size is known only when it is complete. So its memory can't
- * be reserved in advance. Granting memory on request, until none is left, ends in a deadlock: with a budget
- * of 100 MiB, two responses of 80 MiB get 50 MiB each, and each waits for the other. Joining only one
- * response at a time avoids that, but makes every response wait for the largest.
+ * A large response is joined from slices, and its size is known only when it is complete. So its memory can't be reserved in advance. Granting memory on request, until none is left, ends in a deadlock: with a budget of 100 MiB, two responses of 80 MiB get 50 MiB each, and each waits for the other. Joining only one response at a time avoids that, but makes every response wait for the largest.
  *
- * So one incomplete response is the *first*. It may grow to the whole budget, and therefore always completes.
- * The incomplete responses *behind* it share a part of the budget, by default a quarter, and then wait. If
- * the first response needs their memory as well, the youngest one that waits is *preempted*: it loses its
- * memory, and must be read again. In the example, the second response stops at 25 MiB, and is preempted when
- * the first grows beyond 75 MiB. The small share limits how much work is lost like this.
+ * So one incomplete response has *priority*. It may grow to the whole budget, and therefore always completes. The other incomplete responses, which are *behind* it, share a part of the budget, by default a quarter, and then wait. If the priority response needs their memory as well, the youngest waiting response is *preempted*: it loses its memory, and must be read again. In the example, the second response stops at 25 MiB, and is preempted when the priority response grows beyond 75 MiB. The small share limits how much work is lost like this.
  *
- * A complete response holds its memory until it is sent. It is never preempted, and neither is any other
- * while such memory will still be freed. *Small* responses have a small allowance on top of the budget, so
- * that they don't wait for *large* ones. Waiting responses are queued fairly by client and bytes.
+ * A complete response holds its memory until it is sent. It is never preempted, and no other response is preempted while such memory will still be freed. *Small* responses have a small allowance on top of the budget, so that they don't wait for *large* responses. Waiting responses are queued fairly by client and bytes.
  */
 import { invariant, type JoinedBytes } from "@quorate/base";
 import { FairQueue, type Ticket } from "@quorate/fair";
@@ -26,41 +17,33 @@ import type { ResponseCallback } from "../call/api-method";
 /** Why a response gets no memory: it exceeds the budget, or it was preempted by an earlier response. */
 export type ResponseRefusal = "answer-too-large" | "gave-way";
 
-/**
- * Responses up to this size aren't counted against the budget. Larger ones count until the client has them.
- */
+/** Responses up to this size aren't counted against the memory budget. A larger response is counted until the client has received it. */
 const UNCOUNTED_BYTES_MAX = 2 * 1024 * 1024;
 /** The size up to which responses aren't counted while the process is under memory pressure. */
 const UNCOUNTED_BYTES_MAX_UNDER_PRESSURE = 16 * 1024;
 
-/**
- * A response is small up to the fraction `each` of the budget. All small responses together may use the
- * fraction `all`, on top of the budget.
- */
-const SMALL_FRACTION = { each: 1 / 32, all: 1 / 8 };
+/** A response counts as small if it takes at most the fraction `each` of the budget. All small responses together may use the fraction `all` of the budget as an extra allowance. */
+const SMALL_RESPONSE_FRACTION = { each: 1 / 32, all: 1 / 8 };
 
 export interface ResponseBudgetOptions {
   readonly bytesMax: number;
-  /**
-   * The fraction of the budget for the incomplete responses behind the first one. They may be preempted, so a
-   * small fraction loses less work. Default: a quarter.
-   */
+  /** The fraction of the budget that is shared by all incomplete responses except the one with priority. These responses may be preempted, so a smaller fraction wastes less work. Default: a quarter. */
   readonly behindFraction?: number;
 }
 
 /** A response that holds memory or waits for some. */
-interface Holder {
+interface BudgetedResponse {
   readonly flow: FlowKey;
   bytes: number;
-  /** True while its bytes count against the allowance for small responses. */
+  /** True while the response's bytes count against the extra allowance for small responses. */
   isSmall: boolean;
   pendingRequest: MemoryRequest | undefined;
-  ticket: Ticket<Holder> | undefined;
+  ticket: Ticket<BudgetedResponse> | undefined;
 }
 
 interface MemoryRequest {
   readonly bytes: number;
-  /** True if the response needs no more after this. */
+  /** True if this is the response's last request for memory. */
   readonly isLast: boolean;
   readonly onSettled: (refusal: ResponseRefusal | undefined) => void;
 }
@@ -69,32 +52,32 @@ interface MemoryRequest {
  * Allocates the memory for large responses. Each response requests it through a {@link MemoryReservation}.
  */
 export class ResponseBudget {
-  readonly #queue = new FairQueue<Holder>();
-  #first: Holder | undefined;
-  /** The incomplete responses behind the first one, in the order in which they got memory. */
-  readonly #behind = new Set<Holder>();
-  #behindBytes = 0;
-  #largeBytes = 0;
-  #smallBytes = 0;
+  readonly #waitQueue = new FairQueue<BudgetedResponse>();
+  #priorityResponse: BudgetedResponse | undefined;
+  /** The incomplete responses other than `#priorityResponse`, in the order in which they were granted memory. These may be preempted. */
+  readonly #preemptibleResponses = new Set<BudgetedResponse>();
+  #preemptibleBytes = 0;
+  #largeResponseBytes = 0;
+  #smallResponseBytes = 0;
   /** The bytes of large responses, by connection. */
-  readonly #byConnection = new Map<string, number>();
-  #grants = 0;
-  #isServing = false;
+  readonly #bytesByConnection = new Map<string, number>();
+  #grantCount = 0;
+  #isGranting = false;
 
   constructor(
     private readonly options: ResponseBudgetOptions,
     private readonly memory: MemoryPressure = NO_PRESSURE,
   ) {}
 
-  /** True if a response waits for the memory of others. */
+  /** True if any response is waiting for memory that other responses hold. */
   get hasWaiting(): boolean {
-    return this.#queue.size > 0 || this.#first?.pendingRequest !== undefined;
+    return this.#waitQueue.size > 0 || this.#priorityResponse?.pendingRequest !== undefined;
   }
 
   /**
-   * Records a response that has arrived.
+   * Reports the size of a newly arrived response to the memory pressure monitor.
    *
-   * @returns True if it is so large that it needs a reservation.
+   * @returns True if the response is so large that it needs a reservation.
    */
   recordArrival(bytes: number): boolean {
     this.memory.recordAllocation(bytes);
@@ -102,14 +85,14 @@ export class ResponseBudget {
   }
 
   /**
-   * True if a new response would get these bytes at once.
+   * True if a new response would be granted `bytes` of memory without waiting.
    *
-   * @param isLast True if the response needs no more than these.
+   * @param isLast True if the response needs no further memory after these bytes.
    */
   hasCapacity(bytes: number, isLast: boolean): boolean {
-    if (this.#fitsSmall(0, bytes)) return true;
+    if (this.#fitsSmallAllowance(0, bytes)) return true;
     if (this.hasWaiting) return false;
-    return this.#first === undefined ? this.#fitsFirst(0, bytes) : this.#fitsBehind(bytes, isLast);
+    return this.#priorityResponse === undefined ? this.#fitsAsPriority(0, bytes) : this.#fitsAsPreemptible(bytes, isLast);
   }
 
   get bytesMax(): number {
@@ -118,143 +101,130 @@ export class ResponseBudget {
 
   /** The bytes in use by all responses. */
   get usedBytes(): number {
-    return this.#largeBytes + this.#smallBytes;
+    return this.#largeResponseBytes + this.#smallResponseBytes;
   }
 
   /** Returns the bytes in use by the large responses of one connection. */
   usedBytesOf(flow: FlowKey): number {
-    return this.#byConnection.get(connectionKey(flow)) ?? 0;
+    return this.#bytesByConnection.get(connectionKey(flow)) ?? 0;
   }
 
-  /**
-   * Counts the grants of memory to large responses. It stands still while slow readers hold all of the
-   * memory.
-   */
+  /** The number of times that memory was granted to a large response. If the number stops rising, slow readers hold all of the memory. */
   get grants(): number {
-    return this.#grants;
+    return this.#grantCount;
   }
 
   open(flow: FlowKey): MemoryReservation {
-    const holder: Holder = { flow, bytes: 0, isSmall: true, pendingRequest: undefined, ticket: undefined };
-    let reserved = 0;
+    const holder: BudgetedResponse = { flow, bytes: 0, isSmall: true, pendingRequest: undefined, ticket: undefined };
+    let unusedReservedBytes = 0;
     return {
       grow: (bytes, onSettled, isLast = false) => {
-        const extraBytes = Math.max(0, bytes - reserved);
-        reserved -= bytes - extraBytes;
+        const extraBytes = Math.max(0, bytes - unusedReservedBytes);
+        unusedReservedBytes -= bytes - extraBytes;
         if (holder.bytes + extraBytes > this.options.bytesMax) return onSettled("answer-too-large");
-        if (extraBytes > 0) return this.#request(holder, { bytes: extraBytes, isLast, onSettled });
+        if (extraBytes > 0) return this.#requestMemory(holder, { bytes: extraBytes, isLast, onSettled });
         if (isLast) this.#stopGrowing(holder);
         onSettled(undefined);
-        this.#serve();
+        this.#grantWaitingRequests();
       },
       reserve: (bytes, onSettled) => {
-        reserved = bytes;
-        this.#request(holder, { bytes, isLast: false, onSettled: () => onSettled() });
+        unusedReservedBytes = bytes;
+        this.#requestMemory(holder, { bytes, isLast: false, onSettled: () => onSettled() });
       },
       takeAll: (bytes, onSettled) =>
-        this.#request(holder, { bytes, isLast: true, onSettled: () => onSettled() }),
+        this.#requestMemory(holder, { bytes, isLast: true, onSettled: () => onSettled() }),
       release: () => {
-        this.#drop(holder);
-        this.#serve();
+        this.#releaseMemory(holder);
+        this.#grantWaitingRequests();
       },
     };
   }
 
-  #request(holder: Holder, request: MemoryRequest): void {
-    if (holder.isSmall && this.#fitsSmall(holder.bytes, request.bytes)) {
+  #requestMemory(holder: BudgetedResponse, request: MemoryRequest): void {
+    if (holder.isSmall && this.#fitsSmallAllowance(holder.bytes, request.bytes)) {
       holder.bytes += request.bytes;
-      this.#smallBytes += request.bytes;
+      this.#smallResponseBytes += request.bytes;
       return request.onSettled(undefined);
     }
     holder.pendingRequest = request;
-    if (holder === this.#first) this.#queue.charge(holder.flow, request.bytes);
-    else holder.ticket = this.#queue.push(holder.flow, holder, Math.max(1, request.bytes));
-    this.#serve();
+    if (holder === this.#priorityResponse) this.#waitQueue.charge(holder.flow, request.bytes);
+    else holder.ticket = this.#waitQueue.push(holder.flow, holder, Math.max(1, request.bytes));
+    this.#grantWaitingRequests();
   }
 
-  /**
-   * Grants memory to waiting responses. Their callbacks may request more and so call this again. The loop
-   * that already runs then serves them.
-   */
-  #serve(): void {
-    if (this.#isServing) return;
-    this.#isServing = true;
+  /** Grants memory to waiting responses. A response's callback may request more memory and so re-enter this method. The nested call returns at once, and the outer loop handles the new request. */
+  #grantWaitingRequests(): void {
+    if (this.#isGranting) return;
+    this.#isGranting = true;
     try {
-      while (this.#serveNext());
+      while (this.#grantNextRequest());
     } finally {
-      this.#isServing = false;
+      this.#isGranting = false;
     }
   }
 
   /**
    * Serves one waiting response. Returns false if nothing can be done until a response grows or is released.
    */
-  #serveNext(): boolean {
-    const first = this.#first;
-    if (first?.pendingRequest !== undefined) {
-      const ownBytes = first.isSmall ? 0 : first.bytes;
-      if (!this.#fitsFirst(ownBytes, addedLargeBytes(first))) return this.#preemptYoungest(ownBytes);
-      this.#grant(first);
+  #grantNextRequest(): boolean {
+    const priorityResponse = this.#priorityResponse;
+    if (priorityResponse?.pendingRequest !== undefined) {
+      const ownBytes = priorityResponse.isSmall ? 0 : priorityResponse.bytes;
+      if (!this.#fitsAsPriority(ownBytes, addedLargeBytes(priorityResponse))) return this.#preemptYoungest(ownBytes);
+      this.#grant(priorityResponse);
       return true;
     }
-    const ticket = this.#queue.next;
+    const ticket = this.#waitQueue.next;
     if (ticket === undefined) return false;
-    const next = ticket.item;
-    if (first !== undefined && !this.#fitsBehind(addedLargeBytes(next), next.pendingRequest!.isLast))
+    const nextResponse = ticket.item;
+    if (priorityResponse !== undefined && !this.#fitsAsPreemptible(addedLargeBytes(nextResponse), nextResponse.pendingRequest!.isLast))
       return false;
-    this.#queue.take(ticket);
-    next.ticket = undefined;
-    this.#stopGrowing(next);
-    if (first === undefined) this.#first = next;
-    else this.#grant(next);
+    this.#waitQueue.take(ticket);
+    nextResponse.ticket = undefined;
+    this.#stopGrowing(nextResponse);
+    if (priorityResponse === undefined) this.#priorityResponse = nextResponse;
+    else this.#grant(nextResponse);
     return true;
   }
 
-  #grant(holder: Holder): void {
+  #grant(holder: BudgetedResponse): void {
     const { bytes, isLast, onSettled } = holder.pendingRequest!;
-    this.#countLarge(holder, addedLargeBytes(holder));
-    this.#grants += 1;
-    if (holder.isSmall) this.#smallBytes -= holder.bytes;
+    this.#addLargeResponseBytes(holder, addedLargeBytes(holder));
+    this.#grantCount += 1;
+    if (holder.isSmall) this.#smallResponseBytes -= holder.bytes;
     holder.isSmall = false;
     holder.pendingRequest = undefined;
     holder.bytes += bytes;
     if (isLast) this.#stopGrowing(holder);
-    else if (holder !== this.#first) {
-      this.#behind.add(holder);
-      this.#behindBytes += holder.bytes;
+    else if (holder !== this.#priorityResponse) {
+      this.#preemptibleResponses.add(holder);
+      this.#preemptibleBytes += holder.bytes;
     }
     onSettled(undefined);
   }
 
-  /**
-   * Preempts the youngest waiting response behind the first one, unless complete responses will free some
-   * memory.
-   */
-  #preemptYoungest(firstBytes: number): boolean {
-    if (this.#largeBytes > firstBytes + this.#behindBytes) return false;
-    const youngest = [...this.#behind].findLast(({ pendingRequest: waiting }) => waiting !== undefined);
+  /** Frees memory for the priority response by preempting the youngest other incomplete response that is waiting. Does nothing if complete responses hold memory, because that memory is freed once they are sent. */
+  #preemptYoungest(priorityResponseBytes: number): boolean {
+    if (this.#largeResponseBytes > priorityResponseBytes + this.#preemptibleBytes) return false;
+    const youngest = [...this.#preemptibleResponses].findLast(({ pendingRequest }) => pendingRequest !== undefined);
     if (youngest === undefined) return false;
     const { onSettled } = youngest.pendingRequest!;
-    this.#drop(youngest);
+    this.#releaseMemory(youngest);
     onSettled("gave-way");
     return true;
   }
 
-  #fitsSmall(ownBytes: number, bytes: number): boolean {
+  #fitsSmallAllowance(ownBytes: number, bytes: number): boolean {
     const { bytesMax } = this.options;
-    const eachMax = Math.min(UNCOUNTED_BYTES_MAX, bytesMax * SMALL_FRACTION.each);
-    return ownBytes + bytes <= eachMax && this.#smallBytes + bytes <= bytesMax * SMALL_FRACTION.all;
+    const smallResponseBytesMax = Math.min(UNCOUNTED_BYTES_MAX, bytesMax * SMALL_RESPONSE_FRACTION.each);
+    return ownBytes + bytes <= smallResponseBytesMax && this.#smallResponseBytes + bytes <= bytesMax * SMALL_RESPONSE_FRACTION.all;
   }
 
-  /**
-   * Whether the first response may take `bytes` more. A response that exceeds the budget fits only if no
-   * other large response holds memory. Under memory pressure, a new response also waits until most complete
-   * responses are sent.
-   */
-  #fitsFirst(ownBytes: number, bytes: number): boolean {
+  /** Whether the priority response may take `bytes` more. A response that exceeds the budget fits only if no other large response holds memory. Under memory pressure, a new response also waits until most complete responses are sent. */
+  #fitsAsPriority(ownBytes: number, bytes: number): boolean {
     const { bytesMax } = this.options;
-    if (this.#largeBytes === 0) return true;
-    const completeBytes = this.#largeBytes - this.#behindBytes;
+    if (this.#largeResponseBytes === 0) return true;
+    const completeBytes = this.#largeResponseBytes - this.#preemptibleBytes;
     if (
       ownBytes === 0 &&
       this.memory.isUnderPressure &&
@@ -262,28 +232,28 @@ export class ResponseBudget {
       completeBytes + bytes > bytesMax / 4
     )
       return false;
-    return this.#largeBytes + bytes <= bytesMax;
+    return this.#largeResponseBytes + bytes <= bytesMax;
   }
 
-  #fitsBehind(bytes: number, isLast: boolean): boolean {
-    const { bytesMax, behindFraction: behindPart = 1 / 4 } = this.options;
-    if (this.memory.isUnderPressure) return isLast && this.#largeBytes + bytes <= bytesMax / 4;
-    if (this.#largeBytes + bytes > bytesMax) return false;
-    return isLast || this.#behindBytes + bytes <= bytesMax * behindPart;
+  #fitsAsPreemptible(bytes: number, isLast: boolean): boolean {
+    const { bytesMax, behindFraction = 1 / 4 } = this.options;
+    if (this.memory.isUnderPressure) return isLast && this.#largeResponseBytes + bytes <= bytesMax / 4;
+    if (this.#largeResponseBytes + bytes > bytesMax) return false;
+    return isLast || this.#preemptibleBytes + bytes <= bytesMax * behindFraction;
   }
 
-  #stopGrowing(holder: Holder): void {
-    if (this.#first === holder) this.#first = undefined;
-    if (this.#behind.delete(holder)) this.#behindBytes -= holder.bytes;
+  #stopGrowing(holder: BudgetedResponse): void {
+    if (this.#priorityResponse === holder) this.#priorityResponse = undefined;
+    if (this.#preemptibleResponses.delete(holder)) this.#preemptibleBytes -= holder.bytes;
   }
 
-  #drop(holder: Holder): void {
+  #releaseMemory(holder: BudgetedResponse): void {
     this.#stopGrowing(holder);
-    if (holder.ticket !== undefined) this.#queue.remove(holder.ticket);
-    if (holder.isSmall) this.#smallBytes -= holder.bytes;
-    else this.#countLarge(holder, -holder.bytes);
+    if (holder.ticket !== undefined) this.#waitQueue.remove(holder.ticket);
+    if (holder.isSmall) this.#smallResponseBytes -= holder.bytes;
+    else this.#addLargeResponseBytes(holder, -holder.bytes);
     invariant(
-      this.#smallBytes >= 0 && this.#largeBytes >= 0,
+      this.#smallResponseBytes >= 0 && this.#largeResponseBytes >= 0,
       "an answer gives back only the memory that it has got",
     );
     holder.bytes = 0;
@@ -291,11 +261,11 @@ export class ResponseBudget {
     holder.ticket = undefined;
   }
 
-  #countLarge({ flow }: Holder, bytes: number): void {
-    this.#largeBytes += bytes;
+  #addLargeResponseBytes({ flow }: BudgetedResponse, bytes: number): void {
+    this.#largeResponseBytes += bytes;
     const usedBytes = this.usedBytesOf(flow) + bytes;
-    if (usedBytes === 0) this.#byConnection.delete(connectionKey(flow));
-    else this.#byConnection.set(connectionKey(flow), usedBytes);
+    if (usedBytes === 0) this.#bytesByConnection.delete(connectionKey(flow));
+    else this.#bytesByConnection.set(connectionKey(flow), usedBytes);
   }
 }
 
@@ -303,8 +273,8 @@ export function connectionKey(flow: FlowKey): string {
   return flow.join(" ");
 }
 
-/** Returns the bytes that a holder's pending request would add to those of large responses. */
-function addedLargeBytes({ isSmall, bytes, pendingRequest }: Holder): number {
+/** Returns how many bytes would be added to the total of large responses if this response's pending request were granted. A response that was small so far also brings the bytes that it already holds. */
+function addedLargeBytes({ isSmall, bytes, pendingRequest }: BudgetedResponse): number {
   return pendingRequest!.bytes + (isSmall ? bytes : 0);
 }
 
@@ -318,14 +288,11 @@ export interface MemoryReservation {
    * @param isLast The response is complete with these bytes.
    */
   grow(bytes: number, onSettled: (refusal: ResponseRefusal | undefined) => void, isLast?: boolean): void;
-  /** Waits for memory before the response is read. `grow` uses it up first. */
+  /** Reserves memory in advance, before the response is read. Later calls of `grow` use this memory first. */
   reserve(bytes: number, onSettled: () => void): void;
-  /**
-   * Takes the memory for a whole response at once, instead of `grow`. It is never refused: if the response
-   * exceeds the budget, it waits until no other response holds memory.
-   */
+  /** Requests the memory for a whole response in one step, as an alternative to `grow`. The request is never refused: a response that exceeds the budget waits until no other response holds memory. */
   takeAll(bytes: number, onSettled: () => void): void;
-  /** Frees the memory and ends a wait. Idempotent. */
+  /** Frees the reserved memory and cancels any pending request. Idempotent. */
   release(): void;
 }
 
@@ -334,14 +301,14 @@ export function respondWithReservation(
   bytes: Uint8Array,
   reservation: Pick<MemoryReservation, "release">,
   done: ResponseCallback,
-  remainder?: { readonly parts: PartFetcher } | { readonly chunks?: JoinedBytes },
+  remainingData?: { readonly parts: PartFetcher } | { readonly chunks?: JoinedBytes },
 ): void {
   let isRetained = false;
   const release = (): void => reservation.release();
   done({
     kind: "ok",
     bytes,
-    ...remainder,
+    ...remainingData,
     memoryHandle: { retain: () => void (isRetained = true), release },
   });
   if (!isRetained) release();

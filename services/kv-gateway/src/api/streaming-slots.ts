@@ -1,10 +1,7 @@
 import type { FlowKey } from "@quorate/protocol";
 import { ResponseBudget, connectionKey, type MemoryReservation } from "./response-budget";
 
-/**
- * The memory of one response whose parts are being fetched: the parts that are prefetched, here and at the
- * member.
- */
+/** The memory that is assumed for one multi-part response while it is being fetched. It covers the prefetched parts, both in the gateway and at the member. */
 export const PREFETCH_BYTES = 4 * 1024 * 1024;
 
 /**
@@ -12,39 +9,39 @@ export const PREFETCH_BYTES = 4 * 1024 * 1024;
  * because it may read slowly.
  */
 export class StreamingSlots {
-  readonly #all: ResponseBudget;
-  readonly #byConnection = new Map<string, ResponseBudget>();
+  readonly #globalBudget: ResponseBudget;
+  readonly #budgetByConnection = new Map<string, ResponseBudget>();
 
   constructor(private readonly bytesMax: number) {
-    this.#all = new ResponseBudget({ bytesMax });
+    this.#globalBudget = new ResponseBudget({ bytesMax });
   }
 
-  /** True if a response waits for others. */
+  /** True if any response is waiting for a free slot. */
   get hasWaiting(): boolean {
-    return this.#all.hasWaiting;
+    return this.#globalBudget.hasWaiting;
   }
 
   /**
    * Waits for a free slot.
    *
-   * @param admitted Called once, possibly at once. The slot must be released.
+   * @param onAcquired Called once, possibly at once. The slot must be released.
    */
-  acquire(flow: FlowKey, admitted: (slot: Pick<MemoryReservation, "release">) => void): void {
+  acquire(flow: FlowKey, onAcquired: (slot: Pick<MemoryReservation, "release">) => void): void {
     const connection = connectionKey(flow);
-    const connectionBudget = this.#byConnection.getOrInsertComputed(
+    const connectionBudget = this.#budgetByConnection.getOrInsertComputed(
       connection,
       () => new ResponseBudget({ bytesMax: this.bytesMax / 2 }),
     );
     const connectionSlot = connectionBudget.open(flow);
-    const globalSlot = this.#all.open(flow);
+    const globalSlot = this.#globalBudget.open(flow);
     const release = (): void => {
       globalSlot.release();
       connectionSlot.release();
-      if (connectionBudget.usedBytes === 0 && this.#byConnection.get(connection) === connectionBudget)
-        this.#byConnection.delete(connection);
+      if (connectionBudget.usedBytes === 0 && this.#budgetByConnection.get(connection) === connectionBudget)
+        this.#budgetByConnection.delete(connection);
     };
     connectionSlot.takeAll(PREFETCH_BYTES, () =>
-      globalSlot.takeAll(PREFETCH_BYTES, () => admitted({ release })),
+      globalSlot.takeAll(PREFETCH_BYTES, () => onAcquired({ release })),
     );
   }
 }

@@ -10,61 +10,45 @@ import { type FailureCode, type RequestFailure, definiteFailure } from "./reques
 /** The largest response that fits into one NATS reply or one JSON text. */
 export const RESPONSE_BYTES_MAX = 48 * 1024 * 1024;
 
-/** Over NATS, a response below this size is sent at once. Flow control would cost more than its memory. */
+/** Over NATS, a response below this size is sent without flow control, because flow control would cost more than the memory that it saves. */
 export const PACED_BYTES_MIN = 256 * 1024;
 
 /** The options of one call, from the headers of the request. */
 export interface CallContext {
-  /** The longest time that the caller waits, in milliseconds; Infinity: no limit is given. */
+  /** How long the caller waits for the response, in milliseconds. `Infinity` if the caller set no timeout. */
   readonly timeoutMs: number;
   /** True: fail at once if no leader is known (etcd's `hasleader` metadata). */
   readonly requireLeader: boolean;
   /** The largest response that the caller can receive, in bytes. Default {@link RESPONSE_BYTES_MAX}. */
   readonly responseBytesMax?: number | undefined;
-  /**
-   * True: a serializable read may be older than a response that this gateway has already sent. No client may
-   * see its header.
-   */
+  /** If true, a serializable read may return an older revision than this gateway has already sent to a client. The header of such a response must therefore not reach a client. */
   readonly mayLag?: true;
-  /**
-   * True: a large response may come in parts, see `CallOutcome` and `StreamSink`. Otherwise it is joined
-   * first.
-   */
+  /** If true, the caller accepts a large response in several parts (see `CallOutcome` and `StreamSink`). Otherwise the gateway joins the parts into one buffer first. */
   readonly takesParts?: boolean;
-  /**
-   * Set if the call came in a client's batch of calls. A large response then comes with measured `parts`, see
-   * `BatchResponseCollector`. `isFull` means that batches hold so much memory that smaller responses should
-   * stay at their members too.
-   */
+  /** Set if the call is part of a client's batch request. A large response then stays at its member, and only its size is fetched at first (see `BatchResponseCollector`). `isFull` means that batches use so much memory that smaller responses should stay at their members too. */
   readonly batch?: { readonly isFull: boolean };
   /** How a request in JSON is read, and its response written. Default: as in etcd. */
   readonly json?: (JsonInputOptions & JsonOutputOptions) | undefined;
-  /** The W3C trace context of the caller, or that of `trace`. */
+  /** The W3C `traceparent` of the caller, or of the gateway's own span if `trace` is set. */
   readonly traceparent?: string | undefined;
   /** Set if the call belongs to a request that this gateway has sampled. */
   readonly trace?: CallTrace;
   /** The caller's authentication token. */
   readonly token?: string | undefined;
-  /**
-   * The common name in the caller's certificate: the user who calls without a token. Only over gRPC with
-   * `--client-cert-auth`, as in etcd.
-   */
+  /** The common name in the caller's TLS certificate. It is used as the user name if the caller sends no token. Set only over gRPC with `--client-cert-auth`, as in etcd. */
   readonly certifiedName?: string | undefined;
   /** Set while authentication is on, once the token is checked. Members check what this caller may do. */
   readonly caller?: Caller;
-  /** The ranges that the caller may watch. Set for watches, whose permissions no member checks. */
+  /** The permission checks for the ranges that the caller watches. Set for watch calls, because the gateway checks their permissions instead of a member. */
   readonly watchable?: WatchableRanges;
   readonly client?: ClientOrigin;
-  /**
-   * Set for a message of writes from the client library. With it, the leader fences the writes that the
-   * client has given up.
-   */
+  /** The write sequence (epoch and sequence number) that the client library attaches to its writes. The leader uses it to reject late writes that the client has already given up on. */
   readonly stamp?: WriteSequence | undefined;
   /** Set if the request is written to the audit log. */
   readonly observer?: CallObserver;
 }
 
-/** The span of a sampled request. Only its first end counts. */
+/** The trace span of a sampled request. If the span is ended more than once, the later calls are ignored. */
 export interface CallTrace extends Pick<CallObserver, "identified"> {
   readonly name: string;
   readonly context: TraceContext;
@@ -73,7 +57,7 @@ export interface CallTrace extends Pick<CallObserver, "identified"> {
   endAsAbandoned(): void;
 }
 
-/** Is notified of what the gateway learns about a request while handling it, for the audit log. */
+/** Receives the user and the permission checks of a request as the gateway handles it, for the audit log. */
 export interface CallObserver {
   /**
    * Called when the caller's user is known.
@@ -89,7 +73,7 @@ export interface CallObserver {
   watchChecked(range: KeyRange, refusal: FailureCode | undefined): void;
 }
 
-/** The ranges that a caller may watch. They change with users and roles. */
+/** The permission checks for one caller's watches. Their results change when users or roles change. */
 export interface WatchableRanges {
   /** True if the gateway knows this version of the users and roles. */
   knowsAuthVersion(version: number | undefined): boolean;
@@ -98,9 +82,9 @@ export interface WatchableRanges {
    * that cancels the wait.
    */
   whenCurrent(version: number | undefined, done: () => void): () => void;
-  /** Returns the user who watches, if there is one. Must follow {@link whenCurrent}. */
+  /** Returns the name of the watching user, if there is one. Call it only after {@link whenCurrent} has completed. */
   user(): string | undefined;
-  /** Returns why the caller may not begin to watch the range. Must follow {@link whenCurrent}. */
+  /** Returns why the caller may not start to watch the range, or `undefined` if the watch is allowed. Call it only after {@link whenCurrent} has completed. */
   checkNewWatch(range: KeyRange): FailureCode | undefined;
   /** Returns why the caller may no longer watch the range. */
   checkOpenWatch(range: KeyRange): FailureCode | undefined;
@@ -133,10 +117,7 @@ export function fail(done: ResponseCallback, code: FailureCode, detail?: string)
   done({ kind: "failed", failure: definiteFailure(code, detail) });
 }
 
-/**
- * Refuses the requests that are too large for gRPC. etcd's JSON gateway calls its own gRPC server, so it has
- * the same limit. Here the limit also keeps requests to members below the broker's largest message.
- */
+/** Wraps a method so that it refuses requests above gRPC's message size limit. etcd's JSON gateway has the same limit, because it calls its own gRPC server. Here the limit also keeps requests to members below the broker's maximum payload. */
 export function withSizeLimit(method: ApiMethod, messageBytesMax: number): ApiMethod {
   return (request, context, done) => {
     const { length } = request;

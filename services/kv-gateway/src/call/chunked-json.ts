@@ -1,9 +1,6 @@
 import { jsonChunks, type JsonOutputOptions } from "@quorate/protocol";
 
-/**
- * How many chunks are produced in one turn of the event loop when all are joined. They take a few
- * milliseconds.
- */
+/** The number of JSON chunks that `join` converts in one turn of the event loop. Converting this many takes a few milliseconds. */
 const CHUNKS_PER_TURN = 32;
 
 /**
@@ -14,8 +11,8 @@ export class ChunkedJson {
   readonly #chunks: Iterator<Uint8Array, void>;
 
   /**
-   * @param bytes The encoded response. It must not change until the text ends.
-   * @param hold Released when the text ends.
+   * @param bytes The encoded response. It must not change until the conversion ends.
+   * @param hold The handle to the memory of `bytes`. It is released when the conversion ends.
    */
   constructor(
     type: string,
@@ -39,7 +36,7 @@ export class ChunkedJson {
     }
   }
 
-  /** Drops the rest of the text. Idempotent. */
+  /** Stops the conversion and releases the response's memory. Idempotent. */
   close(): void {
     this.#chunks.return?.();
     this.hold?.release();
@@ -53,15 +50,15 @@ export class ChunkedJson {
    */
   join(done: (text: Uint8Array | undefined) => void): void {
     const chunks: Uint8Array[] = [];
-    const convertSome = (): void => {
+    const convertNextChunks = (): void => {
       for (let count = 0; count < CHUNKS_PER_TURN; count += 1) {
         const chunk = this.next();
         if (chunk === "unreadable") return done(undefined);
         if (chunk === undefined) return done(Buffer.concat(chunks));
         chunks.push(chunk);
       }
-      setImmediate(convertSome);
+      setImmediate(convertNextChunks);
     };
-    setImmediate(convertSome);
+    setImmediate(convertNextChunks);
   }
 }

@@ -8,11 +8,11 @@ export interface ClientOrigin {
    * doesn't reveal addresses.
    */
   readonly address: string;
-  /** The name that a NATS client gives itself. Nobody has checked it. */
+  /** The service name that a NATS client reports for itself. It is not authenticated. */
   readonly service?: string | undefined;
 }
 
-/** The end of a connection, as `net.Socket` names it. */
+/** The remote address and port of a connection, with the property names of `net.Socket`. */
 export interface RemoteEnd {
   readonly remoteAddress?: string | undefined;
   readonly remotePort?: number | undefined;

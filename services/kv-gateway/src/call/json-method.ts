@@ -11,26 +11,20 @@ import type { CallOutcome } from "./routed-call";
 import { ChunkedJson } from "./chunked-json";
 import { definiteFailure, type RequestFailure } from "./request-failure";
 
-/**
- * The largest response, in encoded bytes, that is converted to JSON in one turn of the event loop. It takes a
- * few milliseconds.
- */
+/** The maximum size of an encoded response that is converted to JSON synchronously. Converting that much takes a few milliseconds. */
 const SYNC_JSON_BYTES_MAX = 256 * 1024;
 
 /** The full names of a method's messages. */
 export interface JsonMessages {
   readonly request: string;
   readonly response: string;
-  /** See `parseJson`. */
+  /** The maximum number of entries in all lists of a request. See `parseJson`. */
   readonly entriesMax?: number | undefined;
-  /** True: a large response comes as the outcome's `json`, chunk by chunk. Otherwise it is joined first. */
+  /** If true, the JSON of a large response is returned as chunks in the outcome's `json` field. Otherwise the chunks are joined first. */
   readonly acceptsChunks?: boolean;
 }
 
-/**
- * Wraps `method` so that it takes and gives JSON text, by etcd's mapping. The context of a call must not have
- * `takesParts`.
- */
+/** Wraps `method` so that its requests and responses are JSON text, in etcd's JSON mapping. The context of a call must not have `takesParts`. */
 export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod {
   return (text, context, done) => {
     let request: Uint8Array;
@@ -39,19 +33,19 @@ export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod
       const json = text.length === 0 ? {} : parseJson(decodeUtf8(text), messages.entriesMax);
       request = messageFromJson(messages.request, json, context.json);
     } catch (error) {
-      done({ kind: "failed", failure: malformed(messages.request, error) });
+      done({ kind: "failed", failure: toParseFailure(messages.request, error) });
       return undefined;
     }
     return method(request, context, (outcome) => {
       if (outcome.kind === "failed") return done(outcome);
-      const { bytes, memoryHandle: hold } = outcome;
+      const { bytes, memoryHandle } = outcome;
       if (bytes.length <= SYNC_JSON_BYTES_MAX)
         return done(jsonOutcome(messages.response, bytes, context.json));
-      hold?.retain();
+      memoryHandle?.retain();
       const json = new ChunkedJson(
         messages.response,
-        hold === undefined ? new Uint8Array(bytes) : bytes,
-        hold,
+        memoryHandle === undefined ? new Uint8Array(bytes) : bytes,
+        memoryHandle,
         context.json,
       );
       if (messages.acceptsChunks === true) done({ kind: "ok", bytes: EMPTY_BYTES, json });
@@ -60,7 +54,7 @@ export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod
   };
 }
 
-/** The request is already carried out, so a response that can't be converted is an internal error. */
+/** Converts an encoded response to a JSON outcome. The request has already been executed, so a failed conversion is reported as an internal error. */
 function jsonOutcome(type: string, bytes: Uint8Array, options?: JsonOutputOptions): CallOutcome {
   try {
     return { kind: "ok", bytes: Buffer.from(JSON.stringify(messageToJson(type, bytes, options))) };
@@ -73,7 +67,7 @@ function conversionFailure(reason = "it is no message"): CallOutcome {
   return { kind: "failed", failure: definiteFailure("internal", `Cannot show the answer: ${reason}`) };
 }
 
-function malformed(type: string, error: unknown): RequestFailure {
+function toParseFailure(type: string, error: unknown): RequestFailure {
   if (error instanceof TooManyEntriesError && type === "etcdserverpb.TxnRequest")
     return definiteFailure("too-many-operations");
   return definiteFailure("malformed", `Cannot read JSON of ${type}: ${messageOf(error)}`);

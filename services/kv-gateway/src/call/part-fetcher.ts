@@ -14,7 +14,7 @@ export interface PartFetcherOptions {
 }
 
 export type NextPart =
-  /** `content` is a copy. `totalBytes` is the size of all parts together. */
+  /** A fetched part. `content` is a copy that the receiver may keep. `totalBytes` is the size of all parts together. */
   | {
       readonly kind: "part";
       readonly content: Uint8Array;
@@ -24,24 +24,15 @@ export type NextPart =
   | { readonly kind: "lost"; readonly failure: RequestFailure };
 
 /** The flow control for fetching parts. About 2 MiB of prefetched parts keep a fast connection busy. */
-const PACE = { windowMax: 4, timeoutMsMin: 5000 };
+const FLOW_CONTROL = { windowMax: 4, timeoutMsMin: 5000 };
 const RETRY_MS = 200;
-/** The longest wait for a part. Encoding the first one can take seconds. */
-const GIVE_UP_MS = 30_000;
-/**
- * The longest wait if the member isn't connected. Reconnecting takes less time, and a process that ended has
- * lost the response.
- */
+/** The timeout for fetching one part. It is long because the member can take seconds to encode the first part. */
+const PART_TIMEOUT_MS = 30_000;
+/** The timeout for fetching a part while the member isn't connected to the broker. A member reconnects in less time than this. If its process has ended instead, the response is lost anyway. */
 const DISCONNECTED_TIMEOUT_MS = 3000;
-/**
- * The interval of keep-alive requests. A member drops a response that gets no requests for a minute, and a
- * slow client may need longer for a few parts.
- */
+/** The interval of the keep-alive requests for a multi-part response. A member drops a response that gets no requests for a minute, and a slow client may need longer than that to read the prefetched parts. */
 const KEEP_ALIVE_MS = 20_000;
-/**
- * The delay of the first keep-alive. A member retains the history for a response only if it learns within 3 s
- * that the response is awaited.
- */
+/** The delay of the first keep-alive request. A member keeps the revisions that a response needs only if it learns within 3 s that the gateway still waits for the response. */
 const FIRST_KEEP_ALIVE_MS = 500;
 
 /** Fetches the rest of a large response from the member that holds it, as fast as the caller reads. */
@@ -52,24 +43,18 @@ export class PartFetcher {
   /** The size of all parts together. 0 unless `measure` has succeeded. */
   totalBytes = 0;
   #isMeasuring = false;
-  readonly #pace: TransferWindow;
+  readonly #transferWindow: TransferWindow;
   readonly #receivedParts = new Map<number, Uint8Array>();
   /** The next part to request. */
-  #nextRequested = 0;
+  #nextIndexToRequest = 0;
   /** The next part to return. */
-  #nextReturned = 0;
-  #done: ((part: NextPart) => void) | undefined;
-  /**
-   * The time of the last part, or of a later `next` call. Before the first part: the time at which the header
-   * came.
-   */
+  #nextIndexToReturn = 0;
+  #onNextPart: ((part: NextPart) => void) | undefined;
+  /** The time from which the timeout for the next part is measured. It is the arrival of the last part, or the last call of `next` if that was later. Before the first part, it is the arrival of the response's header. */
   #waitingSince: number;
   #keepAliveTimer: Timer;
-  #closed = false;
-  /**
-   * Set when a prefetched part turns out to be lost, which may happen while the caller is busy with an
-   * earlier one.
-   */
+  #isClosed = false;
+  /** True once a part has turned out to be lost. A prefetch may find this while the caller is still busy with an earlier part, so the next call of `next` reports it. */
   #isLost = false;
 
   constructor(
@@ -78,12 +63,12 @@ export class PartFetcher {
     private readonly subjects: Subjects,
     private readonly clock: Clock,
   ) {
-    this.#pace = new TransferWindow(PACE, clock);
+    this.#transferWindow = new TransferWindow(FLOW_CONTROL, clock);
     this.#waitingSince = clock.now();
     this.#keepAliveTimer = this.#scheduleKeepAlive(FIRST_KEEP_ALIVE_MS);
   }
 
-  /** True if the request may have changed something. */
+  /** True if this is the response to a write, which may have changed the store. */
   get isOfWrite(): boolean {
     return this.options.lostFailure.unknownOutcome;
   }
@@ -95,7 +80,7 @@ export class PartFetcher {
    */
   measure(done: (failure: RequestFailure | undefined) => void): void {
     this.#isMeasuring = true;
-    this.#done = (part) => done(part.kind === "lost" ? part.failure : undefined);
+    this.#onNextPart = (part) => done(part.kind === "lost" ? part.failure : undefined);
     this.#requestPart(0);
   }
 
@@ -105,9 +90,8 @@ export class PartFetcher {
    * @param done Called once, possibly at once, but not after `close`.
    */
   next(done: (part: NextPart) => void): void {
-    this.#done = done;
-    // The wait for the first part counts from the header on. So hundreds of queued responses of a member that
-    // has exited fail quickly.
+    this.#onNextPart = done;
+    // The timeout for the first part is not restarted here: it runs from the arrival of the header. So if a member has exited, its hundreds of queued responses fail quickly instead of timing out one by one.
     if (this.#size !== undefined || this.totalBytes > 0) this.#waitingSince = this.clock.now();
     if (this.#isLost) return this.#failAsLost();
     this.#prefetch();
@@ -116,20 +100,20 @@ export class PartFetcher {
 
   /** Drops the rest of the response. Idempotent. */
   close(): void {
-    if (this.#closed) return;
-    this.#closed = true;
-    this.#done = undefined;
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#onNextPart = undefined;
     this.#receivedParts.clear();
     this.#keepAliveTimer.cancel();
-    this.#notify(0, ALL_PARTS);
+    this.#notifyMember(0, ALL_PARTS);
   }
 
   #prefetch(): void {
-    if (this.#closed) return;
-    // The first part tells how many there are.
-    const end =
-      this.#size === undefined ? 1 : Math.min(this.#size.parts, this.#nextReturned + this.#pace.window);
-    while (this.#nextRequested < end) this.#requestPart(this.#nextRequested++);
+    if (this.#isClosed) return;
+    // Until the first part arrives, the number of parts is unknown, so only the first part is requested.
+    const endIndex =
+      this.#size === undefined ? 1 : Math.min(this.#size.parts, this.#nextIndexToReturn + this.#transferWindow.window);
+    while (this.#nextIndexToRequest < endIndex) this.#requestPart(this.#nextIndexToRequest++);
   }
 
   #requestPart(index: number): void {
@@ -137,26 +121,26 @@ export class PartFetcher {
     const request = encodeResponsePartRequest({
       response: id,
       index,
-      neededFrom: this.#nextReturned,
+      neededFrom: this.#nextIndexToReturn,
       isSizeOnly: this.#isMeasuring,
     });
     this.transport.request(
       this.subjects.node(member, "read"),
       request,
-      { timeoutMs: this.#pace.timeoutMs },
-      this.#pace.timed((result) => {
-        if (!this.#closed) this.#onResponse(index, result);
+      { timeoutMs: this.#transferWindow.timeoutMs },
+      this.#transferWindow.timed((result) => {
+        if (!this.#isClosed) this.#onResponse(index, result);
       }),
     );
   }
 
   #onResponse(index: number, result: RequestResult): void {
     if (result.kind !== "answer") {
-      const timeoutMs = result.kind === "no-responders" ? DISCONNECTED_TIMEOUT_MS : GIVE_UP_MS;
-      if (this.#done !== undefined && this.clock.now() - this.#waitingSince > timeoutMs)
+      const timeoutMs = result.kind === "no-responders" ? DISCONNECTED_TIMEOUT_MS : PART_TIMEOUT_MS;
+      if (this.#onNextPart !== undefined && this.clock.now() - this.#waitingSince > timeoutMs)
         return this.#failAsLost();
       this.clock.setTimer(RETRY_MS, () => {
-        if (!this.#closed) this.#requestPart(index);
+        if (!this.#isClosed) this.#requestPart(index);
       });
       return;
     }
@@ -171,22 +155,22 @@ export class PartFetcher {
   }
 
   #onMeasured(totalBytes: number): void {
-    const done = this.#done;
-    this.#done = undefined;
+    const done = this.#onNextPart;
+    this.#onNextPart = undefined;
     this.#isMeasuring = false;
     this.totalBytes = totalBytes;
     done?.({ kind: "part", content: EMPTY_BYTES, totalBytes, isLast: false });
   }
 
   #deliverNext(): void {
-    const content = this.#receivedParts.get(this.#nextReturned);
-    const done = this.#done;
+    const content = this.#receivedParts.get(this.#nextIndexToReturn);
+    const done = this.#onNextPart;
     if (content === undefined || done === undefined || this.#size === undefined) return;
-    this.#receivedParts.delete(this.#nextReturned);
-    this.#nextReturned += 1;
-    this.#done = undefined;
+    this.#receivedParts.delete(this.#nextIndexToReturn);
+    this.#nextIndexToReturn += 1;
+    this.#onNextPart = undefined;
     const { totalBytes, parts } = this.#size;
-    const isLast = this.#nextReturned === parts;
+    const isLast = this.#nextIndexToReturn === parts;
     if (isLast) this.close();
     else this.#prefetch();
     for (const listener of this.sizeListeners) listener(content.length);
@@ -194,8 +178,8 @@ export class PartFetcher {
   }
 
   #failAsLost(): void {
-    const done = this.#done;
-    this.#done = undefined;
+    const done = this.#onNextPart;
+    this.#onNextPart = undefined;
     this.#isLost = true;
     this.close();
     done?.({ kind: "lost", failure: this.options.lostFailure });
@@ -203,14 +187,14 @@ export class PartFetcher {
 
   #scheduleKeepAlive(afterMs: number): Timer {
     return this.clock.setTimer(afterMs, () => {
-      if (afterMs === KEEP_ALIVE_MS || this.#nextRequested === 0)
-        this.#notify(this.#nextReturned, this.#nextReturned);
+      if (afterMs === KEEP_ALIVE_MS || this.#nextIndexToRequest === 0)
+        this.#notifyMember(this.#nextIndexToReturn, this.#nextIndexToReturn);
       this.#keepAliveTimer = this.#scheduleKeepAlive(KEEP_ALIVE_MS);
     });
   }
 
-  /** Sends a request that needs no response. */
-  #notify(index: number, neededFrom: number): void {
+  /** Tells the member from which part on the response is still needed, without waiting for a reply. This keeps the response alive, or releases it. */
+  #notifyMember(index: number, neededFrom: number): void {
     const { member, id } = this.options;
     this.transport.publish(
       this.subjects.node(member, "read"),

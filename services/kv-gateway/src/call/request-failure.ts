@@ -16,22 +16,19 @@ export interface RequestFailure {
 
   /** A text for people. Clients see it only if the code has no text of its own. */
   readonly detail?: string;
-  /**
-   * True for an error of the store that a lock or an election passes on. In etcd these services are clients
-   * of their own server, which drop the error's code.
-   */
+  /** True for a KV error that the Lock or Election service passes on. In etcd these services are clients of their own server and lose the error's status code, so the client sees UNKNOWN. */
   readonly indirect?: true;
-  /** The span of a sampled request, for the log. */
+  /** The W3C `traceparent` of the request's span, if the request is sampled. It is written to the log. */
   readonly traceparent?: string;
   /** After how many milliseconds the client may repeat the request. */
   readonly retryMs?: number;
-  /** For `stale-write`: the epoch in which the client may send the write again. */
+  /** For the code "stale-write": the current write epoch, with which the client may send the write again. */
   readonly epoch?: string;
-  /** With "quota-exceeded": the fields of the refusal. A member of 0.4.0 doesn't send them. */
+  /** For the code "quota-exceeded": the details of the exceeded quota. Members of version 0.4.0 don't send them. */
   readonly quota?: QuotaRefusal | undefined;
 }
 
-/** Returns a failure after which the request has no effect. */
+/** Returns a failure which guarantees that the request had no effect. */
 export function definiteFailure(code: FailureCode, detail?: string): RequestFailure {
   return detail === undefined ? { code, unknownOutcome: false } : { code, unknownOutcome: false, detail };
 }
@@ -66,7 +63,7 @@ export type FailureCode = FailureName;
 export function toClientStatus(failure: RequestFailure): GrpcStatus {
   const [code, text] = FAILURES[failure.code];
   const message = text ?? failure.detail ?? failure.code;
-  // etcd has no quotas, so no client expects a lock to drop their code.
+  // For compatibility with etcd, errors that a lock or an election passes on get the code UNKNOWN. Quota errors keep their code, because etcd has no such errors.
   const dropsCode = failure.indirect === true && failure.code !== "quota-exceeded";
   const status = { code: dropsCode ? GrpcCode.UNKNOWN : code, message };
   return failure.retryMs === undefined ? status : { ...status, retryMs: failure.retryMs };
@@ -81,10 +78,7 @@ export function toFailureIdentity({ code, quota, epoch }: RequestFailure): {
   return quota === undefined ? { name: code } : { name: code, details: quotaDetails(quota) };
 }
 
-/**
- * Returns a text for readers who have not logged in. It is never the detail, which may repeat a part of the
- * request.
- */
+/** Returns an error text that unauthenticated readers may see. It never uses the failure's `detail`, which may quote a part of the request. */
 export function publicTextOf({ code }: RequestFailure): string {
   return FAILURES[code][1] ?? code;
 }
@@ -101,10 +95,7 @@ export function goErrorText({ code, message }: GrpcStatus): string {
   return `rpc error: code = ${AUTH_FAILURE_CODES.has(code) ? GO_CODE_NAMES[code] : "Unknown"} desc = ${message}`;
 }
 
-/**
- * Returns the status for a gRPC client. It differs for a request that is no valid protobuf: grpc-go calls
- * that INTERNAL.
- */
+/** Returns the status for a gRPC client. It equals `toClientStatus`, except that an invalid protobuf request gets the code INTERNAL, as in grpc-go. */
 export function grpcStatusOf(failure: RequestFailure): GrpcStatus {
   const status = toClientStatus(failure);
   if (failure.code !== "malformed") return status;
@@ -119,10 +110,7 @@ export type FailureListener = (
   traceparent?: string,
 ) => void;
 
-/**
- * Redacts what an error text quotes, which may be a part of the request: a value, or even a password. Only
- * the client that has sent it may read it, not whoever reads logs.
- */
+/** Removes the quoted part from an error text, for logging. The quote may come from the request and contain a value or even a password, which only the sender may see. */
 export function redactQuoted(text: string): string {
   return text.replace(/".*"/s, '"…"');
 }

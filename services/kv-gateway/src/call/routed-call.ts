@@ -10,14 +10,14 @@ import type { PartFetcher } from "./part-fetcher";
 import type { ChunkedJson } from "./chunked-json";
 import type { RequestFailure } from "./request-failure";
 
-/** The type of request in the bytes of a call. */
+/** The kinds of read request that a call can carry. */
 export type ReadKind = RawRead["kind"];
-/** Writes of clients. Only the leader itself proposes the other kinds. */
+/** The kinds of write that clients can request. The excluded kinds are proposed only by the leader itself. */
 export type WriteKind = Exclude<RawCommand["kind"], "lease-expire" | "lease-checkpoint" | "apply-report">;
 export type LeaseQueryKind = RawLeaseQuery["kind"];
 export type CallKind = ReadKind | WriteKind | LeaseQueryKind;
 
-/** A decoded request, reduced to what shows which keys it touches. */
+/** A decoded request that names keys: a range or delete, a put, or a transaction. */
 export type KeyRequest = KeyRange | PutRequest | TxnRequest;
 
 export type CallOutcome =
@@ -25,7 +25,7 @@ export type CallOutcome =
   | {
       readonly kind: "ok";
       readonly bytes: Uint8Array;
-      /** Set for a slice of a range: the key at which the rest starts. Borrowed as well. */
+      /** Set if the response is only the first slice of a range: the key at which the remainder starts. Valid only until the callback returns. */
       readonly next?: Uint8Array | undefined;
       /**
        * Set for a large response, if the caller takes parts: the data after `bytes`. The receiver must read
@@ -37,17 +37,14 @@ export type CallOutcome =
        * to the end or close it.
        */
       readonly json?: ChunkedJson;
-      /**
-       * Set together with `memoryHandle` for a large response to a batch, or to a range whose caller takes
-       * parts: the data after `bytes`.
-       */
+      /** The remaining chunks of the response, which follow `bytes`. Set together with `memoryHandle` for a large response to a batch, or to a range whose caller accepts parts. */
       readonly chunks?: JoinedBytes;
       /**
        * Set for a response to a batch that is too large for one message. `bytes` is empty. The receiver must
        * close it.
        */
       readonly stream?: AnswerStream;
-      /** Set for a large response: the receiver must use it if it keeps `bytes` after the callback. */
+      /** Set for a large response. A receiver that uses `bytes` after the callback must call `retain`, and later `release`. */
       readonly memoryHandle?: ResponseMemoryHandle | undefined;
     }
   | { readonly kind: "failed"; readonly failure: RequestFailure };
@@ -63,10 +60,7 @@ export interface ResponseMemoryHandle {
 /** The handle of a response that owns its memory, and counts against no budget. */
 const UNBUDGETED: ResponseMemoryHandle = { retain: () => {}, release: () => {} };
 
-/**
- * True if the response counts against a budget. Only then can it wait for its client without a limit of its
- * own.
- */
+/** True if the response's memory counts against a budget. Only such a response may be kept for a slow client without a separate limit. */
 export function isBudgeted(handle: ResponseMemoryHandle | undefined): handle is ResponseMemoryHandle {
   return handle !== undefined && handle !== UNBUDGETED;
 }
@@ -88,7 +82,7 @@ export interface CallListener {
 /** One attempt to send a batch to a member. The calls of the batch share this object. */
 export interface Attempt {
   readonly sentAt: Instant;
-  /** The trace that the member continues: that of the first sampled call. */
+  /** The trace context that is sent to the member. It is the context of the batch's first sampled call. */
   readonly trace: TraceContext | undefined;
   responseHeaders: Headers | undefined;
 }
@@ -113,9 +107,7 @@ export interface RoutedCallFields<K extends CallKind> {
   readonly address?: string | undefined;
   /** The name that a NATS client gives itself. */
   readonly service?: string | undefined;
-  /**
-   * Lets the leader fence the writes that the client has given up. All calls of a message share this object.
-   */
+  /** The write sequence that the client library attached. The leader uses it to reject late writes that the client has already given up on. All calls of one client message share this object. */
   readonly stamp?: WriteSequence | undefined;
   readonly listener?: CallListener | undefined;
   readonly done: (outcome: CallOutcome) => void;
@@ -145,7 +137,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
   key = EMPTY_BYTES;
   /** Set if the request names keys. */
   request: KeyRequest | undefined;
-  /** Set if the call is sampled, here or by its client. The watchers of a write get it. */
+  /** The trace context of a write that the gateway or its client has sampled. It is passed on to the watchers of the written keys. */
   writerTrace: TraceContext | undefined;
   isWrite = false;
   /**
@@ -156,26 +148,23 @@ export class RoutedCall<K extends CallKind = CallKind> {
   pendingBytes = 0;
   /** The attempt with which the call was sent. Unset while the call waits in a queue. */
   attempt: Attempt | undefined;
-  /** True if one large response is better than several smaller ones. */
+  /** True if the caller prefers one large slice of a range to several smaller slices. */
   prefersLarge = false;
-  /** True for a slice whose whole range is wanted in parts. */
+  /** True if the member should send the whole range as a multi-part response, instead of only its first slice. */
   inParts = false;
-  /** Set for a write that shares its message with other calls: see `CallContext.batch`. */
+  /** Set for a write that is part of a client's batch request. See `CallContext.batch`. */
   clientBatch: { readonly isFull: boolean } | undefined;
-  /** A cost that the request may have beyond its size. It counts until the response shows the real cost. */
+  /** The extra batch cost, beyond the request's size, that is assumed for this call until its response shows the real cost. */
   assumedCost = 0;
-  /** The minimum cost that is assumed, unless the last call of this kind, connection and prefix was cheap. */
+  /** The minimum batch cost that is assumed for this call. It doesn't apply if the previous call of the same kind, connection and key prefix turned out to be cheap. */
   assumedCostUnlessCheap = 0;
   /** Set if the write must be checked right before it is sent. Returns the failure if it is refused. */
   checkBeforeSend: (() => RequestFailure | undefined) | undefined;
-  /** The bytes that the write has stored beyond those of its request. Set with the response. */
+  /** The size of the existing values that puts with `ignore_value` have stored again. Set when the response arrives. */
   rewrittenBytes = 0;
-  /** Numbers the writes in the order in which they were first sent, from 1. */
+  /** The position of this write in the order in which writes were first sent, starting at 1. */
   sendSequence = 0;
-  /**
-   * True if a later write of the same connection and key may have taken effect. This one must not be sent
-   * again then.
-   */
+  /** True if a later write of the same connection to the same key may have taken effect. This write must then not be resent, because it would be applied out of order. */
   laterWriteMayHaveApplied = false;
   #done: ((outcome: CallOutcome) => void) | undefined;
 
@@ -196,9 +185,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
     this.#done = fields.done;
   }
 
-  /**
-   * Records the values that the member has reported as written again, even if the caller has disconnected.
-   */
+  /** Records the existing values that puts with `ignore_value` have stored again, as reported by the member. They are recorded even if the caller has disconnected. */
   recordRewrittenValues(values: readonly RewrittenValue[]): void {
     for (const { bytes } of values) this.rewrittenBytes += bytes;
     if (this.rewrittenBytes > 0) this.#listener?.valuesRewritten?.(this, values);

@@ -3,7 +3,7 @@ import { readSmallFileAsync } from "@quorate/files";
 import type { GatewayFacts } from "@quorate/inspection";
 import { parseCertificates } from "@quorate/tls";
 
-/** The paths of certificate files, by the flag that names them. */
+/** The paths of certificate files, keyed by the command-line flag that sets each path. */
 export type CertificateFiles = Readonly<Record<string, string | undefined>>;
 
 const RELOAD_INTERVAL_MS = 10_000;
@@ -11,7 +11,7 @@ const RELOAD_INTERVAL_MS = 10_000;
 /** Reports when the certificates of this process expire. Their files may be replaced at any time. */
 export class Certificates {
   #expiries: GatewayFacts["certificates"] = [];
-  #readAt = -Infinity;
+  #lastReadAt = -Infinity;
 
   constructor(
     private readonly files: CertificateFiles,
@@ -23,27 +23,27 @@ export class Certificates {
     return this.#expiries;
   }
 
-  /** Must be called regularly, because the files may be replaced. */
+  /** Reads the certificate files again if the last read is old enough. Call it regularly, because the files may be replaced. */
   readIfDue(): void {
-    if (this.clock.now() - this.#readAt >= RELOAD_INTERVAL_MS) void this.read();
+    if (this.clock.now() - this.#lastReadAt >= RELOAD_INTERVAL_MS) void this.read();
   }
 
   async read(): Promise<void> {
-    this.#readAt = Infinity; // no second read while the disk hangs
+    this.#lastReadAt = Infinity; // prevents a second read while this read is still running
     const expiries = await Promise.all(
       Object.entries(this.files).map(async ([flag, path]) => {
         if (path === undefined) return [];
         const expiryTimes = await readExpiryTimes(path);
-        // The process goes on with the last good certificate if a file is corrupt.
+        // If a file is unreadable or corrupt, the process keeps using the last good certificate. So keep that certificate's expiry time.
         if (expiryTimes.length === 0) return this.#expiries.filter((each) => each.flag === flag);
-        // A chain needs all its certificates. A list of CAs may still hold one that was replaced.
+        // A certificate chain is valid only until its first certificate expires. A CA file may still contain an old CA that was replaced, so there the latest expiry counts.
         return [
           { flag, path, expiresAt: flag.endsWith("ca-file") ? maxOf(expiryTimes) : minOf(expiryTimes) },
         ];
       }),
     );
     this.#expiries = expiries.flat();
-    this.#readAt = this.clock.now();
+    this.#lastReadAt = this.clock.now();
   }
 }
 

@@ -41,18 +41,18 @@ export interface AuditedGateway {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly registry: MetricRegistry;
-  /** Starts the thread that searches. */
+  /** Starts the worker thread that searches the audit log. */
   readonly startThread: () => Worker;
 }
 
-/** The audit log of a gateway: its file, what is written there, and the responses to those who search it. */
+/** The audit subsystem of a gateway. It owns the audit file, records requests and lease expiries, and serves searches of the log. */
 export class GatewayAudit {
   readonly requests: RequestAudit;
   readonly #path: string;
   readonly #log: AuditLog;
   #publish: ((line: string) => void) | undefined;
-  #server: AuditServer | undefined;
-  #expiries: LeaseExpiries | undefined;
+  #searchServer: AuditServer | undefined;
+  #leaseExpiries: LeaseExpiries | undefined;
 
   private constructor(
     private readonly options: GatewayAuditOptions,
@@ -95,13 +95,13 @@ export class GatewayAudit {
     }
   }
 
-  /** Starts to serve searches, and to record what happens without a request. */
+  /** Starts to serve searches of the audit log, and to record lease expiries. */
   serve({ gateway, transport, subjects, registry, startThread }: AuditedGateway): void {
     const { directory } = gateway;
     const { name, auditLogSubject } = this.options;
     if (auditLogSubject === "on")
       this.#publish = (line) => void transport.publish(subjects.auditEntry, utf8(line));
-    this.#server = new AuditServer(
+    this.#searchServer = new AuditServer(
       {
         id: randomBytes(8).toString("hex"),
         gateway: name,
@@ -112,7 +112,7 @@ export class GatewayAudit {
       new AuditSearches(startThread, this.#path),
       () => directory.all.map(hexId),
     );
-    this.#expiries = new LeaseExpiries(
+    this.#leaseExpiries = new LeaseExpiries(
       this.#log,
       gateway.queries,
       () => directory.homeMember ?? gateway.tracker.leader?.member,
@@ -121,10 +121,10 @@ export class GatewayAudit {
     registerAuditMetrics(registry, this.#log);
   }
 
-  /** Writes the last entries. Call it when no request runs any more. */
+  /** Writes the last entries and closes the audit log. Call it after all requests have ended. */
   async close(): Promise<void> {
-    this.#expiries?.close();
-    this.#server?.close();
+    this.#leaseExpiries?.close();
+    this.#searchServer?.close();
     await this.#log.close().catch((error: unknown) => telemetryFailed("auditing", error));
     this.lock.close();
   }

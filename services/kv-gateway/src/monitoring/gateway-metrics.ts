@@ -12,27 +12,15 @@ export interface GatewayMetricsOptions {
   readonly statusTimeoutMs: number;
 }
 
-/**
- * The metrics of a gateway and its home member, with etcd's names where etcd has them. They are read only
- * when they are collected.
- */
+/** The metrics of a gateway and of its home member (the member whose id it reports), under etcd's metric names where these exist. The values are read only when the metrics are collected. */
 export class GatewayMetrics {
-  /** The described member's status at the last {@link collect}. */
-  #status: NodeStatus | undefined;
-  /**
-   * The member that etcd's metrics about itself describe: the home member. Without one it is the first
-   * leader, for as long as that member responds: counters of different members would look like jumps.
-   */
-  #member: MemberId | undefined;
-  /**
-   * Whether the known leader responded at the last {@link collect}. Without requests a gateway doesn't notice
-   * that it is gone.
-   */
+  /** The status of `#describedMember` at the last {@link collect}. */
+  #memberStatus: NodeStatus | undefined;
+  /** The member that etcd's per-member metrics describe. This is the gateway's home member. A gateway without a home member picks the current leader, and keeps that member as long as it responds, because switching members would make the counters jump. */
+  #describedMember: MemberId | undefined;
+  /** Whether the known leader responded at the last {@link collect}. The leader is queried because an idle gateway wouldn't otherwise notice that the leader is gone. */
   #hasLeader = false;
-  /**
-   * The status reports from that member and the leader. Fan-outs send theirs to the member that they follow,
-   * usually the leader.
-   */
+  /** The services' status reports that the described member and the leader store. A fan-out sends its reports to the member from which it gets its events, which is usually the leader. */
   #statusReports: readonly StatusReportWithAge[] = [];
 
   constructor(
@@ -50,28 +38,25 @@ export class GatewayMetrics {
     this.#registerLeadership();
     this.#registerBatches();
     this.#registerWatches();
-    registerMemberMetrics(registry, () => this.#status);
+    registerMemberMetrics(registry, () => this.#memberStatus);
   }
 
-  /**
-   * Passes all metrics to `done`, in Prometheus' format. Those of the member are left out if it does not
-   * answer in time.
-   */
+  /** Passes all metrics to `done`, in Prometheus' text format. The member's metrics are left out if the member doesn't respond in time. */
   collect(done: (text: string) => void): void {
     const { statusTimeoutMs } = this.options;
     const leader = this.gateway.tracker.leader?.member;
-    this.#member = this.gateway.directory.homeMember ?? this.#member ?? leader;
-    const member = this.#member;
+    this.#describedMember = this.gateway.directory.homeMember ?? this.#describedMember ?? leader;
+    const member = this.#describedMember;
     const finish = (
       status: StatusWithMetrics | undefined,
       hasLeader: boolean,
       leaderStatus?: StatusWithReports,
     ): void => {
-      this.#status = status;
+      this.#memberStatus = status;
       this.#statusReports = [...(status?.notes ?? []), ...(leaderStatus?.notes ?? [])];
       this.#hasLeader = hasLeader;
       done(this.registry.text() + (status?.metrics ?? ""));
-      if (status === undefined) this.#member = undefined;
+      if (status === undefined) this.#describedMember = undefined;
     };
     if (member === undefined) return finish(undefined, false);
     this.gateway.queries.metrics(member, statusTimeoutMs, (status) => {
@@ -105,11 +90,11 @@ export class GatewayMetrics {
   #registerLeadership(): void {
     const { registry } = this;
     const { tracker, directory } = this.gateway;
-    const flag = (value: boolean): number => (value ? 1 : 0);
+    const toGaugeValue = (value: boolean): number => (value ? 1 : 0);
     registry.observe("gauge", "etcd_server_has_leader", "1 if there is a leader that answers, else 0.", () =>
-      flag(this.#hasLeader),
+      toGaugeValue(this.#hasLeader),
     );
-    const changes = registry.counter(
+    const leaderChanges = registry.counter(
       "etcd_server_leader_changes_seen_total",
       "New leaders that the gateway has seen.",
     );
@@ -117,7 +102,7 @@ export class GatewayMetrics {
     tracker.onChange(() => {
       const { leader } = tracker;
       const currentLeader = leader === undefined ? lastLeader : `${leader.member}@${leader.term}`;
-      if (currentLeader !== lastLeader) changes.value += 1;
+      if (currentLeader !== lastLeader) leaderChanges.value += 1;
       lastLeader = currentLeader;
     });
     const registerMemberGauge = (
@@ -126,13 +111,13 @@ export class GatewayMetrics {
       read: (member: MemberId) => number | readonly Sample[],
     ): void =>
       registry.observe("gauge", name, help, () =>
-        this.#member === undefined ? undefined : read(this.#member),
+        this.#describedMember === undefined ? undefined : read(this.#describedMember),
       );
     registerMemberGauge("etcd_server_is_leader", "1 if the home member leads.", (member) =>
-      flag(tracker.leader?.member === member),
+      toGaugeValue(tracker.leader?.member === member),
     );
     registerMemberGauge("etcd_server_is_learner", "1 if the home member is a learner.", (member) =>
-      flag(directory.isLearner(member)),
+      toGaugeValue(directory.isLearner(member)),
     );
     registerMemberGauge("etcd_server_id", "The home member's id, in hex.", (member) => [
       { labels: { server_id: member.toString(16) }, value: 1 },
@@ -196,9 +181,9 @@ export class GatewayMetrics {
       );
     for (const [type, durations] of Object.entries(this.gateway.activity.transactions))
       durations.register(registry, type);
-    const senders = Object.entries({ write: proposer, ...readers });
+    const batchSenders = Object.entries({ write: proposer, ...readers });
     const samples = (key: "batches" | "calls"): readonly Sample[] =>
-      senders.map(([kind, { counters }]) => ({ labels: { kind }, value: counters[key] }));
+      batchSenders.map(([kind, { counters }]) => ({ labels: { kind }, value: counters[key] }));
     registry.observe("counter", "quorate_gateway_batches_total", "Batches that were sent to members.", () =>
       samples("batches"),
     );

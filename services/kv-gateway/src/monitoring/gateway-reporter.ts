@@ -11,23 +11,20 @@ export interface GatewayReporterOptions {
   readonly name: string;
   /** Distinguishes gateways with the same name. */
   readonly id: string;
-  /**
-   * Gives the member in this process a function that builds the status report on demand. Default: the report
-   * is sent every second.
-   */
+  /** Registers a function with the member in this process, so that the member can build the gateway's status report on demand. If absent, the gateway sends its report every second. */
   readonly setStatusReportSource?: ((provider: (() => StatusReport) | undefined) => void) | undefined;
 }
 
-const INTERVAL_MS = 1000;
+const REPORT_INTERVAL_MS = 1000;
 /** A status report that hasn't changed is sent again after this time, so that the member keeps it. */
-const REPEAT_MS = 10_000;
+const RESEND_UNCHANGED_MS = 10_000;
 
-/** Sends this gateway's status report to a member. So the overview of any gateway has the load of all. */
+/** Sends this gateway's status report to a member, so that the cluster overview at any gateway can show the load of all gateways. */
 export class GatewayReporter {
   readonly #timer: Timer;
-  #lastStored: { readonly json: string; readonly at: number } | undefined;
-  /** Counts failed reports. After each failure the next member gets the report. */
-  #failures = 0;
+  #lastStoredReport: { readonly json: string; readonly at: number } | undefined;
+  /** The number of reports that failed. It also selects the receiver, so after each failure the next member gets the report. */
+  #failureCount = 0;
   readonly #counterId = randomBytes(4).toString("hex");
 
   constructor(
@@ -41,7 +38,7 @@ export class GatewayReporter {
     private readonly clock: Clock,
   ) {
     const report = (): void => guardTelemetry("metrics", () => this.#report());
-    this.#timer = setAlignedInterval(clock, INTERVAL_MS, report);
+    this.#timer = setAlignedInterval(clock, REPORT_INTERVAL_MS, report);
     options.setStatusReportSource?.(() => this.#buildReport());
     report();
   }
@@ -54,7 +51,7 @@ export class GatewayReporter {
   #reportRefusals(member: MemberId): void {
     const { events, markReported } = this.gateway.activity.refusals.unreported(this.#counterId);
     if (events.length === 0) return;
-    this.gateway.queries.timeline(member, { told: events }, INTERVAL_MS, (status) => {
+    this.gateway.queries.timeline(member, { told: events }, REPORT_INTERVAL_MS, (status) => {
       if (status !== undefined) markReported();
     });
   }
@@ -77,16 +74,16 @@ export class GatewayReporter {
     const { homeMember } = this.gateway.directory;
     this.certificates.readIfDue();
     const members = [...(homeMember === undefined ? [] : [homeMember]), ...this.gateway.directory.all];
-    const member = members[this.#failures % members.length];
+    const member = members[this.#failureCount % members.length];
     if (member === undefined) return;
     this.#reportRefusals(member);
     if (setStatusReportSource !== undefined) return;
     const report = this.#buildReport();
-    const at = this.clock.now();
-    if (report.json === this.#lastStored?.json && at - this.#lastStored.at < REPEAT_MS) return;
-    this.gateway.queries.sendStatusReport(member, report, INTERVAL_MS, (isStored) => {
-      if (isStored) this.#lastStored = { json: report.json, at };
-      else this.#failures += 1;
+    const sentAt = this.clock.now();
+    if (report.json === this.#lastStoredReport?.json && sentAt - this.#lastStoredReport.at < RESEND_UNCHANGED_MS) return;
+    this.gateway.queries.sendStatusReport(member, report, REPORT_INTERVAL_MS, (isStored) => {
+      if (isStored) this.#lastStoredReport = { json: report.json, at: sentAt };
+      else this.#failureCount += 1;
     });
   }
 }

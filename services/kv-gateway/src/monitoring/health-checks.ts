@@ -20,13 +20,10 @@ export type AlarmName = string;
 
 type HealthCallback = (reason: string | undefined, warning?: string) => void;
 
-/** What the member in the same process adds to `/livez`. */
+/** The checks that a member in the same process adds to `/livez`. */
 export interface MemberLiveness {
   readonly checks: readonly HealthCheck[];
-  /**
-   * The preconditions of the read check. While one fails, the member has a reason not to serve a read, which
-   * a restart would not remove.
-   */
+  /** The conditions under which the liveness read is expected to succeed. If one of them fails, the member can't serve reads for a reason that a restart wouldn't fix, so the read is not checked. */
   readonly readPreconditions: readonly HealthCheck[];
 }
 
@@ -41,39 +38,34 @@ export interface HealthChecksDependencies {
   readonly directory: Pick<MemberDirectory, "homeMember" | "isHomeReplaced" | "isLearner" | "isStandby">;
   readonly transport: Pick<Transport, "status">;
   readonly stopNotice: ShutdownState;
-  /**
-   * Reads the active alarms; none if no member responds in time. `warning` is for people, and fails no check.
-   */
+  /** Reads the active alarms. The list is empty if no member responds in time. `warning` is shown to the operator, but doesn't fail any check. */
   readonly alarms: (done: (active: readonly AlarmName[], warning?: string) => void) => void;
 }
 
-/** The read of the health checks. The key need not exist. */
+/** The range request that the health checks send. The key need not exist. */
 const PROBE_REQUEST = { key: utf8("health"), limit: 1, keysOnly: true };
 
-/**
- * Checks whether the gateway can serve clients. A check reads a key as a client would, so it fails when
- * clients' requests fail, and takes no longer than one of them.
- */
+/** Checks whether the gateway can serve clients. A check reads a key as a client would, so it fails when client requests fail, and takes no longer than a client request. */
 export class HealthChecks {
-  /** The checks of `/livez`. They fail only for what a restart of this process may cure. */
+  /** The checks of `/livez`. They fail only for problems that a restart of this process may fix. */
   readonly livez: readonly HealthCheck[];
-  /** The checks of `/readyz`: etcd's, by etcd's names, and Quorate's own. */
+  /** The checks of `/readyz`: etcd's checks under etcd's names, plus Quorate's own checks. */
   readonly readyz: readonly HealthCheck[];
 
   constructor(private readonly dependencies: HealthChecksDependencies) {
     const { alarms, transport, stopNotice, memberLiveness, watchCheck, clusterCheck } = dependencies;
     this.livez = [
-      { name: "serializable_read", run: (done) => this.#readOwnData(done) },
+      { name: "serializable_read", run: (done) => this.#checkLivenessRead(done) },
       ...(memberLiveness?.checks ?? []),
     ];
     this.readyz = [
       {
         name: "data_corruption",
         run: (done) =>
-          alarms((active) => done(active.includes("CORRUPT") ? "alarm CORRUPT is active" : undefined)),
+          alarms((activeAlarms) => done(activeAlarms.includes("CORRUPT") ? "alarm CORRUPT is active" : undefined)),
       },
-      { name: "serializable_read", run: (done) => this.#read(true, done) },
-      { name: "linearizable_read", run: (done) => this.#read(false, done) },
+      { name: "serializable_read", run: (done) => this.#sendProbeRead(true, done) },
+      { name: "linearizable_read", run: (done) => this.#sendProbeRead(false, done) },
       synchronousCheck("non_learner", () => (this.#isLearner() ? "the member is a learner" : undefined)),
       brokerCheck(() => transport.status),
       stopNotice.check,
@@ -90,7 +82,7 @@ export class HealthChecks {
   checkHealth(exclude: readonly AlarmName[], serializable: boolean, done: HealthCallback): void {
     const { stopNotice, clusterCheck } = this.dependencies;
     if (stopNotice.isStopping) return done("STOPPING");
-    // Liveness probes set `serializable`, and a restart doesn't end a split brain.
+    // Skip the split-brain check for liveness probes, which set `serializable`: a restart doesn't end a split brain.
     if (serializable || clusterCheck === undefined) return this.#checkOwnCluster(exclude, serializable, done);
     clusterCheck.run((fault) =>
       fault === undefined ? this.#checkOwnCluster(exclude, false, done) : done(`TWO CLUSTERS: ${fault}`),
@@ -98,47 +90,44 @@ export class HealthChecks {
   }
 
   #checkOwnCluster(exclude: readonly AlarmName[], serializable: boolean, done: HealthCallback): void {
-    this.dependencies.alarms((active, warning) => {
-      const alarm = active.find((name) => !exclude.includes(name));
+    this.dependencies.alarms((activeAlarms, warning) => {
+      const alarm = activeAlarms.find((name) => !exclude.includes(name));
       if (alarm !== undefined) return done(`ALARM ${alarm}`);
       if (!serializable && this.dependencies.tracker.leader === undefined) return done("RAFT NO LEADER");
-      this.#read(serializable, (fault) => {
+      this.#sendProbeRead(serializable, (fault) => {
         const { watchCheck } = this.dependencies;
         if (fault !== undefined) return done(`RANGE ERROR:${fault}`);
-        // Liveness probes set `serializable`, and a restart brings no fan-out back.
+        // Skip the watch check for liveness probes, which set `serializable`: restarting the gateway doesn't bring a fan-out back.
         if (serializable || watchCheck === undefined) return done(undefined, warning);
         watchCheck.run((reason) => done(reason && `WATCH ERROR:${reason}`, warning));
       });
     });
   }
 
-  /**
-   * The liveness read. It passes for a gateway without a member, which has no data of its own: its reads fail
-   * for the faults of other processes.
-   */
-  #readOwnData(done: HealthResultCallback): void {
+  /** Runs the serializable read of `/livez`. The check always passes for a standalone gateway: it has no data of its own, so its reads fail only because of other processes. */
+  #checkLivenessRead(done: HealthResultCallback): void {
     const { memberLiveness, transport, stopNotice } = this.dependencies;
-    const ifShouldBeReadable = (next: () => void): void => {
+    const ifReadIsExpectedToWork = (next: () => void): void => {
       if (memberLiveness === undefined || transport.status !== "connected" || stopNotice.isStopping)
         return done(undefined);
       runHealthChecks(memberLiveness.readPreconditions, (faults) =>
         faults.some(Boolean) ? done(undefined) : next(),
       );
     };
-    ifShouldBeReadable(() =>
-      this.#read(true, (fault, code) =>
+    ifReadIsExpectedToWork(() =>
+      this.#sendProbeRead(true, (fault, code) =>
         fault === undefined || code === "too-many-requests"
           ? done(undefined)
-          : ifShouldBeReadable(() => done(fault)),
+          : ifReadIsExpectedToWork(() => done(fault)),
       ),
     );
   }
 
-  #read(serializable: boolean, done: (fault: string | undefined, code?: FailureCode) => void): void {
-    // Fails at once. A request would wait for the broker, longer than health probes wait for a response.
+  #sendProbeRead(serializable: boolean, done: (fault: string | undefined, code?: FailureCode) => void): void {
+    // Fail immediately. Otherwise the request would wait for the broker for longer than a health probe waits for its response.
     if (this.dependencies.transport.status !== "connected") return done("no connection to a broker");
     const request = etcdserverpb.RangeRequest.encode({ ...PROBE_REQUEST, serializable }).finish();
-    // Liveness probes must pass without a quorum, also at a member that lags.
+    // `mayLag` is set because liveness probes must pass without a quorum, even at a lagging member.
     const context = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM, mayLag: true } as const;
     this.dependencies.range(request, context, (outcome) => {
       if (outcome.kind === "ok") done(undefined);
@@ -149,9 +138,9 @@ export class HealthChecks {
   #isLearner(): boolean {
     const { directory } = this.dependencies;
     const { homeMember } = directory;
-    // A separate gateway serves all requests while its raft-node heals, so it stays in its load balancer.
+    // While a standalone gateway's raft-node is being replaced by a new learner, the gateway still serves all requests. So it must stay ready for its load balancer.
     if (directory.isHomeReplaced) return false;
-    // A standby waits for no promotion, and a probe must not restart it for ever.
+    // A standby is a learner that is not waiting to be promoted. It counts as ready, or a probe would restart it for ever.
     return homeMember !== undefined && directory.isLearner(homeMember) && !directory.isStandby(homeMember);
   }
 }

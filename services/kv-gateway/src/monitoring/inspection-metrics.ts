@@ -55,19 +55,19 @@ export function registerNamedMetrics(
           .map(({ name, waitedMs }) => ({ labels: { [label]: name }, value: waitedMs / 1000 })),
     );
   }
-  const sizes = (field: "keys" | "bytes") => (): Sample[] =>
+  const prefixSizeSamples = (field: "keys" | "bytes") => (): Sample[] =>
     sampler.rows.map((row) => ({ labels: { prefix: row.name, depth: `${row.depth}` }, value: row[field] }));
   registry.observe(
     "gauge",
     "quorate_prefix_keys",
     "Number of keys in each of the largest prefixes.",
-    sizes("keys"),
+    prefixSizeSamples("keys"),
   );
   registry.observe(
     "gauge",
     "quorate_prefix_size_bytes",
     "Size of the keys and current values in each of the largest prefixes.",
-    sizes("bytes"),
+    prefixSizeSamples("bytes"),
   );
 }
 
@@ -81,7 +81,7 @@ export function registerQuotaMetrics(
   namedRegistry: MetricRegistry,
   sampler: Pick<QuotaSampler, "mostUtilized" | "peakUtilization">,
 ): void {
-  const samples = (field: "used" | "limit") => (): Sample[] =>
+  const quotaSamples = (field: "used" | "limit") => (): Sample[] =>
     sampler.mostUtilized.map(({ kind, name, resource, [field]: value }) => ({
       labels: { kind, name, resource },
       value,
@@ -90,13 +90,13 @@ export function registerQuotaMetrics(
     "gauge",
     "quorate_quota_used",
     "Usage of the 100 quota limits of prefixes and users that are closest to being reached.",
-    samples("used"),
+    quotaSamples("used"),
   );
   namedRegistry.observe(
     "gauge",
     "quorate_quota_limit",
     "The limits that quorate_quota_used shows.",
-    samples("limit"),
+    quotaSamples("limit"),
   );
   registry.observe(
     "gauge",
@@ -114,10 +114,10 @@ export function registerQuotaMetrics(
 export function registerQueueMetrics(
   registry: MetricRegistry,
   namedRegistry: MetricRegistry,
-  sample: { readonly queues: readonly QueueFacts[] },
+  queueSource: { readonly queues: readonly QueueFacts[] },
 ): void {
   namedRegistry.observe("gauge", "quorate_queue_jobs", "Jobs of each work queue, by their state.", () =>
-    sample.queues.flatMap((queue) =>
+    queueSource.queues.flatMap((queue) =>
       JOB_STATES.map((state) => ({ labels: { queue: queue.name, state }, value: queue[state] })),
     ),
   );
@@ -126,18 +126,18 @@ export function registerQueueMetrics(
     "quorate_queue_oldest_job_seconds",
     "How long the oldest job of each work queue has waited for a worker.",
     () =>
-      sample.queues.flatMap(({ name, oldestSeconds: value }) =>
+      queueSource.queues.flatMap(({ name, oldestSeconds: value }) =>
         value === undefined ? [] : { labels: { queue: name }, value },
       ),
   );
   registry.observe("gauge", "quorate_queues_dead_jobs", "Dead jobs of all work queues.", () => [
-    { labels: {}, value: sample.queues.reduce((sum, { dead }) => sum + dead, 0) },
+    { labels: {}, value: queueSource.queues.reduce((sum, { dead }) => sum + dead, 0) },
   ]);
   registry.observe(
     "gauge",
     "quorate_queues_oldest_job_seconds",
     "How long the oldest job of any work queue has waited for a worker.",
-    () => [{ labels: {}, value: maxOf([0, ...sample.queues.map(({ oldestSeconds = 0 }) => oldestSeconds)]) }],
+    () => [{ labels: {}, value: maxOf([0, ...queueSource.queues.map(({ oldestSeconds = 0 }) => oldestSeconds)]) }],
   );
 }
 

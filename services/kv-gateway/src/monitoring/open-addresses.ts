@@ -15,7 +15,7 @@ export function openAddresses(
   return withoutCertificates(urls, settings).filter((url) => !isLocalUrl(url));
 }
 
-/** Returns the addresses where clients need no certificate, local ones too. */
+/** Returns the addresses, including local addresses, at which clients need no certificate. */
 export function withoutCertificates(
   urls: readonly string[],
   { trustedCaFile, clientCertAuth }: Pick<TlsSettings, "trustedCaFile" | "clientCertAuth">,
@@ -24,10 +24,7 @@ export function withoutCertificates(
   return urls.filter((url) => !(needsCertificates && isEncryptedUrl(url)));
 }
 
-/**
- * Warns of open addresses while there are no users. The cluster tells that only after the start, and
- * authentication may be turned off later.
- */
+/** Logs a warning if these addresses, which need no client certificate, are served while authentication is off. The check repeats at each change of users, because the auth state is known only after the start and may change later. */
 export function warnOfOpenAddresses(
   urls: readonly string[],
   { users, logger }: OpenAddressesDependencies,

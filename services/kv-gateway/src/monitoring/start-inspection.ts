@@ -44,7 +44,7 @@ export async function startInspection(
   dependencies: InspectionDependencies,
 ): Promise<RunningInspection> {
   const { gateway, registry, transport, otherCertificates, ownBrokerUrls, queueGroupClients } = dependencies;
-  const security = (): GatewaySecurity => ({
+  const describeSecurity = (): GatewaySecurity => ({
     openAddresses: listOpenAddresses(options, dependencies),
     weaknesses: dependencies.weaknesses ?? [],
     hasAuditLog: options.auditLog !== undefined,
@@ -53,8 +53,8 @@ export async function startInspection(
   });
   const certificates = new Certificates({ ...certificateFilesOf(options), ...otherCertificates }, clock);
   await certificates.read();
-  // With a stable id, the restarted gateway of a member replaces its own status report.
-  const id =
+  // A gateway with a home member gets a stable id, so that after a restart its new status report replaces the old report.
+  const reporterId =
     options.homeMember === ""
       ? randomBytes(8).toString("hex")
       : [
@@ -63,11 +63,11 @@ export async function startInspection(
           options.advertiseClientUrls,
         ].join();
   const reporter = new GatewayReporter(
-    { name: options.name, id, setStatusReportSource: dependencies.setStatusReportSource },
+    { name: options.name, id: reporterId, setStatusReportSource: dependencies.setStatusReportSource },
     gateway,
     certificates,
     () => ({
-      security: security(),
+      security: describeSecurity(),
       process: describeProcess(transport),
       clientUrls: options.listenClientUrls,
       ownBrokerUrls,
@@ -75,9 +75,9 @@ export async function startInspection(
     }),
     clock,
   );
-  const sampler = new UsageSampler(options.prefixDepth, gateway.inspection, clock);
+  const usageSampler = new UsageSampler(options.prefixDepth, gateway.inspection, clock);
   const namedMetrics = new MetricRegistry();
-  registerNamedMetrics(namedMetrics, gateway.activity, sampler);
+  registerNamedMetrics(namedMetrics, gateway.activity, usageSampler);
   gateway.quotaSampler.start();
   registerQuotaMetrics(registry, namedMetrics, gateway.quotaSampler);
   const queueSampler = new QueueSampler(gateway.inspection, clock);
@@ -87,7 +87,7 @@ export async function startInspection(
     namedMetrics,
     [Symbol.dispose]: () => {
       reporter.close();
-      sampler.close();
+      usageSampler.close();
       queueSampler.close();
       gateway.quotaSampler.close();
     },

@@ -5,7 +5,7 @@ import { rangeStreamMethod } from "../api/kv/range-stream-api";
 import type { StreamMethod } from "../call/stream-method";
 import type { Gateway } from "../gateway";
 
-/** How a gateway serves an operation. Each has either `call` or `stream`. */
+/** Selects the gateway method that serves an operation. Each handler has either `call` or `stream`. */
 export interface Handler {
   /** Returns the method for a unary operation. */
   readonly call?: (gateway: Gateway) => ApiMethod;
@@ -51,7 +51,7 @@ export const HANDLERS: Readonly<Record<OperationName, Handler>> = {
   "etcdserverpb.Maintenance/Snapshot": { stream: ({ snapshots }) => snapshots.snapshot },
   "etcdserverpb.Maintenance/MoveLeader": {
     call: ({ membership }) => membership.moveLeader,
-    // A caller over NATS can't choose the gateway of the leader, as etcd demands.
+    // etcd requires this call to be sent to the leader. A NATS caller can't choose its gateway, so over NATS any gateway accepts the call.
     natsCall: ({ membership }) => membership.moveLeaderFromAnywhere,
   },
   "etcdserverpb.Maintenance/Downgrade": { call: ({ maintenance }) => maintenance.downgrade },

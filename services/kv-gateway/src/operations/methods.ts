@@ -12,7 +12,7 @@ import type { StreamMethod } from "../call/stream-method";
 import type { Gateway } from "../gateway";
 import { HANDLERS } from "./handlers";
 
-/** The methods of the API by their gRPC names, `etcdserverpb.KV/Range`. */
+/** The methods of the API, keyed by their gRPC names, such as `etcdserverpb.KV/Range`. */
 export interface ApiMethods {
   readonly unary: Readonly<Record<string, ApiMethod>>;
   readonly streams: Readonly<Record<string, StreamMethod>>;
@@ -25,7 +25,7 @@ export interface ApiMethods {
  */
 export function apiMethods(
   gateway: Gateway,
-  login: Authenticator,
+  authenticator: Authenticator,
   meters: Pick<CallMeters, "createMessageMeter">,
   audit?: RequestAudit,
 ): ApiMethods {
@@ -35,23 +35,23 @@ export function apiMethods(
     const { permission } = OPERATIONS[name];
     const { call, stream } = HANDLERS[name];
     const meter = meters.createMessageMeter(name);
-    const { request } = rpcSchemaOf(name);
+    const { request: requestType } = rpcSchemaOf(name);
     if (call !== undefined) {
-      const rateLimited = gateway.rates.method(name, call(gateway));
-      const checked = checkedMethod(name, permission, rateLimited, login, audit);
-      const method = name === "etcdserverpb.KV/Range" ? refusingProbeAtLearner(checked, gateway) : checked;
+      const rateLimitedMethod = gateway.rates.method(name, call(gateway));
+      const permissionCheckedMethod = checkedMethod(name, permission, rateLimitedMethod, authenticator, audit);
+      const method = name === "etcdserverpb.KV/Range" ? refusingProbeAtLearner(permissionCheckedMethod, gateway) : permissionCheckedMethod;
       unary[name] = countedMethod(
-        gateway.traces.method(name, withFirstChecks(method, request, gateway)),
+        gateway.traces.method(name, withFirstChecks(method, requestType, gateway)),
         meter,
       );
     }
     if (stream !== undefined) {
-      const paced = gateway.streamPacer.stream(name, stream(gateway));
-      const rateLimited = gateway.rates.stream(name, withinMemory(name, paced, gateway.clientMemory));
-      const guarded = guardedStream(permission, rateLimited, login);
-      const audited = audit?.stream(name, guarded) ?? guarded;
+      const pacedMethod = gateway.streamPacer.stream(name, stream(gateway));
+      const rateLimitedMethod = gateway.rates.stream(name, withinMemory(name, pacedMethod, gateway.clientMemory));
+      const permissionCheckedMethod = guardedStream(permission, rateLimitedMethod, authenticator);
+      const auditedMethod = audit?.stream(name, permissionCheckedMethod) ?? permissionCheckedMethod;
       streams[name] = countedStream(
-        gateway.traces.stream(name, streamWithFirstChecks(audited, request, gateway)),
+        gateway.traces.stream(name, streamWithFirstChecks(auditedMethod, requestType, gateway)),
         meter,
       );
     }
@@ -59,14 +59,14 @@ export function apiMethods(
   return { unary, streams };
 }
 
-/** Puts the audit log and the check of the caller in front of a method, in this order. */
+/** Wraps a method with the permission check, and wraps that with the audit log, so that refused calls are audited too. */
 export function checkedMethod(
   name: string,
   permission: Permission,
   method: ApiMethod,
-  login: Authenticator,
+  authenticator: Authenticator,
   audit: RequestAudit | undefined,
 ): ApiMethod {
-  const guarded = guardedMethod(permission, method, login);
-  return audit?.method(name, guarded) ?? guarded;
+  const permissionCheckedMethod = guardedMethod(permission, method, authenticator);
+  return audit?.method(name, permissionCheckedMethod) ?? permissionCheckedMethod;
 }

@@ -32,17 +32,14 @@ export interface BatchDependencies {
   readonly limitReached?: (limit: QueueLimit) => void;
 }
 
-/** A call may fail this much after its deadline, so that close deadlines share a timer. */
-const DEADLINE_SPACING_MS = 10;
+/** A call may be failed up to this long after its deadline, so that calls with similar deadlines can share one timer. */
+const DEADLINE_TOLERANCE_MS = 10;
 /** The minimum retry delay for a refused client. Otherwise the delay is the current queueing time. */
 const RETRY_MS_MIN = 100;
-/**
- * If a batch got a response this recently, the cluster works, and a call that times out in the queue is a
- * case of overload.
- */
+/** If any batch got a response within this time, the cluster is working. A call that times out in the queue is then refused as overload instead of failing with a timeout. */
 const RECENT_RESPONSE_MS = 500;
 
-/** Collects calls for batches, and fails each one at its deadline, whether it waits or is in flight. */
+/** The base class for sending calls to members in batches. It queues the calls, and fails each call at its deadline, whether the call is queued or in flight. */
 export abstract class BatchSender<
   C extends RoutedCall,
   Batch extends { readonly calls: readonly C[] },
@@ -51,22 +48,22 @@ export abstract class BatchSender<
   readonly counters = { batches: 0, calls: 0, failed: 0 };
   protected readonly queue: CallQueue<C>;
   protected readonly inFlight = new Set<Batch>();
-  readonly #deadlines: DeadlineTimer;
+  readonly #deadlineTimer: DeadlineTimer;
   #isSendScheduled = false;
-  #stopping = false;
+  #isStopping = false;
   #lastResponseAt: Instant = -Infinity;
-  /** How long the oldest call of the last batch has waited. */
-  #waitedMs = 0;
+  /** How long the oldest call of the last batch waited in the queue. */
+  #lastQueueWaitMs = 0;
 
   protected constructor(
-    queue: CallQueueOptions,
+    queueOptions: CallQueueOptions,
     protected readonly dependencies: BatchDependencies,
   ) {
-    this.queue = new CallQueue(queue, (call, limit) => this.refuse(call, limit));
-    this.#deadlines = new DeadlineTimer(dependencies.clock, () => this.#failExpired());
+    this.queue = new CallQueue(queueOptions, (call, limit) => this.refuse(call, limit));
+    this.#deadlineTimer = new DeadlineTimer(dependencies.clock, () => this.#failExpired());
   }
 
-  /** True if no call waits for anything. */
+  /** True if no call is queued or in flight. */
   get idle(): boolean {
     return this.queue.size === 0 && this.inFlight.size === 0;
   }
@@ -75,26 +72,23 @@ export abstract class BatchSender<
     return this.queue.isFilling;
   }
 
-  /**
-   * Adds a call. It fails at once if the sender stops, or if the queue is full and its client has the most in
-   * it.
-   */
+  /** Queues a call. The call fails at once if this sender is stopping, or if the queue is full and the call's client has the largest share of the queue. */
   tell(call: C): void {
-    if (this.#stopping) return call.fail(definiteFailure("stopped"));
+    if (this.#isStopping) return call.fail(definiteFailure("stopped"));
     this.queue.push(call);
-    this.#deadlines.fireBy(call.deadline, DEADLINE_SPACING_MS);
+    this.#deadlineTimer.fireBy(call.deadline, DEADLINE_TOLERANCE_MS);
     this.scheduleSend();
   }
 
-  /** Refuses new calls and continues with the others. */
+  /** Refuses new calls from now on. Calls that are already queued or in flight continue. */
   stopIntake(): void {
-    this.#stopping = true;
+    this.#isStopping = true;
   }
 
   /** Fails all calls. */
   close(): void {
     this.stopIntake();
-    this.#deadlines.cancel();
+    this.#deadlineTimer.cancel();
     for (const call of this.queue.takeExpired(Infinity).expired) call.fail(definiteFailure("stopped"));
     for (const batch of [...this.inFlight]) {
       this.inFlight.delete(batch);
@@ -126,7 +120,7 @@ export abstract class BatchSender<
     this.inFlight.add(batch);
   }
 
-  /** Sends a batch once. The member continues the trace of the first sampled call. */
+  /** Sends one attempt of a batch. The trace context of the batch's first sampled call is passed on to the member. */
   protected request(
     { calls }: Batch,
     subject: string,
@@ -139,15 +133,15 @@ export abstract class BatchSender<
     const trace = calls.find((call) => call.traceContext !== undefined)?.traceContext;
     const attempt: Attempt = { sentAt: clock.now(), trace, responseHeaders: undefined };
     for (const call of calls) call.attempt = attempt;
-    this.#waitedMs = attempt.sentAt - calls[0]!.startedAt;
-    const traced = traceHeaders(trace);
+    this.#lastQueueWaitMs = attempt.sentAt - calls[0]!.startedAt;
+    const tracingHeaders = traceHeaders(trace);
     requestPayload(
       transport,
       subject,
       payload,
       {
         timeoutMs: Math.max(1, timeoutMs),
-        headers: headers ? { ...traced, ...headers } : traced,
+        headers: headers ? { ...tracingHeaders, ...headers } : tracingHeaders,
         lasting: true,
       },
       (result) => {
@@ -161,8 +155,8 @@ export abstract class BatchSender<
   protected recordCosts({ calls }: Batch, results: readonly Result[]): void {
     this.#lastResponseAt = this.dependencies.clock.now();
     const headers = calls[0]!.attempt?.responseHeaders;
-    const { apply = 0, read = 0 } = headers === undefined ? {} : readMemberWaits(headers);
-    this.queue.costs.learn(calls, results, apply + read);
+    const { apply: applyMs = 0, read: readMs = 0 } = headers === undefined ? {} : readMemberWaits(headers);
+    this.queue.costs.learn(calls, results, applyMs + readMs);
   }
 
   protected fail(call: C, failure: RequestFailure): void {
@@ -173,26 +167,26 @@ export abstract class BatchSender<
   /** Refuses a call because of overload, and tells its client when to retry. */
   protected refuse(call: C, limit: QueueLimit): void {
     this.dependencies.limitReached?.(limit);
-    this.fail(call, tooManyRequests(Math.max(RETRY_MS_MIN, this.#waitedMs)));
+    this.fail(call, tooManyRequests(Math.max(RETRY_MS_MIN, this.#lastQueueWaitMs)));
   }
 
   #failExpired(): void {
     const now = this.dependencies.clock.now();
-    const waiting = this.queue.takeExpired(now);
-    const isWorking = now - this.#lastResponseAt < RECENT_RESPONSE_MS;
-    for (const call of waiting.expired) {
-      if (isWorking && call.startedAt < this.#lastResponseAt) this.refuse(call, "waiting-requests");
+    const queueExpiry = this.queue.takeExpired(now);
+    const isClusterResponding = now - this.#lastResponseAt < RECENT_RESPONSE_MS;
+    for (const call of queueExpiry.expired) {
+      if (isClusterResponding && call.startedAt < this.#lastResponseAt) this.refuse(call, "waiting-requests");
       else this.fail(call, this.deadlineFailure(call, false));
     }
-    let { next } = waiting;
+    let { next: nextDeadline } = queueExpiry;
     for (const { calls } of this.inFlight) {
       for (const call of calls) {
         if (call.settled) continue;
-        if (call.deadline > now) next = Math.min(next, call.deadline);
+        if (call.deadline > now) nextDeadline = Math.min(nextDeadline, call.deadline);
         else this.fail(call, this.deadlineFailure(call, true));
       }
     }
-    if (next < Infinity) this.#deadlines.fireBy(next, DEADLINE_SPACING_MS);
+    if (nextDeadline < Infinity) this.#deadlineTimer.fireBy(nextDeadline, DEADLINE_TOLERANCE_MS);
   }
 }
 

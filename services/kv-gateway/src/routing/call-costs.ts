@@ -4,88 +4,75 @@ import type { Result } from "@quorate/wire";
 import type { RoutedCall } from "../call/routed-call";
 import { everyRange, prefixHash } from "./key-prefixes";
 
-/**
- * The fixed cost of a request. Costs are in bytes: a request costs about as much as a kilobyte of payload,
- * and each operation of a transaction a quarter of that.
- */
+/** The fixed cost of a request, for sizing batches and for fair queuing. Costs are measured in bytes: the overhead of a request equals about 1 KiB of payload, and each operation of a transaction adds a quarter of that. */
 const CALL_COST = 1024;
 const OPERATION_COST = 256;
 /** The rate at which a member's work time is converted to a cost in bytes. */
 const COST_PER_MS = 64 * 1024;
-/** A call above this cost is bulk work. */
+/** A call with a higher cost than this counts as bulk work, such as a large range or delete. */
 export const BULK_COST = 16 * 1024;
-/** The highest cost of a call. A higher one would keep the next call of its client waiting for too long. */
+/** The upper limit for a call's estimated cost. With a higher cost, the fair queue would delay the client's next call for too long. */
 const COST_MAX = 16 * BATCH_COST.max;
-/** How many costs are remembered, each for one connection and prefix. The oldest is evicted first. */
-const LEARNED_MAX = 4096;
-/**
- * All costs are forgotten after this many calls without bulk work, so that one list doesn't slow down every
- * later call.
- */
+/** The maximum number of learned costs, each for one kind of call, connection and key prefix. The oldest is evicted first. */
+const LEARNED_COSTS_MAX = 4096;
+/** All learned costs are dropped after this many consecutive cheap calls. Otherwise one expensive range would force a cost lookup for every later call. */
 const CHEAP_CALLS_MAX = 20_000;
 
-/**
- * Estimates what a call will cost. Its size doesn't tell how many rows it touches or how large its response
- * is. So it is expected to cost what the last call of its kind, connection and prefix did.
- */
+/** Estimates the cost of a call. The size of a request doesn't show how many keys it touches or how large its response is. So a call is expected to cost as much as the previous call with the same kind, connection and key prefix. */
 export class CallCosts {
-  /**
-   * The learned costs by cost key. It has only those of bulk work, so that other calls usually need no
-   * lookup.
-   */
-  readonly #learned = new Map<string, number>();
-  /** The cost keys of calls with an `assumedCostUnlessCheap` whose last call was cheap. */
+  /** The costs that earlier responses have shown, by `costKeyOf`. Only high costs are stored, so the map is usually empty and needs no lookup. */
+  readonly #learnedCosts = new Map<string, number>();
+  /** The cost keys (see `costKeyOf`) whose last call turned out to be cheap. For these, a call's `assumedCostUnlessCheap` doesn't apply. */
   readonly #cheapKeys = new Set<string>();
-  #cheapCalls = 0;
+  #consecutiveCheapCalls = 0;
 
   estimate(call: RoutedCall): number {
     const cost = call.bytes.length + CALL_COST + countOperations(call.request) * OPERATION_COST;
-    const learned = this.#learned.size === 0 ? 0 : (this.#learned.get(costKeyOf(call)) ?? 0);
-    const minimum =
+    const learnedCost = this.#learnedCosts.size === 0 ? 0 : (this.#learnedCosts.get(costKeyOf(call)) ?? 0);
+    const minimumCost =
       call.assumedCostUnlessCheap > 0 && !this.#cheapKeys.has(costKeyOf(call))
         ? call.assumedCostUnlessCheap
         : 0;
-    return cost + Math.max(learned, minimum, Math.min(call.assumedCost, COST_MAX));
+    return cost + Math.max(learnedCost, minimumCost, Math.min(call.assumedCost, COST_MAX));
   }
 
   /**
-   * Learns from the response to a batch.
+   * Updates the learned costs from the response to a batch.
    *
-   * @param workMs The time in which the member applied or read the batch. The calls with ranges share it.
+   * @param workMs The time that the member spent applying or reading the batch. It is divided among the calls that touch many keys.
    */
   learn(calls: readonly RoutedCall[], results: readonly Result[], workMs: number): void {
-    const ranges = workMs === 0 ? 0 : calls.filter(touchesManyKeys).length;
+    const rangeCallCount = workMs === 0 ? 0 : calls.filter(touchesManyKeys).length;
     for (let index = 0; index < calls.length; index += 1) {
       const call = calls[index]!;
       const result = results[index]!;
-      // Reads report no cost, and no count shows the deleted rows that a range has passed. The member's time
-      // shows both.
-      const estimated =
+      // Members report no cost for reads, and no counter shows how many deleted rows a range had to skip. The member's work time reflects both, so it is converted to a cost.
+      const estimatedCost =
         (result.ok ? result.bytes.length : 0) +
-        (ranges > 0 && touchesManyKeys(call) ? (workMs * COST_PER_MS) / ranges : 0);
-      const cost = Math.max(estimated, (result.cost?.bytes ?? 0) - call.bytes.length);
+        (rangeCallCount > 0 && touchesManyKeys(call) ? (workMs * COST_PER_MS) / rangeCallCount : 0);
+      const cost = Math.max(estimatedCost, (result.cost?.bytes ?? 0) - call.bytes.length);
       if (call.assumedCostUnlessCheap > 0 && result.ok) this.#recordCheapness(costKeyOf(call), cost);
       if (cost > BULK_COST) this.#remember(costKeyOf(call), Math.min(cost, COST_MAX));
-      else if (this.#learned.size > 0) this.#forget(costKeyOf(call));
+      else if (this.#learnedCosts.size > 0) this.#forget(costKeyOf(call));
     }
   }
 
   #recordCheapness(costKey: string, cost: number): void {
-    if (this.#cheapKeys.size >= LEARNED_MAX) this.#cheapKeys.clear();
+    if (this.#cheapKeys.size >= LEARNED_COSTS_MAX) this.#cheapKeys.clear();
     if (cost > BULK_COST) this.#cheapKeys.delete(costKey);
     else this.#cheapKeys.add(costKey);
   }
 
   #forget(costKey: string): void {
-    this.#learned.delete(costKey);
-    this.#cheapCalls += 1;
-    if (this.#cheapCalls > CHEAP_CALLS_MAX) this.#learned.clear();
+    this.#learnedCosts.delete(costKey);
+    this.#consecutiveCheapCalls += 1;
+    if (this.#consecutiveCheapCalls > CHEAP_CALLS_MAX) this.#learnedCosts.clear();
   }
 
   #remember(costKey: string, cost: number): void {
-    this.#cheapCalls = 0;
-    this.#learned.set(costKey, cost);
-    if (this.#learned.size > LEARNED_MAX) this.#learned.delete(this.#learned.keys().next().value!);
+    this.#consecutiveCheapCalls = 0;
+    this.#learnedCosts.set(costKey, cost);
+    if (this.#learnedCosts.size > LEARNED_COSTS_MAX) this.#learnedCosts.delete(this.#learnedCosts.keys().next().value!);
   }
 }
 

@@ -6,27 +6,21 @@ import { CallCosts } from "./call-costs";
 import { FairCallQueue } from "./fair-call-queue";
 
 export interface CallQueueOptions {
-  /**
-   * Calls that may wait. Beyond this number, the client with the largest share of the queue gets "too many
-   * requests".
-   */
+  /** The maximum number of queued calls. Beyond it, the client with the largest share of the queue gets "too many requests". */
   readonly callsMax: number;
-  /**
-   * The bytes of requests that may wait. Beyond them, the client with the largest share of the queue is
-   * refused too.
-   */
+  /** The maximum total size of the queued requests. Beyond it, the client with the largest share of the queue gets "too many requests". */
   readonly bytesMax: number;
-  /** Calls in one batch. */
+  /** The maximum number of calls in one batch. */
   readonly batchCallsMax: number;
-  /** Bytes of requests in one batch. A single larger request makes a batch of its own. */
+  /** The maximum total size of the requests in one batch. A larger request is sent in a batch of its own. */
   readonly batchBytesMax: number;
-  /** Set if the queue holds less while memory is short. */
+  /** If set, the queue has a lower size limit while the process is short of memory. */
   readonly memory?: MemoryPressure | undefined;
 }
 
-/** The queue's limit while memory is short, and the memory that a call takes besides its request. */
-const UNDER_PRESSURE = { bytesMax: 6 * 1024 * 1024, callBytes: 4 * 1024 };
-/** The fraction of its limits above which a queue counts as filling up. */
+/** While memory is short, the queue holds at most `bytesMax`. Each call then counts as its request's size plus an overhead of `callBytes`. */
+const LIMITS_UNDER_PRESSURE = { bytesMax: 6 * 1024 * 1024, callBytes: 4 * 1024 };
+/** A queue counts as filling up when it is above this fraction of its call limit or its byte limit. */
 const FILLING_FRACTION = 1 / 16;
 /** The kinds of calls that free memory, so a shortage never refuses them. */
 const MEMORY_FREEING_KINDS: ReadonlySet<CallKind> = new Set([
@@ -46,14 +40,11 @@ export type QueueLimit = "memory" | "waiting-requests";
 export class CallQueue<C extends RoutedCall> {
   readonly costs = new CallCosts();
   /** Calls of refused batches. They are sent again before all others. */
-  #requeued: C[] = [];
+  #requeuedCalls: C[] = [];
   readonly #fairQueue = new FairCallQueue<C>();
-  /**
-   * The newest calls. They move to `#fairQueue` only if they must wait, so a gateway without a backlog pays
-   * nothing for fairness.
-   */
-  readonly #fresh = new Deque<C>();
-  #bytes = 0;
+  /** The newest calls, in arrival order. They move to `#fairQueue` only if they don't fit into the next batch, so fair queuing costs nothing while there is no backlog. */
+  readonly #newCalls = new Deque<C>();
+  #queuedBytes = 0;
 
   /** @param refuse Called for each call that is rejected or evicted because the queue is full. */
   constructor(
@@ -62,19 +53,19 @@ export class CallQueue<C extends RoutedCall> {
   ) {}
 
   get size(): number {
-    return this.#requeued.length + this.#fairQueue.size + this.#fresh.size;
+    return this.#requeuedCalls.length + this.#fairQueue.size + this.#newCalls.size;
   }
 
-  /** True long before the queue is full. */
+  /** An early warning of overload: true if the queue is above `FILLING_FRACTION` of a limit, or if memory is short. */
   get isFilling(): boolean {
     const { callsMax, bytesMax, memory } = this.options;
-    const fillFraction = Math.max(this.size / callsMax, this.#bytes / bytesMax);
+    const fillFraction = Math.max(this.size / callsMax, this.#queuedBytes / bytesMax);
     return fillFraction > FILLING_FRACTION || memory?.isUnderPressure === true;
   }
 
-  /** The calls of refused batches that wait, in the order in which they were first sent. */
+  /** The calls of refused batches that wait to be sent again, in the order in which they were first sent. */
   get requeued(): readonly C[] {
-    return this.#requeued;
+    return this.#requeuedCalls;
   }
 
   /** The client to which all calls in the fair queue belong, if there is only one. */
@@ -82,24 +73,21 @@ export class CallQueue<C extends RoutedCall> {
     return this.#fairQueue.onlyClient;
   }
 
-  /**
-   * Adds a call. If the queue is full, calls of the largest consumer are evicted, which may be the sender of
-   * this call.
-   */
+  /** Adds a call. If the queue is full, calls of the client with the largest share are evicted. That may be the client of this call. */
   push(call: C): void {
     this.options.memory?.recordAllocation(call.bytes.length);
-    this.#fresh.push(call);
-    this.#bytes += call.bytes.length;
-    // Calls that were accepted before memory got short may stay: no more is evicted than the new call needs.
-    for (let bytesToFree = call.bytes.length + UNDER_PRESSURE.callBytes; bytesToFree > 0;) {
-      const limit = this.#exceededBy(call);
+    this.#newCalls.push(call);
+    this.#queuedBytes += call.bytes.length;
+    // Evict only as many bytes as the new call needs. Calls that were accepted before memory became short may stay, even if the queue is still over its lower limit.
+    for (let bytesToFree = call.bytes.length + LIMITS_UNDER_PRESSURE.callBytes; bytesToFree > 0;) {
+      const limit = this.#findExceededLimit(call);
       if (limit === undefined) return;
-      this.#moveFreshToFairQueue();
-      const largest = this.#fairQueue.takeLargest();
-      if (largest === undefined) return;
-      this.#bytes -= largest.bytes.length;
-      bytesToFree -= largest.bytes.length + UNDER_PRESSURE.callBytes;
-      if (!largest.settled) this.refuse(largest, limit);
+      this.#moveNewCallsToFairQueue();
+      const evictedCall = this.#fairQueue.takeLargest();
+      if (evictedCall === undefined) return;
+      this.#queuedBytes -= evictedCall.bytes.length;
+      bytesToFree -= evictedCall.bytes.length + LIMITS_UNDER_PRESSURE.callBytes;
+      if (!evictedCall.settled) this.refuse(evictedCall, limit);
     }
   }
 
@@ -108,34 +96,34 @@ export class CallQueue<C extends RoutedCall> {
    * were accepted before.
    */
   requeue(calls: readonly C[]): void {
-    for (const call of calls) this.#bytes += call.bytes.length;
-    this.#requeued = [...calls, ...this.#requeued].sort((a, b) => a.sendSequence - b.sendSequence);
+    for (const call of calls) this.#queuedBytes += call.bytes.length;
+    this.#requeuedCalls = [...calls, ...this.#requeuedCalls].sort((a, b) => a.sendSequence - b.sendSequence);
   }
 
-  /** Takes the next batch, without settled calls. It is empty if nothing waits. */
+  /** Removes and returns the calls for the next batch. Calls that have already ended are dropped. The result is empty if no call is waiting. */
   takeBatch(callsMax = this.options.batchCallsMax, costMax: number = BATCH_COST.max): C[] {
-    const remaining = { calls: callsMax, bytes: this.options.batchBytesMax, cost: costMax };
-    if (this.size === this.#fresh.size && this.#freshCallsFit(remaining)) {
-      this.#bytes = 0;
-      return this.#fresh.drain().filter(isPending);
+    const batchCapacity = { calls: callsMax, bytes: this.options.batchBytesMax, cost: costMax };
+    if (this.size === this.#newCalls.size && this.#doNewCallsFit(batchCapacity)) {
+      this.#queuedBytes = 0;
+      return this.#newCalls.drain().filter(isPending);
     }
-    const accepts = (call: C, cost: number): boolean => {
-      const fits = remaining.calls > 0 && call.bytes.length <= remaining.bytes && cost <= remaining.cost;
-      if (!fits && remaining.calls < callsMax) return false;
-      remaining.calls -= 1;
-      remaining.bytes -= call.bytes.length;
-      remaining.cost -= cost;
+    const tryAddToBatch = (call: C, cost: number): boolean => {
+      const fits = batchCapacity.calls > 0 && call.bytes.length <= batchCapacity.bytes && cost <= batchCapacity.cost;
+      if (!fits && batchCapacity.calls < callsMax) return false;
+      batchCapacity.calls -= 1;
+      batchCapacity.bytes -= call.bytes.length;
+      batchCapacity.cost -= cost;
       return true;
     };
-    const firstUnfitting = this.#requeued.findIndex(
-      (call) => !call.settled && !accepts(call, this.costs.estimate(call)),
+    const firstIndexNotFitting = this.#requeuedCalls.findIndex(
+      (call) => !call.settled && !tryAddToBatch(call, this.costs.estimate(call)),
     );
-    const requeued = this.#requeued.splice(0, firstUnfitting < 0 ? Infinity : firstUnfitting);
-    this.#moveFreshToFairQueue();
-    const taken = firstUnfitting < 0 ? requeued.concat(this.#fairQueue.takeWhile(accepts)) : requeued;
-    for (const call of taken) this.#bytes -= call.bytes.length;
-    invariant(this.#bytes >= 0, "a call leaves the queue once");
-    return taken.filter(isPending);
+    const requeued = this.#requeuedCalls.splice(0, firstIndexNotFitting < 0 ? Infinity : firstIndexNotFitting);
+    this.#moveNewCallsToFairQueue();
+    const batchCalls = firstIndexNotFitting < 0 ? requeued.concat(this.#fairQueue.takeWhile(tryAddToBatch)) : requeued;
+    for (const call of batchCalls) this.#queuedBytes -= call.bytes.length;
+    invariant(this.#queuedBytes >= 0, "a call leaves the queue once");
+    return batchCalls.filter(isPending);
   }
 
   /**
@@ -145,42 +133,42 @@ export class CallQueue<C extends RoutedCall> {
    */
   takeExpired(now: Instant): { expired: C[]; next: Instant } {
     const expired: C[] = [];
-    let next = Infinity;
+    let nextDeadline = Infinity;
     const shouldRemove = (call: C): boolean => {
       if (!call.settled && call.deadline > now) {
-        next = Math.min(next, call.deadline);
+        nextDeadline = Math.min(nextDeadline, call.deadline);
         return false;
       }
       if (!call.settled) expired.push(call);
-      this.#bytes -= call.bytes.length;
+      this.#queuedBytes -= call.bytes.length;
       return true;
     };
-    this.#requeued = this.#requeued.filter((call) => !shouldRemove(call));
+    this.#requeuedCalls = this.#requeuedCalls.filter((call) => !shouldRemove(call));
     this.#fairQueue.removeWhere(shouldRemove);
-    for (const call of this.#fresh.drain()) if (!shouldRemove(call)) this.#fresh.push(call);
-    return { expired, next };
+    for (const call of this.#newCalls.drain()) if (!shouldRemove(call)) this.#newCalls.push(call);
+    return { expired, next: nextDeadline };
   }
 
-  #exceededBy(call: C): QueueLimit | undefined {
+  #findExceededLimit(call: C): QueueLimit | undefined {
     const { callsMax, bytesMax, memory } = this.options;
     const { size } = this;
     if (size === 1) return undefined;
-    if (size > callsMax || this.#bytes > bytesMax) return "waiting-requests";
+    if (size > callsMax || this.#queuedBytes > bytesMax) return "waiting-requests";
     if (memory?.isUnderPressure !== true || MEMORY_FREEING_KINDS.has(call.kind)) return undefined;
-    return this.#bytes + size * UNDER_PRESSURE.callBytes > UNDER_PRESSURE.bytesMax ? "memory" : undefined;
+    return this.#queuedBytes + size * LIMITS_UNDER_PRESSURE.callBytes > LIMITS_UNDER_PRESSURE.bytesMax ? "memory" : undefined;
   }
 
-  #freshCallsFit(limits: { readonly calls: number; readonly bytes: number; readonly cost: number }): boolean {
-    const { size } = this.#fresh;
+  #doNewCallsFit(limits: { readonly calls: number; readonly bytes: number; readonly cost: number }): boolean {
+    const { size } = this.#newCalls;
     if (size <= 1) return true;
-    if (size > limits.calls || this.#bytes > limits.bytes) return false;
+    if (size > limits.calls || this.#queuedBytes > limits.bytes) return false;
     let cost = 0;
-    for (const call of this.#fresh) cost += this.costs.estimate(call);
+    for (const call of this.#newCalls) cost += this.costs.estimate(call);
     return cost <= limits.cost;
   }
 
-  #moveFreshToFairQueue(): void {
-    for (const call of this.#fresh.drain()) this.#fairQueue.push(call, this.costs.estimate(call));
+  #moveNewCallsToFairQueue(): void {
+    for (const call of this.#newCalls.drain()) this.#fairQueue.push(call, this.costs.estimate(call));
   }
 }
 

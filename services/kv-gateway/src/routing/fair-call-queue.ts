@@ -9,25 +9,16 @@ import { prefixHash, staysInPrefix } from "./key-prefixes";
 interface QueueEntry<C> {
   readonly arrival: number;
   readonly connectionQueue: ConnectionQueue<C>;
-  /**
-   * Unset when the call has left, so that its bytes are freed while the entry is still in the connection's
-   * queue.
-   */
+  /** The call and its ticket in the fair queue. Cleared when the call is removed, so that its memory is freed even if this entry stays in the connection's queue a little longer. */
   waiting: { readonly call: C; readonly ticket: Ticket<QueueEntry<C>> } | undefined;
 }
 
 /** The waiting calls of one connection. */
 interface ConnectionQueue<C> {
   readonly name: string;
-  /**
-   * The bulk connections of a client are one flow, and its other connections another. The group doesn't
-   * change while calls wait, to keep their order.
-   */
+  /** Whether the connection's first queued call was expensive ("bulk") or cheap ("light"). The fair queue gives each of a client's two groups one share. The group is fixed while the connection has queued calls, to keep their order. */
   readonly group: "bulk" | "light";
-  /**
-   * The service of the first call, else the connection. It doesn't change either, so a new service name for
-   * each call gains nothing.
-   */
+  /** The service name of the connection's first queued call, or the connection's name if that call has none. It is fixed while calls are queued, so a client can't get a larger share by using a new service name for each call. */
   readonly service: string;
   readonly entries: Deque<QueueEntry<C>>;
   /** The writes that must not be reordered with any other call of the connection. */
@@ -35,15 +26,14 @@ interface ConnectionQueue<C> {
 }
 
 /**
- * A fair queue of calls. It is shared by cost among clients, within a client among its services and
- * connections, and within a connection among the prefixes of keys.
+ * A hierarchical fair queue of calls, weighted by cost. Capacity is shared among clients, then among each client's services and connections, and then among each connection's key prefixes.
  *
- * Invariant: two writes of one connection that can touch the same key leave in the order in which they came.
+ * Invariant: two writes of one connection that can touch the same key are dequeued in their arrival order.
  */
 export class FairCallQueue<C extends RoutedCall> {
   readonly #queue = new FairQueue<QueueEntry<C>>();
   readonly #connections = new Map<string, ConnectionQueue<C>>();
-  #arrivals = 0;
+  #nextArrivalNumber = 0;
 
   get size(): number {
     return this.#queue.size;
@@ -61,8 +51,8 @@ export class FairCallQueue<C extends RoutedCall> {
     const connectionQueue = this.#getOrCreateConnection(`${client} ${connection}`, service, cost);
     // Calls without a key, such as compactions, are grouped by their kind.
     const prefix = call.key.length === 0 ? call.kind : prefixHash(call.key, 1);
-    const entry: QueueEntry<C> = { arrival: this.#arrivals++, connectionQueue, waiting: undefined };
-    const path = [
+    const entry: QueueEntry<C> = { arrival: this.#nextArrivalNumber++, connectionQueue, waiting: undefined };
+    const flowPath = [
       client,
       connectionQueue.group,
       connectionQueue.service,
@@ -70,28 +60,28 @@ export class FairCallQueue<C extends RoutedCall> {
       prefix,
       prefixHash(call.key, 2),
     ];
-    entry.waiting = { call, ticket: this.#queue.push(path, entry, cost) };
+    entry.waiting = { call, ticket: this.#queue.push(flowPath, entry, cost) };
     connectionQueue.entries.push(entry);
     if (isBarrier(call)) connectionQueue.barriers.push(entry);
   }
 
   /**
-   * Removes calls in fair order, as long as `accepts` agrees. Settled calls leave without a charge.
+   * Removes calls in fair order, as long as `accepts` returns true. Calls that have already ended are removed without charging their cost to their client.
    *
    * @returns The calls in the order of arrival.
    */
   takeWhile(accepts: (call: C, cost: number) => boolean): C[] {
-    const taken: { readonly call: C; readonly arrival: number }[] = [];
-    for (let entry = this.#next(); entry?.waiting !== undefined; entry = this.#next()) {
+    const takenCalls: { readonly call: C; readonly arrival: number }[] = [];
+    for (let entry = this.#peekNextEntry(); entry?.waiting !== undefined; entry = this.#peekNextEntry()) {
       const { call, ticket } = entry.waiting;
       if (!call.settled) {
         if (!accepts(call, ticket.cost)) break;
         this.#queue.take(ticket);
       }
-      taken.push({ call, arrival: entry.arrival });
+      takenCalls.push({ call, arrival: entry.arrival });
       this.#remove(entry);
     }
-    return taken.sort((a, b) => a.arrival - b.arrival).map(({ call }) => call);
+    return takenCalls.sort((a, b) => a.arrival - b.arrival).map(({ call }) => call);
   }
 
   /**
@@ -109,11 +99,8 @@ export class FairCallQueue<C extends RoutedCall> {
     for (const { item } of this.#queue.tickets()) if (shouldRemove(item.waiting!.call)) this.#remove(item);
   }
 
-  /**
-   * Returns the next entry. If that would pass a barrier of its connection, the connection's oldest call goes
-   * instead.
-   */
-  #next(): QueueEntry<C> | undefined {
+  /** Returns the next entry in fair order. If that entry would overtake a barrier (a write that must not be reordered) of its connection, the connection's oldest entry is returned instead. */
+  #peekNextEntry(): QueueEntry<C> | undefined {
     const entry = this.#queue.next?.item;
     const barrier = entry?.connectionQueue.barriers.peek();
     return barrier !== undefined && barrier.arrival <= entry!.arrival
@@ -140,7 +127,7 @@ export class FairCallQueue<C extends RoutedCall> {
   }
 }
 
-/** True for a write whose result may depend on writes to other prefixes, or theirs on it. */
+/** True for a write that must keep its order relative to all other calls of its connection, because it may affect or depend on keys outside its own prefix. */
 function isBarrier({ isWrite, request, key, isIndependent }: RoutedCall): boolean {
   return isWrite && !isIndependent && (request === undefined || !staysInPrefix(request, key));
 }

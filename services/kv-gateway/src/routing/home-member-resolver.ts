@@ -7,7 +7,7 @@ import { NODE_TIMEOUT_MS } from "./node-queries";
 import type { Routing } from "./routing";
 
 export interface HomeMemberResolverOptions {
-  /** The name or id of the home member. A value such as `a1` can be both, and then the id wins. */
+  /** The name or hexadecimal id of the gateway's home member (the member whose id and status it reports). A value such as `a1` could be either, and is then tried as an id first. */
   readonly homeMember: string;
   readonly listenClientUrls: readonly string[];
   readonly advertiseClientUrls: readonly string[];
@@ -15,7 +15,7 @@ export interface HomeMemberResolverOptions {
 
 /** The default of a gateway's `--listen-client-urls` and `--advertise-client-urls`. */
 export const DEFAULT_CLIENT_URL = "http://127.0.0.1:2379";
-const CHECK_MS = 1000;
+const POLL_INTERVAL_MS = 1000;
 
 /** Parses `--home-member` as a member id. Returns `undefined` if it can only be a name. */
 export function parseHomeMemberId(value: string): MemberId | undefined {
@@ -23,21 +23,19 @@ export function parseHomeMemberId(value: string): MemberId | undefined {
 }
 
 /**
- * Keeps the home member of a separate gateway up to date. A raft-node that heals gets a new id, but keeps its
- * name and its client URLs. If no member matches, the gateway has no home member and responds for the whole
- * cluster until one does.
+ * Keeps track of a standalone gateway's home member: the member whose id and status the gateway reports. A raft-node that rejoins after losing its data gets a new id, but keeps its name and its client URLs. If no member matches, the gateway has no home member and reports on the whole cluster until a member matches.
  *
- * A member that is only down stays the home member, so that monitoring notices it by Status.
+ * A member that is merely down stays the home member, so that monitoring notices its failure through `Status`.
  */
 export class HomeMemberResolver implements Disposable {
   readonly #timer: Timer;
-  readonly #leaderChanges: Subscription;
-  /** The configured name, or that of the member with the configured id. */
-  #name: string;
+  readonly #leaderChangeSubscription: Subscription;
+  /** The member name to look for: the configured name, or the name of the member with the configured id. */
+  #homeMemberName: string;
   #firstHomeMember: MemberId | undefined;
-  #hasLogged = false;
-  #appliedIndex = 0;
-  #roundRobin = 0;
+  #hasLoggedResult = false;
+  #lastAppliedIndex = 0;
+  #roundRobinIndex = 0;
 
   constructor(
     private readonly options: HomeMemberResolverOptions,
@@ -45,70 +43,69 @@ export class HomeMemberResolver implements Disposable {
     clock: Clock,
     private readonly logger: Pick<Logger, "info" | "warn">,
   ) {
-    this.#name = options.homeMember;
-    this.#timer = setAlignedInterval(clock, CHECK_MS, () => this.#poll());
-    this.#leaderChanges = routing.tracker.onChange(() => this.#poll());
+    this.#homeMemberName = options.homeMember;
+    this.#timer = setAlignedInterval(clock, POLL_INTERVAL_MS, () => this.#poll());
+    this.#leaderChangeSubscription = routing.tracker.onChange(() => this.#poll());
     this.#poll();
   }
 
   [Symbol.dispose](): void {
     this.#timer.cancel();
-    this.#leaderChanges.unsubscribe();
+    this.#leaderChangeSubscription.unsubscribe();
   }
 
   #poll(): void {
     const { directory, queries, tracker } = this.routing;
     const { knownMembers } = directory;
-    this.#roundRobin += 1;
-    const target = tracker.leader?.member ?? knownMembers[this.#roundRobin % knownMembers.length];
+    this.#roundRobinIndex += 1;
+    const target = tracker.leader?.member ?? knownMembers[this.#roundRobinIndex % knownMembers.length];
     if (target === undefined) return;
     queries.status(target, NODE_TIMEOUT_MS, (status) => {
-      if (status !== undefined && status.members.length > 0) this.#learn(status);
+      if (status !== undefined && status.members.length > 0) this.#updateHomeMember(status);
     });
   }
 
-  #learn({ members, memberId, leader, appliedIndex }: NodeStatus): void {
+  #updateHomeMember({ members, memberId, leader, appliedIndex }: NodeStatus): void {
     const { directory, tracker } = this.routing;
     const isFromLeader = memberId === leader;
-    // A member that lags must not bring back an old id, nor take away a member that it doesn't know yet.
-    if (!isFromLeader && appliedIndex < this.#appliedIndex) return;
-    this.#appliedIndex = appliedIndex;
-    const listed = this.#find(members);
-    // After a failover, the members of the lost site are listed as standbys, although they may never run in
-    // the new cluster.
-    const isLost = listed?.isStandby === true && ![...tracker.members].includes(listed.id);
-    const home = isLost ? undefined : listed;
-    if (home === undefined && !isFromLeader) return;
-    if (home?.id === directory.homeMember && this.#hasLogged) return;
-    this.#hasLogged = true;
-    this.#firstHomeMember ??= home?.id;
-    directory.homeMember = home?.id;
-    directory.isHomeReplaced = home?.id !== this.#firstHomeMember;
-    if (home !== undefined)
-      return this.logger.info("found the home member", { member: home.name, homeMember: home.id });
+    // Ignore the member list of a lagging follower. It could bring back an old id, or lack a member that was added recently.
+    if (!isFromLeader && appliedIndex < this.#lastAppliedIndex) return;
+    this.#lastAppliedIndex = appliedIndex;
+    const matchingMember = this.#findMatchingMember(members);
+    // After a site failover, the members of the lost site are still listed as standbys, although they may never run again. Ignore such a member unless it has sent a leader notice.
+    const isInLostSite = matchingMember?.isStandby === true && ![...tracker.members].includes(matchingMember.id);
+    const homeMember = isInLostSite ? undefined : matchingMember;
+    if (homeMember === undefined && !isFromLeader) return;
+    if (homeMember?.id === directory.homeMember && this.#hasLoggedResult) return;
+    this.#hasLoggedResult = true;
+    this.#firstHomeMember ??= homeMember?.id;
+    directory.homeMember = homeMember?.id;
+    directory.isHomeReplaced = homeMember?.id !== this.#firstHomeMember;
+    if (homeMember !== undefined)
+      return this.logger.info("found the home member", { member: homeMember.name, homeMember: homeMember.id });
     this.logger.warn("the home member is missing from the cluster: Status describes the leader meanwhile", {
       homeMember: this.options.homeMember,
       remedy: "If it is gone for good or has a new id, give --home-member the name of a member.",
     });
   }
 
-  #find(members: readonly NodeMember[]): NodeMember | undefined {
+  #findMatchingMember(members: readonly NodeMember[]): NodeMember | undefined {
     const { homeMember, listenClientUrls, advertiseClientUrls } = this.options;
-    const byId = members.find(({ id }) => id === parseHomeMemberId(homeMember));
+    const memberWithId = members.find(({ id }) => id === parseHomeMemberId(homeMember));
     // A member has no name before its first start.
-    if (byId !== undefined && byId.name !== "") this.#name = byId.name;
-    // The default is the address of another gateway on this machine, unless this one listens on that port.
+    if (memberWithId !== undefined && memberWithId.name !== "") this.#homeMemberName = memberWithId.name;
+    // Match by the default advertised URL only if this gateway listens on the default port. Otherwise that URL belongs to another gateway on this machine.
     const hasDefaultPort = listenClientUrls.some((url) =>
       url.endsWith(`:${new URL(DEFAULT_CLIENT_URL).port}`),
     );
-    const advertised = advertiseClientUrls.filter((url) => url !== DEFAULT_CLIENT_URL || hasDefaultPort);
-    const withUrl = (urls: readonly string[]): NodeMember | undefined =>
+    const advertisedUrls = advertiseClientUrls.filter((url) => url !== DEFAULT_CLIENT_URL || hasDefaultPort);
+    const findMemberByUrl = (urls: readonly string[]): NodeMember | undefined =>
       this.#pickUnambiguous(members.filter(({ clientUrls }) => clientUrls.some((url) => urls.includes(url))));
     return (
-      byId ??
-      this.#pickUnambiguous(members.filter(({ name }) => name === this.#name)) ??
-      withUrl(advertised) ??
-      withUrl(listenClientUrls)
+      memberWithId ??
+      this.#pickUnambiguous(members.filter(({ name }) => name === this.#homeMemberName)) ??
+      findMemberByUrl(advertisedUrls) ??
+      findMemberByUrl(listenClientUrls)
     );
   }
 

@@ -5,13 +5,9 @@ import { NODE_TIMEOUT_MS, type NodeQueries } from "./node-queries";
 
 const POLL_INTERVAL_MS = 500;
 
-/**
- * Reports whether this gateway reaches the leader. The tracker can't: a gateway that is cut off from all
- * members receives no notice, and so keeps the leader that it knew. An idle gateway must know it too, or
- * clients would move there and lose their writes.
- */
+/** Reports whether this gateway can reach the leader. `LeaderTracker` can't tell: a gateway that is cut off from all members gets no leader notices, and so keeps the last leader that it knew. Even an idle gateway must notice the loss, or clients would switch to it and their writes would fail. */
 export class LeaderContact {
-  readonly #changes: Subscription;
+  readonly #leaderChangeSubscription: Subscription;
   #timer: Timer | undefined;
   #unansweredSince: Instant | undefined;
 
@@ -20,7 +16,7 @@ export class LeaderContact {
     private readonly queries: Pick<NodeQueries, "status">,
     private readonly clock: Clock,
   ) {
-    this.#changes = tracker.onChange(() => (this.#unansweredSince = undefined));
+    this.#leaderChangeSubscription = tracker.onChange(() => (this.#unansweredSince = undefined));
   }
 
   get isLost(): boolean {
@@ -28,24 +24,21 @@ export class LeaderContact {
     return this.tracker.leader === undefined || now - (this.#unansweredSince ?? now) >= NODE_TIMEOUT_MS;
   }
 
-  /**
-   * Starts to poll the leader. A gateway in a member's process needn't, because it gets the notices of its
-   * own raft-node.
-   */
+  /** Starts to poll the leader. A gateway inside a member's process needn't poll, because it always gets the leader notices of its own raft-node. */
   start(): void {
     this.#timer ??= setAlignedInterval(this.clock, POLL_INTERVAL_MS, () => this.#poll());
   }
 
   close(): void {
     this.#timer?.cancel();
-    this.#changes.unsubscribe();
+    this.#leaderChangeSubscription.unsubscribe();
   }
 
   #poll(): void {
     const { leader } = this.tracker;
     if (leader === undefined) return;
     this.#unansweredSince ??= this.clock.now();
-    // On a slow link, a late response counts too.
+    // The timeout is long so that a late response over a slow link still counts as contact.
     this.queries.status(leader.member, 4 * NODE_TIMEOUT_MS, (status) => {
       if (status?.leader !== undefined) this.#unansweredSince = undefined;
     });

@@ -13,17 +13,17 @@ import type { MemberId } from "./leader-view";
 import { decodeBatchResults } from "./node-result";
 import type { TimeoutCause } from "./timeout-cause";
 
-/** The limit for pending requests. They are rare, and one more is refused. */
-const REQUESTS_MAX = 64;
-/** The time for a leader to answer a repeatable request. */
+/** The maximum number of pending membership requests. Such requests are rare, and any further request is refused. */
+const PENDING_REQUESTS_MAX = 64;
+/** The timeout for one attempt of a request that is safe to repeat. */
 const ATTEMPT_TIMEOUT_MS = 2000;
 /** The delay before a refused request is sent again. */
 const RETRY_DELAY_MS = 100;
 
-/** The limits of a request. */
+/** The deadline of a membership request, and optionally the leader that must handle it. */
 export interface RequestLimits {
   readonly deadline: Instant;
-  /** Sends the request only to this member, and only while it leads. */
+  /** If set, the request is sent only to this member, and fails if this member is not the leader. */
   readonly requiredLeader?: MemberId;
 }
 
@@ -34,31 +34,28 @@ export type RequestOutcome =
 
 interface PendingRequest extends RequestLimits {
   readonly payload: Uint8Array;
-  /** True for a change: it has an id, so the cluster ignores a repeated one. */
+  /** True if the request is safe to send again. A membership change is, because it has an id by which the cluster ignores duplicates. */
   readonly repeatable: boolean;
   readonly startedAt: Instant;
   readonly done: (outcome: RequestOutcome) => void;
-  /**
-   * True after an attempt without a response. The request may take effect then, even if a later attempt
-   * fails.
-   */
+  /** True once an attempt has got no response. That attempt may have taken effect, even if a later attempt fails. */
   mayHaveTakenEffect: boolean;
-  /** The failure that explains the last refusal. */
+  /** The failure code to report at the deadline, if a refusal by the leader explains the delay. */
   lastRefusal: FailureCode | undefined;
   retryTimer: Timer | undefined;
 }
 
 /**
- * Sends requests about the membership to the leader, one in each message.
+ * Sends membership requests to the leader, without batching.
  *
  * Invariants:
  * - A refused request is sent again. A request without a response is sent again only if it is repeatable.
- * - After an attempt without a response, a failure is never definite.
+ * - After an attempt without a response, every failure is reported with an unknown outcome.
  */
 export class LeaderRequests {
-  readonly #pending = new Set<PendingRequest>();
-  readonly #target: LeaderTarget;
-  #closed = false;
+  readonly #pendingRequests = new Set<PendingRequest>();
+  readonly #leaderTarget: LeaderTarget;
+  #isClosed = false;
 
   constructor(
     private readonly transport: Transport,
@@ -67,11 +64,11 @@ export class LeaderRequests {
     tracker: LeaderTracker,
     private readonly timeoutCause: TimeoutCause,
   ) {
-    this.#target = new LeaderTarget(tracker);
+    this.#leaderTarget = new LeaderTarget(tracker);
   }
 
   get idle(): boolean {
-    return this.#pending.size === 0;
+    return this.#pendingRequests.size === 0;
   }
 
   /**
@@ -84,8 +81,8 @@ export class LeaderRequests {
     limits: RequestLimits,
     done: (outcome: RequestOutcome) => void,
   ): void {
-    const refusalCode = this.#closed ? "stopped" : "too-many-requests";
-    if (this.#closed || this.#pending.size >= REQUESTS_MAX)
+    const refusalCode = this.#isClosed ? "stopped" : "too-many-requests";
+    if (this.#isClosed || this.#pendingRequests.size >= PENDING_REQUESTS_MAX)
       return done({ kind: "failed", failure: definiteFailure(refusalCode) });
     const request: PendingRequest = {
       ...limits,
@@ -97,20 +94,20 @@ export class LeaderRequests {
       lastRefusal: undefined,
       retryTimer: undefined,
     };
-    this.#pending.add(request);
+    this.#pendingRequests.add(request);
     this.#attempt(request);
   }
 
   /** Fails all pending requests. */
   close(): void {
-    this.#closed = true;
-    for (const request of this.#pending) this.#fail(request, unknownOutcome("stopped"));
+    this.#isClosed = true;
+    for (const request of this.#pendingRequests) this.#fail(request, unknownOutcome("stopped"));
   }
 
   #attempt(request: PendingRequest): void {
     const { transport, subjects, clock, timeoutCause } = this;
     const remainingMs = request.deadline - clock.now();
-    const leader = this.#target.choose();
+    const leader = this.#leaderTarget.choose();
     if (request.requiredLeader !== undefined && leader !== request.requiredLeader)
       return this.#fail(request, definiteFailure("not-leader"));
     if (remainingMs <= 0) {
@@ -125,7 +122,7 @@ export class LeaderRequests {
       request.repeatable ? Math.min(remainingMs, ATTEMPT_TIMEOUT_MS) : remainingMs,
     );
     transport.request(subjects.node(leader, "membership"), request.payload, { timeoutMs }, (result) => {
-      if (this.#pending.has(request)) this.#onResult(request, leader, result);
+      if (this.#pendingRequests.has(request)) this.#onResult(request, leader, result);
     });
   }
 
@@ -134,7 +131,7 @@ export class LeaderRequests {
       case "answer":
         return this.#onResponse(request, leader, result.payload);
       case "no-responders":
-        this.#target.failed(leader, { kind: "absent" });
+        this.#leaderTarget.failed(leader, { kind: "absent" });
         return this.#retryLater(request);
       case "not-sent":
         return this.#retryLater(request);
@@ -148,7 +145,7 @@ export class LeaderRequests {
     if (response === undefined) return this.#onNoResponse(request);
     if (response.kind === "refused") {
       const { refusal } = response;
-      this.#target.failed(leader, { kind: "refused", refusal });
+      this.#leaderTarget.failed(leader, { kind: "refused", refusal });
       if (refusal.reason === "malformed")
         return this.#fail(request, definiteFailure("internal", "the leader could not read the order"));
       if (refusal.reason === "not-leader" && request.requiredLeader !== undefined)
@@ -159,7 +156,7 @@ export class LeaderRequests {
     const [result] = response.results;
     if (!result!.ok)
       return this.#fail(request, definiteFailure(result!.failure.code, result!.failure.detail));
-    this.#pending.delete(request);
+    this.#pendingRequests.delete(request);
     request.done({ kind: "ok", bytes: result!.bytes, responder: leader });
   }
 
@@ -175,7 +172,7 @@ export class LeaderRequests {
   }
 
   #fail(request: PendingRequest, failure: RequestFailure): void {
-    this.#pending.delete(request);
+    this.#pendingRequests.delete(request);
     request.retryTimer?.cancel();
     request.done({
       kind: "failed",

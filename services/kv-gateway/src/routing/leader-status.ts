@@ -5,10 +5,7 @@ import { type NodeQueries, NODE_TIMEOUT_MS } from "./node-queries";
 
 type StatusCallback = (status: NodeStatus | undefined) => void;
 
-/**
- * Finds the status of the leader. Right after an election the gateway may not know the new leader, and a
- * follower may not know it either. So a follower's status is only used if no candidate leads.
- */
+/** Gets the leader's status. Right after an election, neither the gateway nor a follower may know the new leader. So all candidate members are queried if needed, and a follower's status is used only if none of them is the leader. */
 export class LeaderStatus {
   constructor(
     private readonly queries: NodeQueries,
@@ -22,48 +19,45 @@ export class LeaderStatus {
    * @param done Called once, with `undefined` if no candidate responded before `deadline`.
    */
   find(candidates: readonly MemberId[], deadline: number, done: StatusCallback): void {
-    const [member, ...others] = candidates;
+    const [member, ...remainingCandidates] = candidates;
     const remainingMs = deadline - this.clock.now();
     if (member === undefined || remainingMs <= 0) return done(undefined);
     this.queries.status(member, Math.min(remainingMs, NODE_TIMEOUT_MS), (status) => {
-      if (status === undefined) this.find(others, deadline, done);
-      else if (leads(status)) done(status);
-      else this.#queryAll(others, status, deadline, done);
+      if (status === undefined) this.find(remainingCandidates, deadline, done);
+      else if (isLeader(status)) done(status);
+      else this.#queryAll(remainingCandidates, status, deadline, done);
     });
   }
 
-  /**
-   * Queries all members, and passes on the status of the first one that leads, or else the one with the
-   * highest term.
-   */
+  /** Queries all members in parallel. `done` gets the status of the first member that reports being the leader, or else the status with the highest term. */
   #queryAll(
     members: readonly MemberId[],
     knownStatus: NodeStatus,
     deadline: number,
     done: StatusCallback,
   ): void {
-    // Half of the time, so that the caller still gets the known status if a member hangs.
+    // Use only half of the remaining time, so that the caller still gets `knownStatus` before its deadline if a member hangs.
     const timeoutMs = Math.min(Math.floor((deadline - this.clock.now()) / 2), NODE_TIMEOUT_MS);
     if (members.length === 0 || timeoutMs <= 0) return done(knownStatus);
-    let newest = knownStatus;
+    let newestStatus = knownStatus;
     let pendingCount = members.length;
     for (const member of members) {
       this.queries.status(member, timeoutMs, (status) => {
         if (pendingCount === 0) return;
         pendingCount -= 1;
-        if (status !== undefined && isNewer(status, newest)) newest = status;
-        if (leads(newest)) pendingCount = 0;
-        if (pendingCount === 0) done(newest);
+        if (status !== undefined && isNewer(status, newestStatus)) newestStatus = status;
+        if (isLeader(newestStatus)) pendingCount = 0;
+        if (pendingCount === 0) done(newestStatus);
       });
     }
   }
 }
 
-function leads({ leader, memberId }: NodeStatus): boolean {
+function isLeader({ leader, memberId }: NodeStatus): boolean {
   return leader === memberId;
 }
 
-/** The term counts first, because a leader of an earlier term may not know that it was replaced. */
+/** Whether `status` is more authoritative than `other`. The term is compared first, because a leader of an earlier term may not know that it was deposed. */
 function isNewer(status: NodeStatus, other: NodeStatus): boolean {
-  return status.term > other.term || (status.term === other.term && leads(status));
+  return status.term > other.term || (status.term === other.term && isLeader(status));
 }

@@ -11,51 +11,42 @@ import {
 import { LeaderView, type LeaderTerm, type LeaderReport, type MemberId } from "./leader-view";
 
 export interface KnownLeader extends LeaderTerm {
-  /** The time at which this gateway first learned of it. */
+  /** The time at which this gateway first learned of this leader. */
   readonly since: Instant;
 }
 
 /** The space in the store, as the leader has last reported it. */
 export interface ReportedSpace extends StoreCapacity {
-  /** The time at which the leader reported it. */
+  /** The time at which the gateway received this report from the leader. */
   readonly since: Instant;
 }
 
-/** The time in which a node must name the leader again after a follower has lost it. */
-const CONFIRM_MS = 1000;
-/**
- * How long a notice that the leader has no memory for more leases stays valid. The leader repeats it twice a
- * second.
- */
+/** After a follower reports that it has lost the leader, some node must confirm that leader within this time. Otherwise the gateway stops treating it as the leader. */
+const LEADER_CONFIRM_TIMEOUT_MS = 1000;
+/** When the leader reports that it has no memory for more leases, the gateway refuses new leases for this long. The leader repeats the report twice a second while it applies. */
 const FULL_OF_LEASES_MS = 5000;
 
-/**
- * Tracks the leader by the notices on `q.<cluster>.leader`. Nodes publish one when their view changes, and
- * when somebody requests it with an empty message.
- */
+/** Tracks the current leader from the leader notices on the NATS subject `q.<cluster>.leader`. A node publishes a notice when its view of the leader changes, and when it is asked with an empty message on that subject. */
 export class LeaderTracker {
-  /** The cluster's lineage, from the last notice of a leader. */
+  /** The cluster's lineage (its identity and the clusters that it replaces), from the leader's last notice. */
   lineage: LeaderNotice["lineage"];
-  readonly #view = new LeaderView();
-  readonly #listeners = new Set<() => void>();
+  readonly #leaderView = new LeaderView();
+  readonly #changeListeners = new Set<() => void>();
   readonly #lossListeners = new Set<() => void>();
-  readonly #subscription: Subscription;
+  readonly #noticeSubscription: Subscription;
   readonly #statusSubscription: Subscription;
   readonly #startedAt: Instant;
   #leader: KnownLeader | undefined;
   #lastKnownLeader: KnownLeader | undefined;
   #storeSpace: ReportedSpace | undefined;
   #fullOfLeasesUntil = -Infinity;
-  #checkedLowerTermAt = -Infinity;
+  #lastLowerTermCheckAt = -Infinity;
   #pollTimer: Timer | undefined;
   #confirmTimer: Timer | undefined;
   #lossTimer: Timer | undefined;
-  /**
-   * After how long without a leader it counts as lost, from the last notice. Only the nodes know whether they
-   * have a witness.
-   */
+  /** How long the cluster may be without a leader before the leader counts as lost, as given in the last notice. The nodes supply this value because it depends on whether they use a witness (an external tie-breaker). */
   #reportedLostAfterMs = 0;
-  #closed = false;
+  #isClosed = false;
 
   constructor(
     /** The interval of requests to the nodes while no leader is known, in milliseconds. */
@@ -68,12 +59,12 @@ export class LeaderTracker {
     private readonly electionTimeoutMs = 1000,
   ) {
     this.#startedAt = clock.now();
-    this.#subscription = transport.subscribe(subjects.leader, ({ payload }) => this.#onNotice(payload));
+    this.#noticeSubscription = transport.subscribe(subjects.leader, ({ payload }) => this.#onNotice(payload));
     // Notices may have been missed while the connection was down.
     this.#statusSubscription = transport.onStatus((status) => {
       if (status === "connected") this.#requestNotices();
     });
-    this.#awaitLoss(this.#startedAt);
+    this.#scheduleLossNotification(this.#startedAt);
     this.#requestNotices();
   }
 
@@ -82,10 +73,7 @@ export class LeaderTracker {
     return this.#leader;
   }
 
-  /**
-   * Whether callers that require a leader are refused now. After a start they wait for the first election
-   * instead, because etcd opens its port only after it, and its clients give up a watch that is refused.
-   */
+  /** Whether calls that require a leader are refused now. Right after the gateway's start, such calls wait for the first election instead. etcd opens its client port only after that election, so etcd's clients don't expect a refusal then, and give up a refused watch. */
   get isLeaderMissing(): boolean {
     if (this.#leader !== undefined) return false;
     return this.#lastKnownLeader !== undefined || this.clock.now() - this.#startedAt >= this.firstElectionMs;
@@ -96,7 +84,7 @@ export class LeaderTracker {
     return this.#lastKnownLeader;
   }
 
-  /** The free space in the store, if the last leader compacts in the mode "space". */
+  /** The store's free space as the leader last reported it. It is reported only in the compaction mode "space". */
   get storeSpace(): ReportedSpace | undefined {
     return this.#storeSpace;
   }
@@ -106,15 +94,15 @@ export class LeaderTracker {
     return this.clock.now() < this.#fullOfLeasesUntil;
   }
 
-  /** All members that ever sent a notice, in the order of their first one. */
+  /** All members that have sent a leader notice, in the order of their first notice. */
   get members(): Iterable<MemberId> {
-    return this.#view.members;
+    return this.#leaderView.members;
   }
 
   /** Calls `listener` after each change of the leader or its term. */
   onChange(listener: () => void): Subscription {
-    this.#listeners.add(listener);
-    return { unsubscribe: () => void this.#listeners.delete(listener) };
+    this.#changeListeners.add(listener);
+    return { unsubscribe: () => void this.#changeListeners.delete(listener) };
   }
 
   /**
@@ -126,37 +114,34 @@ export class LeaderTracker {
     return { unsubscribe: () => void this.#lossListeners.delete(listener) };
   }
 
-  /** Adds a node's report about the leader that came outside a notice, such as in a refusal. */
+  /** Records which leader a node knows. The report may come from a leader notice, or from another message such as a refusal. */
   learn(report: LeaderReport): void {
-    const followed = this.#view.follows(report.sender);
-    if (this.#view.learn(report)) return this.#changed();
+    const wasFollowingLeader = this.#leaderView.follows(report.sender);
+    if (this.#leaderView.learn(report)) return this.#onLeaderChanged();
     const leader = this.#leader;
     if (leader === undefined) return;
     if (report.leader === leader.member && report.term === leader.term) this.#confirmTimer?.cancel();
-    else if (followed && !this.#view.follows(report.sender)) this.#confirm(leader);
+    else if (wasFollowingLeader && !this.#leaderView.follows(report.sender)) this.#requireConfirmation(leader);
     else if (report.sender === leader.member && report.term < leader.term) this.#checkLowerTerm(leader);
   }
 
-  /**
-   * Called when the leader doesn't respond. Ignores it until a node names it again. Polls the nodes if no
-   * other leader is known.
-   */
+  /** Marks the leader as suspected, because it doesn't respond. The gateway ignores that leader until a node reports it again, and polls the nodes if no other leader is known. */
   suspect(leader: LeaderTerm): void {
-    if (this.#view.suspect(leader)) this.#changed();
+    if (this.#leaderView.suspect(leader)) this.#onLeaderChanged();
   }
 
   close(): void {
-    this.#closed = true;
+    this.#isClosed = true;
     this.#pollTimer?.cancel();
     this.#confirmTimer?.cancel();
     this.#lossTimer?.cancel();
-    this.#subscription.unsubscribe();
+    this.#noticeSubscription.unsubscribe();
     this.#statusSubscription.unsubscribe();
-    this.#listeners.clear();
+    this.#changeListeners.clear();
   }
 
   #onNotice(payload: Uint8Array): void {
-    if (payload.length === 0) return; // a request of another gateway
+    if (payload.length === 0) return; // an empty message is a gateway's request for notices
     const notice = tryDecode(decodeLeaderNotice, payload);
     if (notice === undefined) return;
     this.#reportedLostAfterMs = notice.leaderLostAfterMs;
@@ -168,60 +153,54 @@ export class LeaderTracker {
     this.#storeSpace = notice.room && { ...notice.room, since: this.clock.now() };
   }
 
-  /**
-   * Suspects the leader unless a node names it again soon. A killed leader sends no last notice, and without
-   * a quorum no later term begins, so only the lack of a response shows that it is gone.
-   */
-  #confirm(leader: LeaderTerm): void {
+  /** Asks the nodes for leader notices, and suspects the leader unless a node confirms it soon. A killed leader sends no final notice, and without a quorum no later term begins. So only the missing confirmation shows that the leader is gone. */
+  #requireConfirmation(leader: LeaderTerm): void {
     this.#confirmTimer?.cancel();
-    this.#confirmTimer = this.clock.setTimer(CONFIRM_MS, () => this.suspect(leader));
+    this.#confirmTimer = this.clock.setTimer(LEADER_CONFIRM_TIMEOUT_MS, () => this.suspect(leader));
     this.#requestNotices();
   }
 
-  /**
-   * Handles a lower term from the leader itself. Either the notice is late, or the leader's disk was rolled
-   * back. In that case it responds to each request with that term again.
-   */
+  /** Handles a report in which the leader itself has a lower term than the gateway knows. Either the notice was delayed, or the leader's disk was rolled back. Asking again tells which: a rolled-back leader keeps responding with the lower term. */
   #checkLowerTerm(leader: LeaderTerm): void {
     const now = this.clock.now();
-    if (now - this.#checkedLowerTermAt < 2 * CONFIRM_MS) return;
-    this.#checkedLowerTermAt = now;
-    this.#confirm(leader);
+    if (now - this.#lastLowerTermCheckAt < 2 * LEADER_CONFIRM_TIMEOUT_MS) return;
+    this.#lastLowerTermCheckAt = now;
+    this.#requireConfirmation(leader);
   }
 
-  #changed(): void {
+  #onLeaderChanged(): void {
     this.#confirmTimer?.cancel();
-    this.#leader = this.#withSince(this.#view.leader);
+    this.#leader = this.#toKnownLeader(this.#leaderView.leader);
     this.#lossTimer?.cancel();
-    if (this.#leader === undefined && !this.#closed) this.#awaitLoss(this.clock.now());
+    if (this.#leader === undefined && !this.#isClosed) this.#scheduleLossNotification(this.clock.now());
     if (this.#leader === undefined) this.#requestNotices();
     else this.#lastKnownLeader = this.#leader;
-    for (const listener of [...this.#listeners]) listener();
+    for (const listener of [...this.#changeListeners]) listener();
   }
 
-  #awaitLoss(since: Instant): void {
-    const afterMs = Math.max(leaderLostAfterMs(this.electionTimeoutMs, false), this.#reportedLostAfterMs);
-    const remainingMs = since + afterMs - this.clock.now();
-    if (remainingMs > 0) this.#lossTimer = this.clock.setTimer(remainingMs, () => this.#awaitLoss(since));
+  #scheduleLossNotification(leaderlessSince: Instant): void {
+    const lossTimeoutMs = Math.max(leaderLostAfterMs(this.electionTimeoutMs, false), this.#reportedLostAfterMs);
+    const remainingMs = leaderlessSince + lossTimeoutMs - this.clock.now();
+    if (remainingMs > 0) this.#lossTimer = this.clock.setTimer(remainingMs, () => this.#scheduleLossNotification(leaderlessSince));
     else for (const listener of [...this.#lossListeners]) listener();
   }
 
-  #withSince(leader: LeaderTerm | undefined): KnownLeader | undefined {
+  #toKnownLeader(leader: LeaderTerm | undefined): KnownLeader | undefined {
     const lastKnown = this.#lastKnownLeader;
     if (leader === undefined) return undefined;
-    // A leader that was suspected and then confirmed was not elected again.
+    // A leader that was suspected and then confirmed in the same term is not a new leader, so it keeps its original `since` time.
     const isSameLeader = lastKnown?.member === leader.member && lastKnown.term === leader.term;
     return isSameLeader ? lastKnown : { ...leader, since: this.clock.now() };
   }
 
   #requestNotices(): void {
-    if (this.#closed) return;
+    if (this.#isClosed) return;
     this.transport.publish(this.subjects.leader, EMPTY_BYTES);
     if (this.#leader !== undefined) return;
     this.#pollTimer?.cancel();
     this.#pollTimer = this.clock.setTimer(this.pollIntervalMs, () => {
       if (this.#leader !== undefined) return;
-      if (this.#view.expireReports()) this.#changed();
+      if (this.#leaderView.expireReports()) this.#onLeaderChanged();
       else this.#requestNotices();
     });
   }

@@ -3,7 +3,7 @@ import { isStaleNotice, type LeaderNotice } from "@quorate/wire";
 export type MemberId = LeaderNotice["sender"];
 export type Term = LeaderNotice["term"];
 
-/** The leader that one node knows. */
+/** One node's report of its term and of the leader that it knows. */
 export type LeaderReport = Pick<LeaderNotice, "sender" | "term" | "leader">;
 
 /** A leader and the term in which it leads. */
@@ -12,15 +12,13 @@ export interface LeaderTerm {
   readonly term: Term;
 }
 
-/** A node's report is discarded after this many requests to which it has not responded. */
-const UNANSWERED_MAX = 10;
+/** A node's leader report is discarded after the node has ignored this many requests for a new notice. */
+const UNANSWERED_REQUESTS_MAX = 10;
 
 /**
- * Finds the leader from the views of all nodes.
+ * Determines the current leader from the reports of all nodes.
  *
- * It is the leader named for the highest term, unless a node has seen a later term without a leader (during
- * an election), or the named node itself says that it doesn't lead. A wrong result only costs a refusal: a
- * proposal names its term, and a node accepts it only if it leads that term.
+ * The result is the leader that is reported for the highest term. There is no leader if a node has seen a later term without a leader (during an election), or if the reported leader itself says that it doesn't lead. A wrong result only causes a refused proposal, because a proposal names its term and a node accepts it only as the leader of that term.
  */
 export class LeaderView {
   readonly #reports = new Map<MemberId, LeaderReport & { unanswered: number }>();
@@ -30,12 +28,12 @@ export class LeaderView {
     return this.#leader;
   }
 
-  /** All members whose view is known. */
+  /** All members that have reported their view of the leader. */
   get members(): Iterable<MemberId> {
     return this.#reports.keys();
   }
 
-  /** Returns whether the node's last view named the leader. */
+  /** Returns whether this member's last report named the current leader. */
   follows(member: MemberId): boolean {
     return this.#leader !== undefined && this.#reports.get(member)?.leader === this.#leader.member;
   }
@@ -45,52 +43,49 @@ export class LeaderView {
     if (isStaleNotice(report, this.#reports.get(report.sender))) return false;
     const { sender, term, leader } = report;
     this.#reports.set(sender, { sender, term, leader, unanswered: 0 });
-    return this.#update();
+    return this.#updateLeader();
   }
 
-  /** Drops the reports that name an unresponsive leader. Only a new notice can name it again. */
-  suspect(suspect: LeaderTerm): boolean {
+  /** Clears an unresponsive leader from all reports, so that only a new notice can name that leader again. Returns whether the current leader changed. */
+  suspect(suspectedLeader: LeaderTerm): boolean {
     for (const report of [...this.#reports.values()]) {
-      if (report.leader === suspect.member && report.term <= suspect.term) {
+      if (report.leader === suspectedLeader.member && report.term <= suspectedLeader.term) {
         this.#reports.set(report.sender, { ...report, leader: undefined });
       }
     }
-    return this.#update();
+    return this.#updateLeader();
   }
 
-  /**
-   * Counts a request for notices, and drops the reports that are not renewed. After disks were rolled back,
-   * the term of a node that is gone may be above every term that the cluster reaches.
-   */
+  /** Called for each request for leader notices. Discards the report of any node that has ignored too many requests, and returns whether the leader changed. Old reports must expire, because after a disk rollback a departed node's term may be higher than any term that the cluster will reach. */
   expireReports(): boolean {
-    for (const [sender, belief] of this.#reports) {
-      belief.unanswered += 1;
-      if (belief.unanswered > UNANSWERED_MAX)
+    for (const [sender, report] of this.#reports) {
+      report.unanswered += 1;
+      if (report.unanswered > UNANSWERED_REQUESTS_MAX)
         this.#reports.set(sender, { sender, term: 0 as Term, leader: undefined, unanswered: 0 });
     }
-    return this.#update();
+    return this.#updateLeader();
   }
 
-  #update(): boolean {
-    const before = this.#leader;
+  #updateLeader(): boolean {
+    const previousLeader = this.#leader;
     this.#leader = this.#findLeader();
-    return before?.member !== this.#leader?.member || before?.term !== this.#leader?.term;
+    return previousLeader?.member !== this.#leader?.member || previousLeader?.term !== this.#leader?.term;
   }
 
   #findLeader(): LeaderTerm | undefined {
-    let newest: LeaderTerm | undefined;
+    let newestLeader: LeaderTerm | undefined;
     let highestTerm = 0;
     for (const { term, leader } of this.#reports.values()) {
       highestTerm = Math.max(highestTerm, term);
-      if (leader !== undefined && (newest === undefined || term > newest.term))
-        newest = { member: leader, term };
+      if (leader !== undefined && (newestLeader === undefined || term > newestLeader.term))
+        newestLeader = { member: leader, term };
     }
-    if (newest === undefined || newest.term < highestTerm) return undefined;
-    const leadersReport = this.#reports.get(newest.member);
-    const steppedDown =
+    if (newestLeader === undefined || newestLeader.term < highestTerm) return undefined;
+    const leadersReport = this.#reports.get(newestLeader.member);
+    const hasSteppedDown =
       leadersReport !== undefined &&
-      leadersReport.term >= newest.term &&
-      leadersReport.leader !== newest.member;
-    return steppedDown ? undefined : newest;
+      leadersReport.term >= newestLeader.term &&
+      leadersReport.leader !== newestLeader.member;
+    return hasSteppedDown ? undefined : newestLeader;
   }
 }

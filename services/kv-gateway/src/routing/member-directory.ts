@@ -8,26 +8,19 @@ const REFRESH_MS = 5000;
 /** The refresh interval until the first response. */
 const INITIAL_REFRESH_MS = 200;
 
-/**
- * The members of the cluster, as reported by the nodes. Until the first response, all members that sent a
- * notice about the leader count as voters. The list may be out of date, so callers must try another member if
- * one doesn't answer.
- */
+/** The gateway's cached list of the cluster's members, as reported by the nodes. Until a node has responded, all members that have sent a leader notice count as voters. The list may be out of date, so callers must try another member if a member doesn't respond. */
 export class MemberDirectory {
-  /** True if the home member has taken the place of an earlier one while this gateway ran. */
+  /** True if the gateway's home member has changed since the gateway started, for example because its raft-node rejoined with a new id. */
   isHomeReplaced = false;
   #voters: readonly MemberId[] = [];
   #learners: readonly MemberId[] = [];
   #standbys: readonly MemberId[] = [];
-  #roundRobin = 0;
+  #roundRobinIndex = 0;
   #timer: Timer | undefined;
-  #closed = false;
+  #isClosed = false;
 
   constructor(
-    /**
-     * The member that this gateway represents, if any. It is tried first. `HomeMemberResolver` changes it, so
-     * keep no copy.
-     */
+    /** The gateway's home member, if it has one: the member whose id and status the gateway reports, and which it tries first. `HomeMemberResolver` may change this field, so callers must not cache it. */
     public homeMember: MemberId | undefined,
     private readonly queries: NodeQueries,
     private readonly tracker: LeaderTracker,
@@ -66,35 +59,32 @@ export class MemberDirectory {
     return this.#standbys.includes(member);
   }
 
-  /**
-   * The listed members and all that have sent a notice, because the list may come from a member that lags.
-   */
+  /** The members in the cached list, plus all members that have sent a leader notice. The cached list alone may be incomplete, because it may come from a lagging member. */
   get knownMembers(): readonly MemberId[] {
     return [...new Set([...this.all, ...this.#noticeSenders()])];
   }
 
   close(): void {
-    this.#closed = true;
+    this.#isClosed = true;
     this.#timer?.cancel();
   }
 
   #refresh(): void {
     const hasList = this.#voters.length > 0;
-    // Ask another node each time, so that one with an old view can't keep the list old. Include nodes that
-    // aren't in the list, since all of its members may have been replaced.
+    // Ask a different node each time, so that one node with a stale view can't keep the list stale. Also ask nodes that aren't in the list, because all listed members may have been replaced.
     const candidates = this.knownMembers;
-    const target = candidates[this.#roundRobin % Math.max(1, candidates.length)] ?? this.homeMember;
-    this.#roundRobin += 1;
+    const target = candidates[this.#roundRobinIndex % Math.max(1, candidates.length)] ?? this.homeMember;
+    this.#roundRobinIndex += 1;
     this.#timer = setAlignedTimer(this.clock, hasList ? REFRESH_MS : INITIAL_REFRESH_MS, () =>
       this.#refresh(),
     );
     if (target === undefined) return;
     this.queries.status(target, NODE_TIMEOUT_MS, (status) => {
-      if (this.#closed || status === undefined || status.members.length === 0) return;
-      const lists: ByRole<MemberId[]> = { voter: [], learner: [] };
-      for (const { id, role } of status.members) lists[role].push(id);
-      this.#voters = lists.voter;
-      this.#learners = lists.learner;
+      if (this.#isClosed || status === undefined || status.members.length === 0) return;
+      const idsByRole: ByRole<MemberId[]> = { voter: [], learner: [] };
+      for (const { id, role } of status.members) idsByRole[role].push(id);
+      this.#voters = idsByRole.voter;
+      this.#learners = idsByRole.learner;
       this.#standbys = status.members.filter(({ isStandby }) => isStandby).map(({ id }) => id);
     });
   }

@@ -3,11 +3,7 @@ import { decodeHeaderRevision } from "@quorate/protocol";
 import type { SeenRevision } from "@quorate/watch";
 import { decodeCompactRequest } from "@quorate/wire";
 
-/**
- * The newest revision that a client of this gateway may have seen. A member of etcd responds only from its
- * own state, so its revisions never fall. A gateway has responses from several members and from a fan-out,
- * and any of them may lag behind another. So it requires at least this revision from each.
- */
+/** Tracks the newest revision that a client of this gateway may have seen. An etcd member responds only from its own state, so its revisions never go backwards. A gateway passes on responses from several members and from a fan-out, any of which may lag. So the gateway requires at least this revision from each of them. */
 export class NewestRevision implements SeenRevision {
   #revision = 0 as Revision;
   #clientVisibleRevision = 0 as Revision;
@@ -17,10 +13,7 @@ export class NewestRevision implements SeenRevision {
     return this.#revision;
   }
 
-  /**
-   * The newest revision that was sent to a client. It leaves out what the gateway has read for itself,
-   * perhaps at another member, which must not hide the lag of its own member.
-   */
+  /** The newest revision that was sent to a client. Revisions from the gateway's internal reads are excluded. These may come from another member, and would hide the lag of the gateway's own member. */
   get clientVisibleRevision(): Revision {
     return this.#clientVisibleRevision;
   }
@@ -39,7 +32,7 @@ export class NewestRevision implements SeenRevision {
     if (revision > this.#compactRevision) this.#compactRevision = revision;
   }
 
-  /** Records a revision that a client is about to get, or with `isHidden` one that only the gateway sees. */
+  /** Records a revision from a response. `isHidden` is true if the response is for the gateway itself and no client sees it. */
   record(revision: number, isHidden = false): void {
     if (!isHidden && revision > this.#clientVisibleRevision)
       this.#clientVisibleRevision = revision as Revision;
@@ -51,7 +44,7 @@ export class NewestRevision implements SeenRevision {
     results: readonly ({ readonly ok: true; readonly bytes: Uint8Array } | { readonly ok: false })[],
     areHidden = false,
   ): void {
-    // The last response that has a revision has the highest one.
+    // Revisions rise within a batch, so search from the end for the last response that has a revision.
     for (let index = results.length - 1; index >= 0; index -= 1) {
       const result = results[index]!;
       const revision = result.ok ? decodeHeaderRevision(result.bytes) : 0;

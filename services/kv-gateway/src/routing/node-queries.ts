@@ -40,7 +40,7 @@ export class NodeQueries {
     private readonly subjects: Subjects,
   ) {}
 
-  /** Reads the node's status. `undefined`: it didn't answer within `timeoutMs`. */
+  /** Reads a node's status. `done` gets `undefined` if the node didn't respond within `timeoutMs`. */
   status(member: MemberId, timeoutMs: number, done: (status: NodeStatus | undefined) => void): void {
     const subject = this.subjects.node(member, "status");
     requestPayload(this.transport, subject, STATUS_QUERY, { timeoutMs }, (result) => {
@@ -87,31 +87,25 @@ export class NodeQueries {
     );
   }
 
-  /**
-   * Returns the leases that expired after the log entry `after`. `undefined`: there are none, or the node
-   * didn't answer.
-   */
+  /** Reads the leases that expired after the log index `afterIndex`. `done` gets `undefined` if there are none, or if the node didn't respond. */
   expiredLeases(
     member: MemberId,
-    after: number,
+    afterIndex: number,
     timeoutMs: number,
     done: (expired: ExpiredLeaseList | undefined) => void,
   ): void {
-    this.#query(member, { kind: "expired-leases", after }, decodeExpiredLeases, timeoutMs, done);
+    this.#query(member, { kind: "expired-leases", after: afterIndex }, decodeExpiredLeases, timeoutMs, done);
   }
 
   /**
    * Waits until the node has applied everything that the cluster acknowledged before this call. This is a
    * linearizable read without keys.
    */
-  readBarrier(member: MemberId, timeoutMs: number, done: (confirmed: boolean) => void): void {
+  readBarrier(member: MemberId, timeoutMs: number, done: (isConfirmed: boolean) => void): void {
     this.#sendEmptyRead(member, { serializable: false }, timeoutMs, done);
   }
 
-  /**
-   * Waits until the node has applied `revision`, which another node has applied. It needs a quorum only if it
-   * hasn't yet.
-   */
+  /** Waits until the node has applied `revision`, which another node is known to have applied. A quorum is needed only if this node is still behind that revision. */
   waitForRevision(
     member: MemberId,
     revision: number,

@@ -5,32 +5,25 @@ import { PartFetcher, type PartFetcherOptions } from "../call/part-fetcher";
 import type { RoutedCall } from "../call/routed-call";
 import type { BatchDependencies } from "./batch-sender";
 
-/**
- * A response up to this size is copied even if its memory never changes. The copy shares a write to the
- * socket with other responses.
- */
+/** A response up to this size is copied even if its buffer is immutable. The copy lets several small responses share one write to the socket. */
 const COPIED_BYTES_MAX = 32 * 1024;
 
-/**
- * Decodes a node's response to a batch of `count` calls. `undefined`: it is invalid or has another number of
- * results.
- */
+/** Decodes a node's response to a batch of `count` calls. Returns `undefined` if the response is invalid or doesn't have exactly `count` results. */
 export function decodeBatchResults(payload: Uint8Array, count: number): NodeResponse | undefined {
   const response = tryDecode(decodeNodeResponse, payload);
   return response?.kind === "results" && response.results.length !== count ? undefined : response;
 }
 
 /**
- * Settles a call with the result of its execution. The response isn't decoded.
+ * Completes a call with the result that a member returned. The etcd response inside the result isn't decoded.
  *
- * @param source The member that keeps the rest of a large response, and the failure to report if that rest is
- *   lost.
- * @param isImmutable True if the memory of the result never changes.
+ * @param partSource For a multi-part response: the member that holds the remaining parts, and the failure to report if they are lost.
+ * @param isImmutable True if the result's buffer never changes.
  */
 export function settleFromResult(
   call: RoutedCall,
   result: Result,
-  source: Omit<PartFetcherOptions, "id">,
+  partSource: Omit<PartFetcherOptions, "id">,
   { transport, subjects, clock }: BatchDependencies,
   isImmutable = false,
 ): void {
@@ -38,7 +31,7 @@ export function settleFromResult(
   if (result.ok && result.large !== undefined)
     call.succeedInParts(
       result.bytes,
-      new PartFetcher({ ...source, id: result.large }, transport, subjects, clock),
+      new PartFetcher({ ...partSource, id: result.large }, transport, subjects, clock),
     );
   else if (result.ok)
     call.succeed(result.bytes, result.next, isImmutable && result.bytes.length > COPIED_BYTES_MAX);
@@ -48,7 +41,7 @@ export function settleFromResult(
     call.fail({
       ...definiteFailure(code, detail),
       ...(quota && { quota }),
-      unknownOutcome: mayHaveTakenEffect(result.failure) && source.lostFailure.unknownOutcome,
+      unknownOutcome: mayHaveTakenEffect(result.failure) && partSource.lostFailure.unknownOutcome,
     });
   }
 }

@@ -57,25 +57,19 @@ import { type BatchDependencies, BatchSender, latestDeadline } from "./batch-sen
 import { markUnsafeToResend } from "./write-order";
 import { WriteFencing } from "./write-fencing";
 
-/**
- * The message for a proposal that the leader refuses as "malformed". It also does so for a command that its
- * cluster version lacks.
- */
-const UNREADABLE_PROPOSAL =
+/** The error message for a proposal that the leader refuses as "malformed". The leader also gives that refusal for a command that the cluster version doesn't support yet. */
+const UNREADABLE_PROPOSAL_MESSAGE =
   "the leader could not read the proposal. If an upgrade is under way, start and upgrade all members, then try again";
 
 export interface ProposerOptions {
-  /** Identifies this gateway. New at each start. */
+  /** The id of this gateway, which is new at each start. */
   readonly gateway: bigint;
-  /** Batches in flight to one leader. Above it, new calls collect in the next batch. */
+  /** The maximum number of batches in flight to one leader. At the limit, new calls wait for the next batch. */
   readonly batchesInFlightMax: number;
   readonly queue: CallQueueOptions;
-  /**
-   * The time for a deposed leader to answer after the next one was elected, in milliseconds. It ends early if
-   * the process of the old leader is gone, or hangs.
-   */
+  /** How long a deposed leader may still take to respond after a new leader was elected, in milliseconds. The wait ends early if the old leader's process is gone or hangs. */
   readonly deposedGraceMs: number;
-  /** The delay between a refusal and the next attempt. A new leader ends it. */
+  /** The backoff between a refused batch and the next attempt. It is cut short when a new leader is known. */
   readonly backOff: BackOffOptions;
 }
 
@@ -84,12 +78,12 @@ export interface ProposerDependencies extends BatchDependencies {
   readonly timeoutCause: TimeoutCause;
 }
 
-interface Batch {
+interface WriteBatch {
   readonly calls: readonly WriteCall[];
   readonly leader: LeaderTerm;
   readonly sentAt: Instant;
   readonly stamps: readonly StampedCommands[] | undefined;
-  /** When another batch was refused while this one was in flight. This one will probably be refused too. */
+  /** The time at which another batch was refused while this batch was in flight. This batch will then probably be refused too. */
   suspectedAt: Instant | undefined;
 }
 
@@ -98,34 +92,30 @@ interface Batch {
  * calls keep their order when they are sent again. A former leader that still runs refuses sooner.
  */
 const REFUSAL_WAIT_MS_MAX = 250;
-/**
- * The time after which a batch may count as lost. A route between brokers that breaks for a moment loses
- * batches, which would then block all writes until their deadlines. So one more batch is sent as a probe
- * after this long without any. If it gets a response, the older ones no longer count towards the limit.
- */
+/** The time after which a batch without a response may be considered lost. A brief outage of a route between brokers loses batches, which would then fill the in-flight limit and block all writes until their deadlines. So if no batch could be sent for this long, one extra batch is sent as a probe. If the probe gets a response, the older batches no longer count towards the limit. */
 const LOST_BATCH_MS = 1000;
 
-/** The queue of writes, and the batches of them that are in flight. */
-export class Proposer extends BatchSender<WriteCall, Batch> {
+/** Queues the gateway's writes, sends them to the leader in batches, and tracks the batches in flight. */
+export class Proposer extends BatchSender<WriteCall, WriteBatch> {
   readonly #backOff: BackOff;
-  readonly #stamps = new WriteFencing();
+  readonly #writeFencing = new WriteFencing();
 
   readonly #retryTimer: DeadlineTimer;
-  readonly #deposedTimer: DeadlineTimer;
-  readonly #refusalTimer: DeadlineTimer;
+  readonly #deposedLeaderTimer: DeadlineTimer;
+  readonly #refusalWaitTimer: DeadlineTimer;
   readonly #probeTimer: DeadlineTimer;
-  readonly #leaderChange: Subscription;
+  readonly #leaderChangeSubscription: Subscription;
   /** The leader that refused the last batch. It gets no batch before `#retryTimer` expires. */
-  #refusedBy: LeaderTerm | undefined;
+  #refusingLeader: LeaderTerm | undefined;
   /** A leader that restarted during its term. It gets no more batches for that term. */
   #restartedLeader: LeaderTerm | undefined;
 
-  #sequence = 0;
+  #lastBatchSequence = 0;
   #lastSendSequence = 0;
-  /** When the last batch was sent. The next field has that time for the last batch that got results. */
+  /** The time at which the last batch was sent. `#lastCompletedSentAt` is the send time of the newest batch that has got its results. */
   #lastSentAt: Instant = -Infinity;
   #lastCompletedSentAt: Instant = -Infinity;
-  /** The limit that the leader has set for batches, if any. */
+  /** The maximum cost of a batch, if the leader has set such a limit in its last response. */
   #batchCostMax: number | undefined;
 
   constructor(
@@ -136,11 +126,11 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     const { clock, tracker } = dependencies;
 
     this.#backOff = new BackOff(options.backOff);
-    this.#retryTimer = new DeadlineTimer(clock, () => this.#tryAgain());
-    this.#deposedTimer = new DeadlineTimer(clock, () => this.#giveUpDeposed());
-    this.#refusalTimer = new DeadlineTimer(clock, () => this.scheduleSend());
+    this.#retryTimer = new DeadlineTimer(clock, () => this.#endBackOff());
+    this.#deposedLeaderTimer = new DeadlineTimer(clock, () => this.#failDeposedLeaderBatches());
+    this.#refusalWaitTimer = new DeadlineTimer(clock, () => this.scheduleSend());
     this.#probeTimer = new DeadlineTimer(clock, () => this.scheduleSend());
-    this.#leaderChange = tracker.onChange(() => this.#leaderChanged());
+    this.#leaderChangeSubscription = tracker.onChange(() => this.#leaderChanged());
   }
 
   /** The number of calls in the queue or in flight. */
@@ -150,10 +140,10 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     return calls;
   }
 
-  /** The epoch that the writes of the client library must have, if a leader is known. */
+  /** The current write epoch, or `undefined` if no leader is known. The client library must send this epoch with its writes, and the epoch changes with each leader term. */
   get epoch(): string | undefined {
     const { leader } = this.dependencies.tracker;
-    return leader && this.#stamps.epochOfTerm(leader.term);
+    return leader && this.#writeFencing.epochOfTerm(leader.term);
   }
 
   override tell(call: WriteCall): void {
@@ -162,10 +152,10 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   }
 
   override close(): void {
-    this.#leaderChange.unsubscribe();
+    this.#leaderChangeSubscription.unsubscribe();
     this.#retryTimer.cancel();
-    this.#deposedTimer.cancel();
-    this.#refusalTimer.cancel();
+    this.#deposedLeaderTimer.cancel();
+    this.#refusalWaitTimer.cancel();
     this.#probeTimer.cancel();
     super.close();
   }
@@ -180,22 +170,21 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     if (leader === undefined || isSameLeader(leader, this.#restartedLeader)) return;
     const now = this.dependencies.clock.now();
     for (const batch of this.inFlight) {
-      const since = batch.suspectedAt ?? (isSameLeader(batch.leader, leader) ? -Infinity : batch.sentAt);
-      if (since + REFUSAL_WAIT_MS_MAX > now) return this.#refusalTimer.fireBy(since + REFUSAL_WAIT_MS_MAX);
+      const suspectedSince = batch.suspectedAt ?? (isSameLeader(batch.leader, leader) ? -Infinity : batch.sentAt);
+      if (suspectedSince + REFUSAL_WAIT_MS_MAX > now) return this.#refusalWaitTimer.fireBy(suspectedSince + REFUSAL_WAIT_MS_MAX);
     }
-    // `#refusedBy` can change in the loop, because a transport may report "not sent" before `request`
-    // returns.
-    while (!isSameLeader(leader, this.#refusedBy) && this.queue.size > 0) {
+    // Check `#refusingLeader` in every iteration. A transport may report "not sent" synchronously, which sets that field inside `#send`.
+    while (!isSameLeader(leader, this.#refusingLeader) && this.queue.size > 0) {
       const probeAt = this.#lastSentAt + LOST_BATCH_MS;
       const isFull = this.#countInFlightTo(leader, now) >= this.options.batchesInFlightMax;
       if (isFull && now < probeAt) return this.#probeTimer.fireBy(probeAt, 1);
-      const taken = this.queue.takeBatch(undefined, this.#batchCostMax);
-      if (taken.length === 0) return;
-      // Calls that were sent before come first in a batch.
-      if (taken[0]!.sendSequence > 0)
-        for (const batch of this.inFlight) markUnsafeToResend(taken, batch.calls);
-      const epoch = this.#stamps.epochOfTerm(leader.term);
-      const calls = taken.filter((call) => this.#checkBeforeSend(call, epoch));
+      const dequeuedCalls = this.queue.takeBatch(undefined, this.#batchCostMax);
+      if (dequeuedCalls.length === 0) return;
+      // Resent calls come first in a batch, so checking the first call is enough. A resent call must not overtake a later write to the same key that is already in flight.
+      if (dequeuedCalls[0]!.sendSequence > 0)
+        for (const batch of this.inFlight) markUnsafeToResend(dequeuedCalls, batch.calls);
+      const epoch = this.#writeFencing.epochOfTerm(leader.term);
+      const calls = dequeuedCalls.filter((call) => this.#checkBeforeSend(call, epoch));
       if (calls.length > 0) this.#send(calls, leader, now);
     }
   }
@@ -211,35 +200,32 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     return refusal === undefined;
   }
 
-  /**
-   * Called when a batch has or may have taken effect. Marks the earlier calls without a response that must
-   * not be sent again after it.
-   */
-  #markEarlierWrites({ calls }: Batch): void {
+  /** Called when a batch has taken effect or may have. Marks the earlier, still unanswered writes that conflict with the batch, because resending them now would reverse the order of writes. */
+  #markEarlierWritesUnsafeToResend({ calls }: WriteBatch): void {
     const { requeued } = this.queue;
     if (requeued.length > 0) markUnsafeToResend(requeued, calls);
-    for (const other of this.inFlight)
-      if (other.calls[0]!.sendSequence < calls.at(-1)!.sendSequence) markUnsafeToResend(other.calls, calls);
+    for (const otherBatch of this.inFlight)
+      if (otherBatch.calls[0]!.sendSequence < calls.at(-1)!.sendSequence) markUnsafeToResend(otherBatch.calls, calls);
   }
 
   #send(calls: readonly WriteCall[], leader: LeaderTerm, now: Instant): void {
     const { subjects, clock } = this.dependencies;
     invariant(calls.every(isUnsent), "a write is sent again only after a definite refusal");
-    this.#sequence += 1;
-    const stamps = this.#stamps.stampsForProposal(calls, this.#sequence);
-    const batch: Batch = { calls, leader, sentAt: now, stamps, suspectedAt: undefined };
+    this.#lastBatchSequence += 1;
+    const stamps = this.#writeFencing.stampsForProposal(calls, this.#lastBatchSequence);
+    const batch: WriteBatch = { calls, leader, sentAt: now, stamps, suspectedAt: undefined };
     this.#lastSentAt = batch.sentAt;
     this.begin(batch);
     const subject = subjects.node(batch.leader.member, "propose");
     const payload = PROPOSALS.pack({
       expectedTerm: batch.leader.term,
       gateway: this.options.gateway,
-      sequence: this.#sequence,
+      sequence: this.#lastBatchSequence,
       answerAs: this.dependencies.answerAs(),
       leavesUnread: batch.calls.some(isInFullClientBatch),
       traces: collectTraces(batch.calls),
       stamps,
-      commands: batch.calls, // their kinds, bytes and callers never change
+      commands: batch.calls, // safe to share without a copy: the calls' kinds, bytes and callers never change
     });
     const timeoutMs = latestDeadline(batch.calls) - clock.now();
     const { queue } = this;
@@ -248,14 +234,14 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.request(batch, subject, payload, timeoutMs, (result) => this.#onResult(batch, result), headers);
   }
 
-  #onResult(batch: Batch, result: RequestResult): void {
-    if (!this.inFlight.delete(batch)) return; // it has failed already
+  #onResult(batch: WriteBatch, result: RequestResult): void {
+    if (!this.inFlight.delete(batch)) return; // the batch has already been failed
     switch (result.kind) {
       case "answer": {
         this.#batchCostMax = readBatchCost(result.headers);
-        const stale = readStaleCommands(result.headers);
-        const admitted = stale === undefined ? batch : this.#refuseStale(batch, stale);
-        if (admitted.calls.length > 0) this.#settle(admitted, result.payload);
+        const staleCommands = readStaleCommands(result.headers);
+        const acceptedBatch = staleCommands === undefined ? batch : this.#refuseStale(batch, staleCommands);
+        if (acceptedBatch.calls.length > 0) this.#settle(acceptedBatch, result.payload);
         break;
       }
       case "no-responders":
@@ -266,7 +252,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
         this.#requeue(batch);
         break;
       case "no-answer":
-        this.#failUnknown(batch, result.why === "timeout" ? undefined : "timeout-connection-lost");
+        this.#failWithUnknownOutcome(batch, result.why === "timeout" ? undefined : "timeout-connection-lost");
         break;
       default:
         assertNever(result);
@@ -274,76 +260,73 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.scheduleSend();
   }
 
-  /** Fails the calls that the leader has left out as stale, and returns the batch of the others. */
-  #refuseStale(batch: Batch, stale: StaleCommands): Batch {
+  /** Fails the calls that the leader skipped because their write sequence was stale. Returns the batch with the remaining calls. */
+  #refuseStale(batch: WriteBatch, staleCommands: StaleCommands): WriteBatch {
     const { term } = batch.leader;
-    this.#stamps.setEpoch(term, stale.generation);
-    const failure = staleWrite(this.#stamps.epochOfTerm(term));
-    const isStale = stalePositionFilter(batch.stamps!, stale);
+    this.#writeFencing.setEpoch(term, staleCommands.generation);
+    const failure = staleWrite(this.#writeFencing.epochOfTerm(term));
+    const isStale = stalePositionFilter(batch.stamps!, staleCommands);
     for (const [index, call] of batch.calls.entries()) if (isStale(index)) call.fail(failure);
     return { ...batch, calls: batch.calls.filter((_, index) => !isStale(index)) };
   }
 
-  #settle(batch: Batch, payload: Uint8Array): void {
+  #settle(batch: WriteBatch, payload: Uint8Array): void {
     const response = decodeBatchResults(payload, batch.calls.length);
-    // The leader answered, so it may have carried out the batch.
-    if (response === undefined) return this.#failUnknown(batch, undefined);
-    if (response.kind === "refused") return this.#refused(batch, response.refusal);
+    // The response can't be decoded. But the leader did respond, so it may have executed the batch.
+    if (response === undefined) return this.#failWithUnknownOutcome(batch, undefined);
+    if (response.kind === "refused") return this.#onRefused(batch, response.refusal);
     invariant(response.results.length === batch.calls.length, "each write gets its own result");
     this.#backOff.reset();
     this.#lastCompletedSentAt = Math.max(this.#lastCompletedSentAt, batch.sentAt);
-    this.#markEarlierWrites(batch);
+    this.#markEarlierWritesUnsafeToResend(batch);
     this.recordCosts(batch, response.results);
     this.dependencies.newestSeen.recordBatch(response.results);
     // If the rest of a large response is lost, the write took effect, but the caller can't know that.
-    const source = { member: batch.leader.member, lostFailure: unknownOutcome("timeout-connection-lost") };
+    const partSource = { member: batch.leader.member, lostFailure: unknownOutcome("timeout-connection-lost") };
     response.results.forEach((result, index) => {
       const call = batch.calls[index]!;
       if (call.kind === "compact" && result.ok) this.dependencies.newestSeen.recordCompaction(call.bytes);
-      settleFromResult(call, result, source, this.dependencies);
+      settleFromResult(call, result, partSource, this.dependencies);
     });
   }
 
-  #refused(batch: Batch, refusal: Refusal): void {
+  #onRefused(batch: WriteBatch, refusal: Refusal): void {
     if (refusal.reason === "overloaded") {
       for (const call of batch.calls) this.refuse(call, "waiting-requests");
       return;
     }
     if (refusal.reason === "malformed") {
       for (const call of batch.calls) {
-        this.fail(call, definiteFailure("internal", UNREADABLE_PROPOSAL));
+        this.fail(call, definiteFailure("internal", UNREADABLE_PROPOSAL_MESSAGE));
       }
       return;
     }
     const { term, leader } = refusal;
     if (refusal.reason === "restarted") {
       this.#restartedLeader = batch.leader;
-      this.#failUnknown(batch, undefined);
+      this.#failWithUnknownOutcome(batch, undefined);
       this.dependencies.tracker.suspect(batch.leader);
     } else this.#requeue(batch);
     if (term > 0) this.dependencies.tracker.learn({ sender: batch.leader.member, term, leader });
   }
 
-  /**
-   * Returns the calls of a batch without effect to the head of the queue, and delays the next batch to the
-   * same leader.
-   */
-  #requeue(batch: Batch): void {
+  /** Returns the calls of a batch that certainly had no effect to the head of the queue, and delays the next batch to the same leader. */
+  #requeue(batch: WriteBatch): void {
     const { clock } = this.dependencies;
     const now = clock.now();
-    const waiting = batch.calls.filter((call) => !call.settled);
-    const unexpired = waiting.filter((call) => call.deadline > now);
-    for (const call of waiting) if (call.deadline <= now) this.fail(call, this.deadlineFailure(call, false));
+    const unsettledCalls = batch.calls.filter((call) => !call.settled);
+    const unexpired = unsettledCalls.filter((call) => call.deadline > now);
+    for (const call of unsettledCalls) if (call.deadline <= now) this.fail(call, this.deadlineFailure(call, false));
     for (const call of unexpired) call.attempt = undefined;
     this.queue.requeue(unexpired);
-    for (const other of this.inFlight) other.suspectedAt ??= now;
-    if (!isSameLeader(batch.leader, this.#refusedBy)) this.#retryTimer.cancel();
-    this.#refusedBy = batch.leader;
+    for (const otherBatch of this.inFlight) otherBatch.suspectedAt ??= now;
+    if (!isSameLeader(batch.leader, this.#refusingLeader)) this.#retryTimer.cancel();
+    this.#refusingLeader = batch.leader;
     this.#retryTimer.fireBy(now + this.#backOff.next());
   }
 
-  #tryAgain(): void {
-    this.#refusedBy = undefined;
+  #endBackOff(): void {
+    this.#refusingLeader = undefined;
     this.scheduleSend();
   }
 
@@ -351,25 +334,22 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     const { tracker, clock } = this.dependencies;
     const { leader } = tracker;
     if (leader === undefined) return;
-    // After disks were rolled back, a member may win the same term again.
+    // Forget the restarted leader once there is another leader. After a disk rollback, the same member may legitimately win the same term again.
     if (!isSameLeader(leader, this.#restartedLeader)) this.#restartedLeader = undefined;
-    if (!isSameLeader(leader, this.#refusedBy)) {
-      this.#refusedBy = undefined;
+    if (!isSameLeader(leader, this.#refusingLeader)) {
+      this.#refusingLeader = undefined;
       this.#retryTimer.cancel();
       this.#backOff.reset();
     }
-    const deposedBatches = this.#inFlightBefore(leader.term);
-    if (deposedBatches.length > 0) this.#deposedTimer.fireBy(clock.now() + this.options.deposedGraceMs);
+    const deposedBatches = this.#inFlightBeforeTerm(leader.term);
+    if (deposedBatches.length > 0) this.#deposedLeaderTimer.fireBy(clock.now() + this.options.deposedGraceMs);
     for (const member of new Set(deposedBatches.map((batch) => batch.leader.member)))
-      this.#giveUpIfGone(member);
+      this.#failBatchesIfLeaderIsGone(member);
     this.scheduleSend();
   }
 
-  /**
-   * Fails the batches of a deposed leader early if the broker reports that its process is gone, or if it has
-   * long been unresponsive and still is.
-   */
-  #giveUpIfGone(member: MemberId): void {
+  /** Probes a deposed leader, and fails its batches early if the broker reports that its process is gone. They are also failed if a batch is already overdue and the probe gets no response either. */
+  #failBatchesIfLeaderIsGone(member: MemberId): void {
     const { transport, subjects, clock } = this.dependencies;
     const { deposedGraceMs } = this.options;
     const isOverdue = [...this.inFlight].some(
@@ -378,43 +358,42 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     );
     const timeoutMs = isOverdue ? deposedGraceMs / 4 : deposedGraceMs;
     transport.request(subjects.node(member, "status"), EMPTY_BYTES, { timeoutMs }, ({ kind }) => {
-      if (kind === "no-responders" || (isOverdue && kind === "no-answer")) this.#giveUpDeposed(member);
+      if (kind === "no-responders" || (isOverdue && kind === "no-answer")) this.#failDeposedLeaderBatches(member);
     });
   }
 
   /**
-   * Fails the batches of deposed leaders. They may never answer, and the callers shouldn't wait until their
-   * deadlines.
+   * Fails the batches that were sent to deposed leaders. A deposed leader may never respond, and the callers shouldn't have to wait until their deadlines.
    *
-   * @param member Only the batches of this member. Default: all.
+   * @param member If set, only the batches that were sent to this member are failed.
    */
-  #giveUpDeposed(member?: MemberId): void {
+  #failDeposedLeaderBatches(member?: MemberId): void {
     const { lastKnownLeader } = this.dependencies.tracker;
     if (lastKnownLeader === undefined) return;
-    for (const batch of this.#inFlightBefore(lastKnownLeader.term)) {
+    for (const batch of this.#inFlightBeforeTerm(lastKnownLeader.term)) {
       if (member !== undefined && batch.leader.member !== member) continue;
       this.inFlight.delete(batch);
-      this.#failUnknown(batch, undefined);
+      this.#failWithUnknownOutcome(batch, undefined);
     }
     this.scheduleSend();
   }
 
-  #failUnknown(batch: Batch, code: "timeout-connection-lost" | undefined): void {
-    this.#markEarlierWrites(batch);
+  #failWithUnknownOutcome(batch: WriteBatch, code: "timeout-connection-lost" | undefined): void {
+    this.#markEarlierWritesUnsafeToResend(batch);
     for (const call of batch.calls) {
       this.fail(call, unknownOutcome(code ?? this.dependencies.timeoutCause.classify(call.startedAt)));
     }
   }
 
   #countInFlightTo(leader: LeaderTerm, now: Instant): number {
-    const lostBefore = Math.min(this.#lastCompletedSentAt, now - LOST_BATCH_MS);
+    const lostIfSentBefore = Math.min(this.#lastCompletedSentAt, now - LOST_BATCH_MS);
     let count = 0;
     for (const batch of this.inFlight)
-      if (isSameLeader(batch.leader, leader) && batch.sentAt >= lostBefore) count += 1;
+      if (isSameLeader(batch.leader, leader) && batch.sentAt >= lostIfSentBefore) count += 1;
     return count;
   }
 
-  #inFlightBefore(term: number): Batch[] {
+  #inFlightBeforeTerm(term: number): WriteBatch[] {
     return [...this.inFlight].filter((batch) => batch.leader.term < term);
   }
 }

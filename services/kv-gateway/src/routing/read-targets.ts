@@ -17,27 +17,24 @@ export type ReadPreference = "auto" | "spread" | "leader" | "home";
 
 export interface ReadTargetsOptions {
   readonly preference: ReadPreference;
-  /** The preference that applies instead of `preference` while the gateway has a home member. */
+  /** The preference that replaces `preference` while the gateway has a home member (a member whose id and status it reports). */
   readonly preferenceWithHome?: ReadPreference;
-  /** True while the leader is at another site than the home member. */
+  /** Returns true while the leader is at another site than the gateway's own (home) member. */
   readonly isLeaderFar?: (() => boolean) | undefined;
   /** Whether learners may be chosen. They can't serve linearizable reads. */
   readonly learners: boolean;
-  /** The time for which a member that didn't answer is avoided if there are others, in milliseconds. */
+  /** After a member fails to respond, it is avoided for this many milliseconds, provided that other members are available. */
   readonly avoidMs: number;
 }
 
-/**
- * After the home member has failed a read, a distant leader serves reads for this long: the member may be
- * catching up over the link between the sites.
- */
-const CATCH_UP_MS = 30_000;
+/** After the gateway's own (home) member has failed a read, reads go to the leader for this long even if the leader is at another site. The home member may be catching up over the link between the sites. */
+const HOME_MEMBER_CATCH_UP_MS = 30_000;
 
-/** Chooses the member for a read. Every choice is correct, but some are faster. */
+/** Chooses the member that serves a read. Any member gives a correct result, so the choice only affects latency and load. */
 export class ReadTargets implements TargetSelector {
   readonly #avoidedUntil = new Map<MemberId, Instant>();
-  #roundRobin = 0;
-  #homeFailedAt = -Infinity;
+  #roundRobinIndex = 0;
+  #homeMemberFailedAt = -Infinity;
 
   constructor(
     private readonly options: ReadTargetsOptions,
@@ -56,17 +53,17 @@ export class ReadTargets implements TargetSelector {
   choose(tried: ReadonlySet<MemberId>, isOnlyBatch: boolean): MemberId | undefined {
     const members = this.options.learners ? this.directory.all : this.directory.voters;
     if (members.length === 0) return undefined;
-    const responsive = preferring(members, (member) => !this.unresponsive.has(member));
-    const untried = preferring(responsive, (member) => !tried.has(member));
-    return this.#prefer(
-      preferring(untried, (member) => !this.#isAvoided(member)),
+    const responsiveMembers = filterOrKeepAll(members, (member) => !this.unresponsive.has(member));
+    const untriedMembers = filterOrKeepAll(responsiveMembers, (member) => !tried.has(member));
+    return this.#pickFromCandidates(
+      filterOrKeepAll(untriedMembers, (member) => !this.#isAvoided(member)),
       isOnlyBatch,
     );
   }
 
   failed(member: MemberId, failure: MemberFailure): void {
     if (failure.kind === "silent") this.unresponsive.add(member);
-    if (member === this.directory.homeMember) this.#homeFailedAt = this.clock.now();
+    if (member === this.directory.homeMember) this.#homeMemberFailedAt = this.clock.now();
     this.#avoidedUntil.set(member, this.clock.now() + this.options.avoidMs);
   }
 
@@ -74,34 +71,31 @@ export class ReadTargets implements TargetSelector {
     if (this.#avoidedUntil.size > 0) this.#avoidedUntil.delete(member);
   }
 
-  #prefer(candidates: readonly MemberId[], isOnlyBatch: boolean): MemberId | undefined {
-    const preferred = this.#preferred(candidates, isOnlyBatch);
+  #pickFromCandidates(candidates: readonly MemberId[], isOnlyBatch: boolean): MemberId | undefined {
+    const preferred = this.#preferredMember(candidates, isOnlyBatch);
     if (preferred !== undefined && candidates.includes(preferred)) return preferred;
-    this.#roundRobin = (this.#roundRobin + 1) >>> 0;
-    // A standby may lie behind a slow link, which its replication needs.
-    const near = candidates.filter((member) => !this.directory.isStandby(member));
-    return near[this.#roundRobin % near.length] ?? candidates[this.#roundRobin % candidates.length];
+    this.#roundRobinIndex = (this.#roundRobinIndex + 1) >>> 0;
+    // Avoid standbys (learners at another site). A standby may be behind a slow link, whose bandwidth is needed for replication.
+    const nonStandbys = candidates.filter((member) => !this.directory.isStandby(member));
+    return nonStandbys[this.#roundRobinIndex % nonStandbys.length] ?? candidates[this.#roundRobinIndex % candidates.length];
   }
 
-  #preferred(candidates: readonly MemberId[], isOnlyBatch: boolean): MemberId | undefined {
+  #preferredMember(candidates: readonly MemberId[], isOnlyBatch: boolean): MemberId | undefined {
     const { homeMember } = this.directory;
     const preference =
       (homeMember === undefined ? undefined : this.options.preferenceWithHome) ?? this.options.preference;
     if (preference === "spread") return undefined;
-    const toLeader =
-      preference === "leader" || (preference === "auto" && isOnlyBatch && !this.#isHomeBetter(candidates));
-    return toLeader ? this.tracker.leader?.member : homeMember;
+    const prefersLeader =
+      preference === "leader" || (preference === "auto" && isOnlyBatch && !this.#isHomeMemberBetter(candidates));
+    return prefersLeader ? this.tracker.leader?.member : homeMember;
   }
 
-  /**
-   * Whether the home member is better than a distant leader. Its read index takes one round trip too, and the
-   * values stay off the link between the sites.
-   */
-  #isHomeBetter(candidates: readonly MemberId[]): boolean {
+  /** Whether the gateway's own (home) member is a better target than a leader at another site. A ReadIndex from the home member also takes one round trip between the sites, but the values don't have to cross that link. */
+  #isHomeMemberBetter(candidates: readonly MemberId[]): boolean {
     return (
       candidates.includes(this.directory.homeMember!) &&
       this.options.isLeaderFar?.() === true &&
-      this.clock.now() - this.#homeFailedAt > CATCH_UP_MS
+      this.clock.now() - this.#homeMemberFailedAt > HOME_MEMBER_CATCH_UP_MS
     );
   }
 
@@ -111,13 +105,13 @@ export class ReadTargets implements TargetSelector {
   }
 }
 
-/** Returns the better members, or all if there is none. */
-function preferring(
+/** Returns the members for which `isBetter` is true, or all members if it is true for none. */
+function filterOrKeepAll(
   members: readonly MemberId[],
   isBetter: (member: MemberId) => boolean,
 ): readonly MemberId[] {
-  const better = members.filter(isBetter);
-  return better.length > 0 ? better : members;
+  const betterMembers = members.filter(isBetter);
+  return betterMembers.length > 0 ? betterMembers : members;
 }
 
 /** Chooses the leader, for requests that no other member can answer. */
@@ -131,8 +125,8 @@ export class LeaderTarget implements TargetSelector {
   failed(member: MemberId, failure: MemberFailure): void {
     const { leader } = this.tracker;
     if (failure.kind === "refused") {
-      const { term, leader: named } = failure.refusal;
-      if (term > 0) this.tracker.learn({ sender: member, term, leader: named });
+      const { term, leader: reportedLeader } = failure.refusal;
+      if (term > 0) this.tracker.learn({ sender: member, term, leader: reportedLeader });
     } else if (failure.kind === "absent" && leader?.member === member) this.tracker.suspect(leader);
   }
 

@@ -23,10 +23,7 @@ export interface NodeRequestType<C extends RoutedCall> {
   readonly encode: (calls: readonly C[], headerMemberId: RespondAs) => Uint8Array;
 }
 
-/**
- * Encodes a batch of reads. Only a call that is alone in its batch gets a large response, because other calls
- * would wait for it.
- */
+/** Encodes a batch of reads. A large or multi-part response is allowed only for a call that is alone in its batch, because other calls would have to wait for that response. */
 function encodeRead(
   reads: readonly ReadCall[],
   headerMemberId: RespondAs,
@@ -48,13 +45,13 @@ function encodeRead(
   });
 }
 
-/** Reads the state after a ReadIndex round. */
+/** The request type for linearizable reads, which a member serves after a ReadIndex round. */
 export const LINEARIZABLE_READ: NodeRequestType<ReadCall> = {
   operation: "read",
   encode: (reads, headerMemberId) => encodeRead(reads, headerMemberId, false),
 };
 
-/** Reads the state that a member has applied. */
+/** The request type for serializable reads, which a member serves from its applied state. */
 export const SERIALIZABLE_READ: NodeRequestType<ReadCall> = {
   operation: "read",
   encode: (reads, headerMemberId) => encodeRead(reads, headerMemberId, true),
@@ -96,13 +93,10 @@ export interface TargetSelector {
 
 export interface ReaderOptions<C extends RoutedCall = ReadCall> {
   readonly requestType: NodeRequestType<C>;
-  /** Batches that may wait for a response or for the next attempt. */
+  /** The maximum number of batches that wait for a response or for their next attempt. */
   readonly batchesInFlightMax: number;
   readonly queue: CallQueueOptions;
-  /**
-   * The time for a member to answer, in milliseconds. It doubles with each attempt, since a large response
-   * may need it.
-   */
+  /** The timeout of the first attempt, in milliseconds. It doubles after each timeout, because a large response may need longer. */
   readonly attemptMs: number;
   readonly attemptMsMax: number;
   /** The delay between two attempts. */
@@ -113,15 +107,15 @@ export interface ReaderDependencies extends BatchDependencies {
   readonly targets: TargetSelector;
 }
 
-interface Batch<C extends RoutedCall> {
+interface ReadBatch<C extends RoutedCall> {
   readonly calls: readonly C[];
-  /** The request, which is the same for every attempt. */
+  /** The encoded request, which is the same for every attempt. */
   readonly payload: Uint8Array;
   readonly deadline: number;
   readonly tried: Set<MemberId>;
   readonly backOff: BackOff;
   attemptMs: number;
-  /** Counts the attempts. */
+  /** The number of attempts so far. */
   attempts: number;
   retryTimer: Timer | undefined;
 }
@@ -130,7 +124,7 @@ interface Batch<C extends RoutedCall> {
  * Sends reads to members in batches. Reads are safe to repeat, so it tries other members until one answers or
  * the calls time out.
  */
-export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batch<C>> {
+export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, ReadBatch<C>> {
   readonly #batchSize: AdaptiveBatchSize;
 
   constructor(
@@ -147,10 +141,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
     super.close();
   }
 
-  /**
-   * Tries all batches again now. An attempt may be stuck at the former leader, and its timeout doubles with
-   * each retry.
-   */
+  /** Retries all in-flight batches immediately. An attempt may be stuck at the former leader, and waiting for its timeout, which doubles with each retry, could take long. */
   leaderChanged(): void {
     for (const batch of [...this.inFlight]) {
       batch.retryTimer?.cancel();
@@ -170,7 +161,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
       if (calls.length === 0) return;
 
       const { requestType, attemptMs, backOff } = this.options;
-      const batch: Batch<C> = {
+      const batch: ReadBatch<C> = {
         calls,
         payload: requestType.encode(calls, this.dependencies.answerAs()),
         deadline: latestDeadline(calls),
@@ -185,7 +176,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
     }
   }
 
-  #attempt(batch: Batch<C>): void {
+  #attempt(batch: ReadBatch<C>): void {
     const { subjects, clock, targets } = this.dependencies;
     const { operation } = this.options.requestType;
     const remainingMs = batch.deadline - clock.now();
@@ -193,17 +184,17 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
       for (const call of batch.calls) if (!call.settled) call.fail(definiteFailure("timeout"));
     if (batch.calls.every((call) => call.settled)) return this.#finish(batch);
     batch.attempts += 1;
-    const attempt = batch.attempts;
+    const attemptNumber = batch.attempts;
     const member = targets.choose(batch.tried, this.inFlight.size === 1);
     if (member === undefined) return this.#attemptLater(batch);
     const subject = subjects.node(member, operation);
     this.request(batch, subject, batch.payload, Math.min(batch.attemptMs, remainingMs), (result) =>
-      this.#onResult(batch, member, result, attempt === batch.attempts),
+      this.#onResult(batch, member, result, attemptNumber === batch.attempts),
     );
   }
 
-  #onResult(batch: Batch<C>, member: MemberId, result: RequestResult, isLatest: boolean): void {
-    if (!this.inFlight.has(batch)) return; // another attempt has finished it, or the reader was closed
+  #onResult(batch: ReadBatch<C>, member: MemberId, result: RequestResult, isLatestAttempt: boolean): void {
+    if (!this.inFlight.has(batch)) return; // another attempt has finished the batch, or the reader was closed
     const { attemptMsMax } = this.options;
     const { targets } = this.dependencies;
     const response =
@@ -216,9 +207,9 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
       if (result.kind === "answer" && batch.calls.length > 1) preventRecycling(result.payload);
       const areRevisionsHidden = batch.calls.every((call) => call.isRevisionHidden);
       this.dependencies.newestSeen.recordBatch(response.results, areRevisionsHidden);
-      const source = { member, lostFailure: definiteFailure("timeout-connection-lost") };
+      const partSource = { member, lostFailure: definiteFailure("timeout-connection-lost") };
       response.results.forEach((outcome, index) =>
-        settleFromResult(batch.calls[index]!, outcome, source, this.dependencies, isImmutable),
+        settleFromResult(batch.calls[index]!, outcome, partSource, this.dependencies, isImmutable),
       );
       return this.#finish(batch);
     }
@@ -227,7 +218,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
       for (const call of batch.calls) call.fail(failure);
       return this.#finish(batch);
     }
-    if (!isLatest) return;
+    if (!isLatestAttempt) return;
     if (result.kind === "no-answer" && result.why === "timeout") {
       batch.attemptMs = Math.min(batch.attemptMs * 2, attemptMsMax);
     }
@@ -249,11 +240,11 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
     this.#batchSize.record(results.length, completeCalls, bytes);
   }
 
-  #attemptLater(batch: Batch<C>): void {
+  #attemptLater(batch: ReadBatch<C>): void {
     batch.retryTimer = this.dependencies.clock.setTimer(batch.backOff.next(), () => this.#attempt(batch));
   }
 
-  #finish(batch: Batch<C>): void {
+  #finish(batch: ReadBatch<C>): void {
     batch.retryTimer?.cancel();
     this.inFlight.delete(batch);
     this.scheduleSend();
@@ -265,7 +256,7 @@ function toMemberFailure(result: RequestResult, response: NodeResponse | undefin
   return { kind: result.kind === "no-responders" ? "absent" : "silent" };
 }
 
-/** The size of a response at which a member stops reading, roughly. */
+/** The approximate response size at which a member stops reading further calls of a batch. */
 const RESPONSE_BYTES_LIMIT = 2 * 1024 * 1024;
 
 /**
@@ -275,7 +266,7 @@ const RESPONSE_BYTES_LIMIT = 2 * 1024 * 1024;
 export class AdaptiveBatchSize {
   #callsMax: number;
 
-  /** @param limit The most calls in a batch with small responses. */
+  /** @param limit The maximum number of calls in a batch, which applies while responses are small. */
   constructor(private readonly limit: number) {
     this.#callsMax = limit;
   }

@@ -55,42 +55,33 @@ export interface InspectionApiDependencies {
 }
 
 const { EventsRequest, OverviewRequest, RevisionTimesRequest, UsageRequest, Report } = quorate.api.v1;
-/**
- * A member that takes longer to respond counts as down. The web UI polls twice a second, and so shows a
- * failure within two seconds.
- */
+/** A member that takes longer than this to respond counts as down. The web UI polls twice a second, so it shows a failed member within two seconds. */
 const MEMBER_TIMEOUT_MS = 1000;
 const QUEUE_COUNT_TIMEOUT_MS = 5000;
-const QUEUE_FAILURES_MAX = 12;
-/** The lowest key. As the end of a range it means no end. */
+const QUEUE_COUNT_FAILURES_MAX = 12;
+/** The lowest possible key, a single zero byte. As a `range_end` it means that the range has no upper bound. */
 const ZERO_KEY = Uint8Array.of(0);
 
-/** The Inspection service. */
+/** Implements the Inspection service, which reports the cluster's overview, events, revision times and space usage. */
 export class InspectionApi {
-  /** The result of the last {@link countQueues}. */
+  /** The job counts of the work queues, from the last call of {@link countQueues}. */
   queues: readonly QueueFacts[] = [];
-  #queueFailures = 0;
-  readonly #growth = new UsageGrowth();
-  readonly #lastSeen = new LastSeenServices();
-  /** The last known members, so that they keep their names while none answers. */
+  #consecutiveQueueCountFailures = 0;
+  readonly #usageGrowth = new UsageGrowth();
+  readonly #lastSeenServices = new LastSeenServices();
+  /** The last known member list. It lets an overview name the members even while no member responds. */
   #members: readonly NodeMember[] = [];
   /** The overview that is being collected. Callers that arrive meanwhile share it. */
   #pendingOverview: Promise<Overview> | undefined;
 
-  /**
-   * The last known broker. The transport forgets its broker when the connection is lost, which is when an
-   * overview must name it.
-   */
-  #broker: BrokerFacts | undefined;
+  /** The NATS broker that this gateway was last connected to. The transport forgets its broker when the connection is lost, but the overview must then say which broker was lost. */
+  #lastKnownBroker: BrokerFacts | undefined;
 
   constructor(private readonly dependencies: InspectionApiDependencies) {
-    this.#broker = dependencies.transport.broker?.();
+    this.#lastKnownBroker = dependencies.transport.broker?.();
   }
 
-  /**
-   * Returns the cluster overview. It works without a quorum, when it is needed most. The last known users and
-   * roles apply then.
-   */
+  /** Returns the cluster overview. The call also works without a quorum, because operators need it most then. In that case permissions are checked against the last known users and roles. */
   readonly overview: ApiMethod = (request, { caller }, done) => {
     if (!checkDecodable(OverviewRequest, request, done)) return undefined;
     const { access } = this.dependencies.users;
@@ -149,7 +140,7 @@ export class InspectionApi {
     return undefined;
   };
 
-  /** Asks a member for the sizes, and adds their growth. It checks no permission. */
+  /** Queries a member for the space usage of a prefix, and adds how much each size has grown since earlier samples. The caller's permissions are not checked. */
   measure(
     request: { readonly prefix: Uint8Array; readonly from: Uint8Array },
     timeoutMs: number,
@@ -162,8 +153,8 @@ export class InspectionApi {
       let usageWithGrowth: Usage;
       try {
         const usage = JSON.parse(decodeUtf8(outcome.bytes)) as Usage;
-        usageWithGrowth = this.#growth.withGrowth(usage, clock.now());
-        if (request.from.length === 0) this.#growth.record(usage, clock.now());
+        usageWithGrowth = this.#usageGrowth.withGrowth(usage, clock.now());
+        if (request.from.length === 0) this.#usageGrowth.record(usage, clock.now());
       } catch (error) {
         return done(unreadableResponseFailure(error));
       }
@@ -185,8 +176,8 @@ export class InspectionApi {
           resolve(response.kind === "ok" ? { ...response, bytes: copyBytes(response.bytes) } : response),
       ),
     );
-    this.#queueFailures = outcome.kind === "ok" ? 0 : this.#queueFailures + 1;
-    if (outcome.kind !== "ok" && this.#queueFailures <= QUEUE_FAILURES_MAX) return;
+    this.#consecutiveQueueCountFailures = outcome.kind === "ok" ? 0 : this.#consecutiveQueueCountFailures + 1;
+    if (outcome.kind !== "ok" && this.#consecutiveQueueCountFailures <= QUEUE_COUNT_FAILURES_MAX) return;
     const queues = outcome.kind === "ok" ? (JSON.parse(decodeUtf8(outcome.bytes)) as CountedQueue[]) : [];
     const revisions = queues.flatMap(({ readyRevision }) => readyRevision ?? []);
     const times = revisions.length === 0 ? [] : mergeRevisionTimes(await this.#queryTimelines({ revisions }));
@@ -196,11 +187,11 @@ export class InspectionApi {
   #respondFromTimelines(
     query: TimelineQuery,
     done: (outcome: CallOutcome) => void,
-    report: (statuses: readonly StatusWithTimeline[]) => Timeline | RevisionTimes,
+    buildReport: (statuses: readonly StatusWithTimeline[]) => Timeline | RevisionTimes,
   ): void {
     void this.#queryTimelines(query)
-      // An empty timeline would say that nothing has happened.
-      .then((statuses) => (statuses.length === 0 ? definiteFailure("timeout") : report(statuses)))
+      // If no member responded, fail with a timeout. An empty timeline would wrongly tell the caller that nothing has happened.
+      .then((statuses) => (statuses.length === 0 ? definiteFailure("timeout") : buildReport(statuses)))
       .catch(unreadableResponseFailure)
       .then((result) => done(toJsonOutcome(result)));
   }
@@ -214,25 +205,25 @@ export class InspectionApi {
 
   async #collectOverview(): Promise<Overview> {
     const { directory, wallClock, quotas, transport } = this.dependencies;
-    const watchProbe = new Promise<string | undefined>(this.dependencies.probeWatches);
-    const knownIds = new Set([...directory.all, ...this.#members.map(({ id }) => id)]);
-    const statuses = await this.#queryStatuses([...knownIds]);
+    const watchProbeResult = new Promise<string | undefined>(this.dependencies.probeWatches);
+    const knownMemberIds = new Set([...directory.all, ...this.#members.map(({ id }) => id)]);
+    const statuses = await this.#queryStatuses([...knownMemberIds]);
     this.#members = mostUpToDateStatus(statuses)?.members ?? this.#members;
     const newMemberStatuses = await this.#queryStatuses(
-      this.#members.map(({ id }) => id).filter((id) => !knownIds.has(id)),
+      this.#members.map(({ id }) => id).filter((id) => !knownMemberIds.has(id)),
     );
     const overview = buildOverview(this.#members, [...statuses, ...newMemberStatuses], wallClock());
-    // Without any member no fan-out can work, and that is not its fault.
-    const watchFault = statuses.length === 0 ? undefined : await watchProbe;
-    const members = this.#lastSeen.members(overview.members, overview.time);
+    // If no member responds, the watch probe must fail too. That is not the fault of a watch fan-out, so no watch fault is reported.
+    const watchFault = statuses.length === 0 ? undefined : await watchProbeResult;
+    const members = this.#lastSeenServices.members(overview.members, overview.time);
     const reports = [...statuses, ...newMemberStatuses].flatMap((status) => status.notes);
-    const services = this.#lastSeen.services(reports, members, overview.time);
-    const activity = this.#lastSeen.activity(reports, overview.time);
+    const services = this.#lastSeenServices.services(reports, members, overview.time);
+    const activity = this.#lastSeenServices.activity(reports, overview.time);
     const queues = this.queues.length === 0 ? undefined : this.queues;
     const isWithoutBroker = transport.status !== "connected" || undefined;
-    this.#broker = transport.broker?.() ?? this.#broker;
+    this.#lastKnownBroker = transport.broker?.() ?? this.#lastKnownBroker;
     const lostBroker = isWithoutBroker &&
-      this.#broker && { ...this.#broker, name: brokerDisplayName(this.#broker.name) };
+      this.#lastKnownBroker && { ...this.#lastKnownBroker, name: brokerDisplayName(this.#lastKnownBroker.name) };
     const details = {
       ...overview.details,
       quotas: quotas.mostUtilized,

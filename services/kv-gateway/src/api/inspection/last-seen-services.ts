@@ -15,23 +15,17 @@ import type { StatusReportWithAge } from "@quorate/wire";
 import { parseNewestReports } from "./status-reports";
 import { isSameProcess, SeparateServices, type Presence } from "./separate-services";
 
-/**
- * After how long without a report each kind of service counts as unresponsive. The order of the keys is that
- * of the service list. An idle gateway reports every ten seconds, and so does its broker through it.
- */
+/** For each kind of service, the time without a status report after which the service counts as unresponsive. The overview lists the services in the order of these keys. An idle gateway reports only every ten seconds, and its report also covers its broker, so these two kinds get more time. */
 const UNRESPONSIVE_AFTER_MS: Readonly<Record<ServiceOverview["kind"], number>> = {
   gateway: 13_000,
   "fan-out": 5000,
   broker: 13_000,
   "backup agent": 5000,
 };
-/**
- * An unresponsive service without presence reports leaves the list after this time, because it may have been
- * stopped on purpose.
- */
-const FORGET_MS = 10 * 60_000;
-const REMEMBERED_MAX = 256;
-const ENDED_REPORTS_MAX = 16;
+/** An unresponsive service that sends no presence reports (periodic heartbeats) is removed from the service list after this time, because it may have been stopped on purpose. */
+const FORGET_SERVICE_AFTER_MS = 10 * 60_000;
+const MISSING_SERVICES_MAX = 256;
+const EXITED_GATEWAY_REPORTS_MAX = 16;
 /** If two overviews are further apart than this, a member may have been up and down again between them. */
 const OVERVIEW_GAP_MS_MAX = 60_000;
 
@@ -40,25 +34,22 @@ interface SeenService {
   readonly service: ServiceOverview;
   readonly lastSeenAt: number;
   readonly process?: ProcessFacts | undefined;
-  /** Set for a broker that runs only while the member of its name does. */
+  /** True for a broker that is embedded in the member with the same name, and so runs only while that member runs. */
   readonly isEmbeddedBroker?: boolean;
 }
 
-/**
- * Remembers the members and services of earlier overviews. So one that fails stays in the list, with the time
- * when it was last seen.
- */
+/** Remembers the members and services of earlier overviews, so that a failed member or service stays in the overview with the time when it was last seen. */
 export class LastSeenServices {
   #services = new Map<string, SeenService>();
   #unresponsiveSince = new Map<string, number>();
-  #reports = new Map<string, { readonly activity: Activity; readonly at: number }>();
+  #activityByGateway = new Map<string, { readonly activity: Activity; readonly at: number }>();
   #lastOverviewAt = -Infinity;
 
   /** Adds `silentSince` to each unresponsive member for which the leader has reported no time. */
   members(members: readonly MemberOverview[], time: number): MemberOverview[] {
-    const previous = time - this.#lastOverviewAt <= OVERVIEW_GAP_MS_MAX ? this.#unresponsiveSince : undefined;
+    const previousUnresponsiveSince = time - this.#lastOverviewAt <= OVERVIEW_GAP_MS_MAX ? this.#unresponsiveSince : undefined;
     const unresponsive = members.filter(({ state }) => state === undefined);
-    this.#unresponsiveSince = new Map(unresponsive.map(({ id }) => [id, previous?.get(id) ?? time]));
+    this.#unresponsiveSince = new Map(unresponsive.map(({ id }) => [id, previousUnresponsiveSince?.get(id) ?? time]));
     this.#lastOverviewAt = time;
     return members.map((member) => ({
       ...member,
@@ -66,14 +57,11 @@ export class LastSeenServices {
     }));
   }
 
-  /**
-   * Adds up the activity of the gateways, including those that have exited. Otherwise a failure would erase
-   * the charts that explain it.
-   */
+  /** Adds up the activity statistics of all gateways, including gateways that have exited. Otherwise a gateway's crash would remove its data from the very charts that explain the crash. */
   activity(statusReports: readonly StatusReportWithAge[], time: number): Activity {
-    const current = parseNewestReports("gateway", statusReports);
+    const currentGatewayReports = parseNewestReports("gateway", statusReports);
     const reports = new Map(
-      current.map(
+      currentGatewayReports.map(
         ({ name, process, activity, ageSeconds }) =>
           [
             [name, process.host, process.startedAt].join(),
@@ -81,15 +69,15 @@ export class LastSeenServices {
           ] as const,
       ),
     );
-    const ended = [...this.#reports]
+    const exitedGateways = [...this.#activityByGateway]
       .filter(([id, { at }]) => !reports.has(id) && time - at <= 1000 * ACTIVITY_HISTORY_SECONDS)
-      .slice(0, ENDED_REPORTS_MAX);
-    this.#reports = new Map([...reports, ...ended]);
-    const aged = ended.map(([, { activity, at }]) => ({
+      .slice(0, EXITED_GATEWAY_REPORTS_MAX);
+    this.#activityByGateway = new Map([...reports, ...exitedGateways]);
+    const exitedGatewayReports = exitedGateways.map(([, { activity, at }]) => ({
       activity,
       ageSeconds: Math.floor(time / 1000) - Math.floor(at / 1000),
     }));
-    return mergeActivity([...current, ...aged]);
+    return mergeActivity([...currentGatewayReports, ...exitedGatewayReports]);
   }
 
   /**
@@ -100,51 +88,47 @@ export class LastSeenServices {
     members: readonly MemberOverview[],
     time: number,
   ): ServiceOverview[] {
-    const separate = new SeparateServices(reports);
-    const reported = listReportedServices(separate.currentReports, separate.running, time);
+    const separateServices = new SeparateServices(reports);
+    const reportedServices = listReportedServices(separateServices.currentReports, separateServices.running, time);
     const lacksPresence = (seen: SeenService): boolean =>
-      !separate.all.some((presence) => describes(presence, seen));
-    const latest = reported.filter((each) => !reported.some((other) => isSuccessor(other, each)));
-    const withoutPresence = latest.filter(lacksPresence);
-    // A member stores the status reports of its own services, so they disappear together with it.
-    const down = new Set(members.filter(({ state }) => state === undefined).map(({ name }) => name));
-    const current = new Set(latest.map(({ service }) => serviceKey(service)));
-    const missing = [...this.#services.values()]
+      !separateServices.all.some((presence) => isPresenceOfService(presence, seen));
+    const latestInstances = reportedServices.filter((each) => !reportedServices.some((other) => isRestartOf(other, each)));
+    const withoutPresence = latestInstances.filter(lacksPresence);
+    // The services that run inside a member send their status reports to that member. So their reports disappear when the member goes down.
+    const downMemberNames = new Set(members.filter(({ state }) => state === undefined).map(({ name }) => name));
+    const currentServiceKeys = new Set(latestInstances.map(({ service }) => serviceKey(service)));
+    const missingServices = [...this.#services.values()]
       .filter(lacksPresence)
-      .filter(({ service, lastSeenAt: at }) => time - at < FORGET_MS && !current.has(serviceKey(service)));
-    const all = [...withoutPresence, ...missing.slice(0, REMEMBERED_MAX)];
-    this.#services = new Map(all.map((each) => [serviceKey(each.service), each]));
+      .filter(({ service, lastSeenAt }) => time - lastSeenAt < FORGET_SERVICE_AFTER_MS && !currentServiceKeys.has(serviceKey(service)));
+    const trackedServices = [...withoutPresence, ...missingServices.slice(0, MISSING_SERVICES_MAX)];
+    this.#services = new Map(trackedServices.map((each) => [serviceKey(each.service), each]));
     const kinds = Object.keys(UNRESPONSIVE_AFTER_MS);
-    const others = all.map((seen) => {
-      const { service, lastSeenAt: at } = seen;
-      // Only an idle gateway leaves its status report unchanged for seconds.
-      const hasStopped = missing.includes(seen) || (service.kind !== "gateway" && time - at > 1000);
+    const trackedOverviews = trackedServices.map((seen) => {
+      const { service, lastSeenAt } = seen;
+      // A status report that is over a second old means that the service has stopped. Gateways are the exception, because an idle gateway reports less often.
+      const hasStopped = missingServices.includes(seen) || (service.kind !== "gateway" && time - lastSeenAt > 1000);
       const isUnresponsive =
-        time - at > UNRESPONSIVE_AFTER_MS[service.kind] || (down.has(service.name) && hasStopped);
-      // A broker is reported only by the services that use it. So nothing shows whether an unused broker is
-      // down.
-      if (isUnresponsive && service.kind === "broker" && !(seen.isEmbeddedBroker && down.has(service.name)))
+        time - lastSeenAt > UNRESPONSIVE_AFTER_MS[service.kind] || (downMemberNames.has(service.name) && hasStopped);
+      // A broker is reported only by the services that are connected to it. Without such reports it is unknown whether the broker is down, so it is shown as unused.
+      if (isUnresponsive && service.kind === "broker" && !(seen.isEmbeddedBroker && downMemberNames.has(service.name)))
         return { ...service, work: "used by no service" };
-      return isUnresponsive ? { ...service, work: "", silentSince: at } : service;
+      return isUnresponsive ? { ...service, work: "", silentSince: lastSeenAt } : service;
     });
-    const running = separate.running.map((presence) => ({
+    const running = separateServices.running.map((presence) => ({
       ...toServiceOverview(presence),
-      work: reported.find((each) => describes(presence, each))?.service.work ?? "",
+      work: reportedServices.find((each) => isPresenceOfService(presence, each))?.service.work ?? "",
     }));
-    const dead = separate.dead.map((presence) => ({
+    const dead = separateServices.dead.map((presence) => ({
       ...toServiceOverview(presence),
       silentSince: time - presence.ageMs,
     }));
-    return [...others, ...running, ...dead].sort(
+    return [...trackedOverviews, ...running, ...dead].sort(
       (a, b) => kinds.indexOf(a.kind) - kinds.indexOf(b.kind) || a.name.localeCompare(b.name),
     );
   }
 }
 
-/**
- * Returns a broker's display name. The broker of a member has the member's name plus a suffix, which is
- * removed.
- */
+/** Returns a broker's display name. A member's embedded broker is named after the member plus the suffix `-private`, which is removed here. */
 export function brokerDisplayName(name: string): string {
   return name.replace(/-private$/, "");
 }
@@ -166,11 +150,8 @@ function toServiceOverview({
   };
 }
 
-/**
- * Whether a presence report is about this service. The process may be unknown: the active backup agent
- * reports only the names of the others.
- */
-function describes(presence: Presence, { service, process }: SeenService): boolean {
+/** Whether a presence report (a service's periodic heartbeat) belongs to the given service. The service's process is compared only if it is known: standby backup agents are known by name alone, from the active agent's report. */
+function isPresenceOfService(presence: Presence, { service, process }: SeenService): boolean {
   return (
     presence.kind === service.kind &&
     presence.name === service.name &&
@@ -187,7 +168,7 @@ function listReportedServices(
   const gateways = parseNewestReports("gateway", reports);
   const fanouts = parseNewestReports("fanout", reports);
   const agents = parseNewestReports("backups", reports).slice(0, 1);
-  const nodes = reports.flatMap((report) => parseNewestReports("machine", [report]));
+  const machineReports = reports.flatMap((report) => parseNewestReports("machine", [report]));
   const toSeenService = (
     { ageSeconds, process }: { readonly ageSeconds: number; readonly process?: ProcessFacts | undefined },
     service: ServiceOverview,
@@ -196,10 +177,10 @@ function listReportedServices(
     lastSeenAt: time - 1000 * ageSeconds,
     process,
   });
-  const others = [...gateways, ...fanouts, ...agents].filter(
+  const reportsWithoutPresence = [...gateways, ...fanouts, ...agents].filter(
     ({ process }) => !running.some((each) => isSameProcess(each.process, process)),
   );
-  const brokerConnections = [...nodes, ...running, ...others]
+  const brokerConnections = [...machineReports, ...running, ...reportsWithoutPresence]
     .flatMap(({ process, ageSeconds }) => (process.broker ? [{ ...process.broker, ageSeconds }] : []))
     .sort((a, b) => a.ageSeconds - b.ageSeconds);
   return [
@@ -223,10 +204,10 @@ function listReportedServices(
     ...[...Map.groupBy(brokerConnections, ({ name }) => name).values()].map((connections) => {
       const { name, version, ageSeconds } = connections[0]!;
       const address = applicationAddressOf(connections[0]!, gateways);
-      const users = connections.filter(
+      const connectedServiceCount = connections.filter(
         (each) => 1000 * each.ageSeconds <= UNRESPONSIVE_AFTER_MS.broker,
       ).length;
-      const work = `used by ${formatCount(users, "service")}`;
+      const work = `used by ${formatCount(connectedServiceCount, "service")}`;
       const service = {
         kind: "broker",
         name: brokerDisplayName(name),
@@ -254,36 +235,27 @@ function listReportedServices(
   ];
 }
 
-/**
- * A member's services reach their broker at an internal port. Only the member's gateway knows the address for
- * applications.
- */
+/** Returns the address at which applications reach a broker. A member's own services connect to its embedded broker at an internal port, so only the report of that member's gateway has the public address. */
 function applicationAddressOf(
   { name, address }: BrokerFacts,
   gateways: readonly StatusReports["gateway"][],
 ): string | undefined {
-  const owner = gateways.find(({ process, ownBrokerUrls }) => ownBrokerUrls && process.broker?.name === name);
-  if (owner?.ownBrokerUrls) return formatUrlsWithHost(owner.ownBrokerUrls, owner.process.host) || undefined;
+  const owningGateway = gateways.find(({ process, ownBrokerUrls }) => ownBrokerUrls && process.broker?.name === name);
+  if (owningGateway?.ownBrokerUrls) return formatUrlsWithHost(owningGateway.ownBrokerUrls, owningGateway.process.host) || undefined;
   const mayBeInternal = name.endsWith(PRIVATE_BROKER_SUFFIX) && address.startsWith("127.0.0.1:");
   return mayBeInternal ? undefined : address;
 }
 
-/**
- * Whether `next` is a restart of `old`. A restarted process has a new id, and its old status report is kept
- * for a while.
- */
-function isSuccessor(next: SeenService, old: SeenService): boolean {
-  const isLate = next.lastSeenAt - old.lastSeenAt > UNRESPONSIVE_AFTER_MS[old.service.kind];
+/** Whether `newer` is the restarted process of the service `older`. Both can appear at once, because a restarted process reports under a new id and the old status report is kept for a while. */
+function isRestartOf(newer: SeenService, older: SeenService): boolean {
+  const hasOlderStoppedReporting = newer.lastSeenAt - older.lastSeenAt > UNRESPONSIVE_AFTER_MS[older.service.kind];
   return (
-    serviceKey(next.service) === serviceKey(old.service) &&
-    (isLate || (next.service.startedAt ?? 0) > old.lastSeenAt + 1000)
+    serviceKey(newer.service) === serviceKey(older.service) &&
+    (hasOlderStoppedReporting || (newer.service.startedAt ?? 0) > older.lastSeenAt + 1000)
   );
 }
 
-/**
- * Returns a key that identifies a service. That of a broker has no address, because its users may know it by
- * different addresses.
- */
+/** Returns a key that identifies a service. A broker's key leaves out the address, because different services may reach the same broker at different addresses. */
 function serviceKey({ kind, name, address }: ServiceOverview): string {
   return [kind, name, kind === "gateway" || kind === "fan-out" ? address : ""].join();
 }
@@ -292,10 +264,7 @@ function formatCount(count: number, noun: string): string {
   return `${numberText(count)} ${noun}${count === 1 ? "" : "s"}`;
 }
 
-/**
- * Joins URLs, and replaces wildcard addresses such as 0.0.0.0 with the host name, without which they say
- * nothing.
- */
+/** Joins URLs with commas. A wildcard address such as 0.0.0.0 tells the reader nothing, so it is replaced with the host name. */
 function formatUrlsWithHost(urls: readonly string[], host: string): string {
   return urls.join(", ").replaceAll(/(?<=\/\/)(0\.0\.0\.0|\[::\])/g, () => host);
 }

@@ -26,10 +26,10 @@ export function buildOverview(
 ): Omit<Overview, "cluster" | "details"> & {
   readonly details: ReportedDetails & Pick<OverviewDetails, "credentials" | "reportedBackups">;
 } {
-  const committed = maxOf([0, ...statuses.map(({ commitIndex }) => commitIndex)]);
-  // A deposed leader may not know of its successor yet.
+  const highestCommitIndex = maxOf([0, ...statuses.map(({ commitIndex }) => commitIndex)]);
+  // A deposed leader may still believe that it leads, so the leader with the highest term is chosen.
   const [leader] = statuses.filter((each) => each.leader === each.memberId).sort((a, b) => b.term - a.term);
-  const spares = parseNewestReports("machine", mostUpToDateStatus(statuses)?.notes ?? [])[0]?.spares ?? [];
+  const spareMemberIds = parseNewestReports("machine", mostUpToDateStatus(statuses)?.notes ?? [])[0]?.spares ?? [];
   const {
     absences = {},
     silentMs = {},
@@ -38,7 +38,7 @@ export function buildOverview(
   const memberOverviews = members.map(({ id, name, clientUrls, peerUrls, role, isStandby }) => {
     const status = statuses.find(({ memberId }) => memberId === id);
     const unresponsiveMs = status ? undefined : silentMs[hexId(id)];
-    // A member that answers knows its site best.
+    // If the member responded, take its site from its own report. Otherwise take it from the reports of the other members.
     const [site] = (status ? [status] : statuses).flatMap(
       ({ notes }) => parseNewestReports("machine", notes)[0]?.sites[hexId(id)] ?? [],
     );
@@ -46,20 +46,20 @@ export function buildOverview(
       id: hexId(id),
       name: name || `member ${hexId(id)}`,
       clientUrls,
-      // A raft-node without peer URLs shows those of its brokers.
+      // A raft-node that has no peer URLs reports the URLs of its NATS brokers instead. Leave these out.
       peerUrls: peerUrls.filter((url) => /^(?:http|unix)/.test(url)),
       role: shownRole(role, id === leader?.memberId),
-      ...(!hasVote({ role }) && spares.includes(hexId(id)) && { isSpare: true }),
+      ...(!hasVote({ role }) && spareMemberIds.includes(hexId(id)) && { isSpare: true }),
       ...(isStandby === true && { isStandby, lag: standbys[hexId(id)]?.lag }),
       ...(site !== undefined && { site }),
       ...(name === "" && { isUnstarted: true }),
       absence: absences[hexId(id)],
-      state: status && toMemberState(status, committed),
+      state: status && toMemberState(status, highestCommitIndex),
       silentSince: unresponsiveMs === undefined ? undefined : time - unresponsiveMs,
     } as const;
   });
   const alarms = mostUpToDateStatus(statuses)?.alarms ?? [];
-  const separate = new SeparateServices(statuses.flatMap(({ notes }) => notes));
+  const separateServices = new SeparateServices(statuses.flatMap(({ notes }) => notes));
   const memberCredentials = statuses.flatMap(({ memberId, notes }) => {
     const owner = memberOverviews.find(({ id }) => id === hexId(memberId))?.name;
     const { credentials = [] } = parseNewestReports("machine", notes)[0] ?? {};
@@ -70,39 +70,39 @@ export function buildOverview(
     members: memberOverviews.sort(byName),
     alarms: alarms.map(({ type, memberId }) => ({ type: ALARM_NAMES[type], memberId: hexId(memberId) })),
     healing: leader?.healing,
-    serviceCounts: countServices(separate),
+    serviceCounts: countServices(separateServices),
     details: {
-      ...toReportedDetails(separate.currentReports),
-      credentials: [...memberCredentials, ...separate.credentials(time)],
-      reportedBackups: separate.backups,
+      ...toReportedDetails(separateServices.currentReports),
+      credentials: [...memberCredentials, ...separateServices.credentials(time)],
+      reportedBackups: separateServices.backups,
     },
   };
 }
 
-function toMemberState(status: StatusWithReports, committed: number): MemberState {
+function toMemberState(status: StatusWithReports, highestCommitIndex: number): MemberState {
   const { version, clusterVersion, revision, quotaBytes, notes } = status;
   return {
     version,
     clusterVersion,
     revision,
-    lagEntries: Math.max(0, committed - status.appliedIndex),
+    lagEntries: Math.max(0, highestCommitIndex - status.appliedIndex),
     usedBytes: status.storedBytes,
     quotaBytes,
     fault: describeFault(status),
     machine: parseNewestReports("machine", notes).map(
       ({
-        growingPrefix: _onlyForRoot,
-        credentials: _alsoForRoot,
-        spares: _inMembers,
-        standbys: _asLag,
-        absences: _alsoInMembers,
-        sites: _asSite,
-        silentMs: _asSilentSince,
+        growingPrefix: _rootOnlyGrowingPrefix,
+        credentials: _rootOnlyCredentials,
+        spares: _omittedSpares,
+        standbys: _omittedStandbys,
+        absences: _omittedAbsences,
+        sites: _omittedSites,
+        silentMs: _omittedSilentMs,
         process,
         ...machine
       }) => ({
         ...machine,
-        // The brokers are listed for root alone.
+        // Only the root user may see the brokers, so the broker is removed from this public part.
         process: { ...process, broker: undefined },
       }),
     )[0],
@@ -117,7 +117,7 @@ function describeFault({ repairing, heldIndex }: StatusWithReports): string | un
 function toReportedDetails(reports: readonly StatusReportWithAge[]): ReportedDetails {
   const gateways = parseNewestReports("gateway", reports);
   return {
-    gateways: gateways.map(({ activity: _, process: _listedInServices, ...gateway }) => gateway).sort(byName),
+    gateways: gateways.map(({ activity: _, process: _omittedProcess, ...gateway }) => gateway).sort(byName),
     natsWatchers: countNatsWatchers(reports),
     growingPrefix: parseNewestReports("machine", reports).find((each) => each.growingPrefix)?.growingPrefix,
     backups: parseNewestReports("backups", reports)[0],

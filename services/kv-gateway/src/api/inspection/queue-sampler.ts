@@ -1,7 +1,7 @@
 import { setAlignedTimer, type Clock, type Timer } from "@quorate/base";
 import type { CountedQueue, QueueFacts, RevisionTime } from "@quorate/inspection";
 
-const INTERVAL_MS = 5000;
+const SAMPLE_INTERVAL_MS = 5000;
 
 /** Counts the jobs of the work queues periodically, for overviews and metrics. */
 export class QueueSampler {
@@ -24,26 +24,23 @@ export class QueueSampler {
     if (this.#isClosed) return;
     this.#timer = setAlignedTimer(
       this.clock,
-      INTERVAL_MS,
+      SAMPLE_INTERVAL_MS,
       () => void this.api.countQueues().then(this.#scheduleNext, this.#scheduleNext),
     );
   };
 }
 
-/**
- * Adds the age of a queue's oldest waiting job. A delayed job waits from its due time on, even if no worker
- * is there to make it ready.
- */
+/** Adds the age of the oldest waiting job to a work queue's counts. A delayed job counts as waiting from its due time, even if no worker has moved it to the ready state yet. */
 export function withAge(
-  { readyRevision, dueTime = Infinity, ...jobs }: CountedQueue,
+  { readyRevision, dueTime = Infinity, ...jobCounts }: CountedQueue,
   times: readonly RevisionTime[],
   now: number,
 ): QueueFacts {
   const readyTime =
     readyRevision === undefined ? Infinity : times.find(({ revision }) => revision === readyRevision)?.latest;
-  if (readyTime === undefined && dueTime > now) return jobs;
+  if (readyTime === undefined && dueTime > now) return jobCounts;
   return {
-    ...jobs,
+    ...jobCounts,
     oldestSeconds: Math.max(0, Math.round((now - Math.min(readyTime ?? Infinity, dueTime)) / 1000)),
   };
 }

@@ -10,15 +10,10 @@ import { NAMES_MAX } from "../../middleware/metrics/named-totals";
 
 const { QuotaListRequest, QuotaListResponse } = quorate.api.v1;
 
-/**
- * The pause after a sample, for each page of quotas that it read. This keeps the load on the members the
- * same, however many quotas exist.
- */
+/** After a sample, the sampler pauses this long for each page of quotas that it read. So the load on the members stays constant, however many quotas exist. */
 const PAGE_PAUSE_MS = 1000;
-/**
- * While there are no quotas and no change of quotas is seen, a sample is taken only once in this many pauses.
- */
-const IDLE_PAUSES = 30;
+/** While no quota exists and none is changed, the sampler waits this many pauses of `PAGE_PAUSE_MS` between two samples. */
+const PAUSES_BETWEEN_IDLE_SAMPLES = 30;
 const SAMPLER_CONTEXT = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM, mayLag: true } as const;
 
 /** Reads the usage of all quotas periodically, for overviews and metrics. */
@@ -27,8 +22,8 @@ export class QuotaSampler {
   mostUtilized: readonly QuotaGauge[] = [];
   /** The highest utilization, as a fraction, for each kind of limit. */
   peakUtilization: ReadonlyMap<string, number> = new Map();
-  #idlePauses = 0;
-  #changes = 0;
+  #remainingIdlePauses = 0;
+  #lastSeenChangeCount = 0;
   #timer: Timer | undefined;
   #isClosed = false;
 
@@ -40,7 +35,7 @@ export class QuotaSampler {
   ) {}
 
   start(): void {
-    this.#pause(1);
+    this.#scheduleNextSample(1);
   }
 
   close(): void {
@@ -48,32 +43,32 @@ export class QuotaSampler {
     this.#timer?.cancel();
   }
 
-  #pause(pages: number): void {
+  #scheduleNextSample(pauseCount: number): void {
     this.#timer = setAlignedTimer(this.clock, PAGE_PAUSE_MS, () => {
-      if (pages > 1) return this.#pause(pages - 1);
-      this.#idlePauses -= 1;
-      if (this.#idlePauses > 0 && this.#changes === this.guard.changeCount) return this.#pause(1);
-      this.#changes = this.guard.changeCount;
-      this.#read(EMPTY_BYTES, [], 1);
+      if (pauseCount > 1) return this.#scheduleNextSample(pauseCount - 1);
+      this.#remainingIdlePauses -= 1;
+      if (this.#remainingIdlePauses > 0 && this.#lastSeenChangeCount === this.guard.changeCount) return this.#scheduleNextSample(1);
+      this.#lastSeenChangeCount = this.guard.changeCount;
+      this.#readQuotaPage(EMPTY_BYTES, [], 1);
     });
   }
 
   /** Reads the quotas page by page. After a failure, the last sample is kept. */
-  #read(from: Uint8Array, gauges: QuotaGauge[], pages: number): void {
-    this.#idlePauses = 0;
+  #readQuotaPage(from: Uint8Array, gauges: QuotaGauge[], pageCount: number): void {
+    this.#remainingIdlePauses = 0;
     this.list(QuotaListRequest.encode({ from, serializable: true }).finish(), SAMPLER_CONTEXT, (outcome) => {
       if (this.#isClosed) return;
       const page = outcome.kind === "ok" ? tryDecode(decodePage, outcome.bytes) : undefined;
-      if (page === undefined) return this.#pause(pages);
+      if (page === undefined) return this.#scheduleNextSample(pageCount);
       pushAll(gauges, guardTelemetry("metrics", () => this.#toGauges(page.quotas)) ?? []);
-      if (page.next.length > 0) return this.#read(copyBytes(page.next), gauges, pages + 1);
+      if (page.next.length > 0) return this.#readQuotaPage(copyBytes(page.next), gauges, pageCount + 1);
       const sorted = sortByUtilization(gauges);
       this.mostUtilized = sorted.slice(0, NAMES_MAX);
       this.peakUtilization = new Map(
         sorted.toReversed().map(({ resource, used, limit }) => [resource, used / limit]),
       );
-      if (gauges.length === 0) this.#idlePauses = IDLE_PAUSES;
-      this.#pause(pages);
+      if (gauges.length === 0) this.#remainingIdlePauses = PAUSES_BETWEEN_IDLE_SAMPLES;
+      this.#scheduleNextSample(pageCount);
     });
   }
 

@@ -1,6 +1,4 @@
-// No list says which gateways, fan-outs and agents a cluster should have. So the members remember each
-// process that has reported its presence, and this file decides which of the unresponsive ones an operator
-// should still be warned about. All times are ages, so no clocks are compared.
+// Separate services are gateways, fan-outs and backup agents that run outside a member's process. No configuration lists them. Instead each sends a periodic presence report (a heartbeat), and the members remember the senders. This file decides which unresponsive services an operator should still be warned about. All times are ages, so clocks of different hosts are never compared.
 import {
   PRESENCE_INTERVAL_MS,
   type BackupRecency,
@@ -11,19 +9,17 @@ import {
 import type { StatusReportWithAge } from "@quorate/wire";
 import { parseNewestReports, newestReports } from "./status-reports";
 
+/** The latest presence report (a periodic heartbeat) of a service that runs outside a member's process, with the report's age. */
 export type Presence = StatusReports["presence"] & { readonly ageMs: number; readonly ageSeconds: number };
 
 const UNRESPONSIVE_AFTER_MS = 3.5 * PRESENCE_INTERVAL_MS;
-/**
- * How long a dead process is still reported after one with another name has started. The new one may be its
- * replacement, as in a Deployment, or an addition.
- */
-const REPLACED_MS = 10 * 60_000;
-/** Unrelated processes share these names. */
+/** How long a dead process is still reported after a process with another name has started. The new process may replace the dead one, as in a Kubernetes Deployment, but it may also be an additional instance. */
+const REPORT_REPLACED_FOR_MS = 10 * 60_000;
+/** The default service names. Unrelated processes share them, so an equal name doesn't show that one process is a restart of another. */
 const DEFAULT_NAMES = ["kv-gateway", "watch-fanout", "backup-agent"];
 const SERVICE_KIND_BY_REPORT = { gateway: "gateway", fanout: "fan-out", backups: "backup agent" } as const;
 
-/** The separate services that the members know of. */
+/** The gateways, fan-outs and backup agents that run outside a member's process, as known from their presence reports (heartbeats). */
 export class SeparateServices {
   readonly all: readonly Presence[];
   readonly running: readonly Presence[];
@@ -31,9 +27,8 @@ export class SeparateServices {
   readonly dead: readonly Presence[];
 
   constructor(private readonly reports: readonly StatusReportWithAge[]) {
-    // The last two status reports of a service may have the same age, so the age alone can't show that it has
-    // stopped.
-    const stopped = new Set(
+    // A service's final report, which says that it has stopped, may have the same age as the report before it. So look for `hasStopped` in all reports, not only in the newest.
+    const stoppedSenders = new Set(
       reports
         .filter((report) => parseNewestReports("presence", [report])[0]?.hasStopped)
         .map(({ sender }) => sender),
@@ -41,16 +36,13 @@ export class SeparateServices {
     this.all = newestReports("presence", reports).map((report) => ({
       ...parseNewestReports("presence", [report])[0]!,
       ageMs: report.ageMs,
-      hasStopped: stopped.has(report.sender),
+      hasStopped: stoppedSenders.has(report.sender),
     }));
     this.running = this.all.filter(isRunning);
-    this.dead = findUnreplaced(this.all);
+    this.dead = findUnreplacedDeadServices(this.all);
   }
 
-  /**
-   * The status reports without those of services that have exited. The members keep these for a while, but
-   * they are stale.
-   */
+  /** The status reports, except those of services that have exited. The members keep the reports of an exited service for a while, but they are stale. */
   get currentReports(): StatusReportWithAge[] {
     return this.reports.filter((report) => {
       if (!Object.hasOwn(SERVICE_KIND_BY_REPORT, report.kind)) return true;
@@ -63,22 +55,19 @@ export class SeparateServices {
     });
   }
 
-  /** The newest backup and verification of all agents, whether they run or not. */
+  /** The newest backup and the newest backup verification that any backup agent has reported, including agents that no longer run. */
   get backups(): BackupRecency | undefined {
     const reports = this.all.flatMap(({ backups }) => backups ?? []);
     if (reports.length === 0) return undefined;
     const lastBackups = reports.flatMap(({ last }) => last ?? []);
-    const verified = reports.flatMap(({ lastVerification }) => lastVerification ?? []);
+    const verifications = reports.flatMap(({ lastVerification }) => lastVerification ?? []);
     return {
       last: lastBackups.sort((a, b) => b.createdAt - a.createdAt)[0],
-      lastVerification: verified.sort((a, b) => b.at - a.at)[0],
+      lastVerification: verifications.sort((a, b) => b.at - a.at)[0],
     };
   }
 
-  /**
-   * Returns the credentials of the services. That of a dead service is included only if it had expired when
-   * the service stopped reporting, because that is the likely cause.
-   */
+  /** Returns the credentials of the services. A dead service's credential is included only if it had expired when the service stopped reporting, because the expiry is then the likely cause of death. */
   credentials(time: number): OwnedCredential[] {
     return [...this.running, ...this.dead].flatMap((each) =>
       each.credentials
@@ -96,21 +85,18 @@ function isRunning({ hasStopped, ageMs }: Presence): boolean {
   return !hasStopped && ageMs <= UNRESPONSIVE_AFTER_MS;
 }
 
-/**
- * Returns the dead services that haven't been replaced. Each start replaces one earlier exit. The likeliest
- * pairs are matched first, so that the restart of one service doesn't hide the death of another.
- */
-function findUnreplaced(all: readonly Presence[]): Presence[] {
-  const startAge = ({ ageMs, uptimeMs }: Presence): number => ageMs + uptimeMs;
+/** Returns the dead services that haven't been replaced. Each process that started later counts as the replacement of at most one process that exited. The likeliest pairs are matched first, so that the restart of one service doesn't hide the death of another. */
+function findUnreplacedDeadServices(all: readonly Presence[]): Presence[] {
+  const msSinceStart = ({ ageMs, uptimeMs }: Presence): number => ageMs + uptimeMs;
   // `all` is sorted so that the most recent exit comes first.
-  const ended = new Set(all.filter((each) => !isRunning(each)));
-  const starts = new Set(all.toSorted((a, b) => startAge(b) - startAge(a)));
-  const matchReplacements = (fits: (old: Presence, next: Presence) => boolean): Presence[] =>
-    [...ended].filter((old) => {
-      const next = [...starts].find(
-        (each) => each.kind === old.kind && startAge(each) < old.ageMs && fits(old, each),
+  const unmatchedExits = new Set(all.filter((each) => !isRunning(each)));
+  const unmatchedStarts = new Set(all.toSorted((a, b) => msSinceStart(b) - msSinceStart(a)));
+  const matchReplacements = (canReplace: (old: Presence, next: Presence) => boolean): Presence[] =>
+    [...unmatchedExits].filter((old) => {
+      const next = [...unmatchedStarts].find(
+        (each) => each.kind === old.kind && msSinceStart(each) < old.ageMs && canReplace(old, each),
       );
-      return next !== undefined && starts.delete(next) && ended.delete(old);
+      return next !== undefined && unmatchedStarts.delete(next) && unmatchedExits.delete(old);
     });
   matchReplacements(
     (old, next) =>
@@ -120,7 +106,7 @@ function findUnreplaced(all: readonly Presence[]): Presence[] {
   );
   matchReplacements((old, next) => old.name === next.name && !DEFAULT_NAMES.includes(old.name));
   const replaced = matchReplacements(() => true);
-  return [...ended, ...replaced.filter(({ ageMs }) => ageMs < REPLACED_MS)].filter(
+  return [...unmatchedExits, ...replaced.filter(({ ageMs }) => ageMs < REPORT_REPLACED_FOR_MS)].filter(
     ({ hasStopped }) => !hasStopped,
   );
 }

@@ -1,10 +1,7 @@
 import { topWatchers, type NamedWatchers, type StatusReports } from "@quorate/inspection";
 import type { StatusReportWithAge } from "@quorate/wire";
 
-/**
- * Caches parsed status reports. One overview reads a report several times, and that of a busy gateway is
- * large.
- */
+/** Caches parsed status reports. Building one overview reads each report several times, and a busy gateway's report is large. */
 const PARSE_CACHE = new WeakMap<StatusReportWithAge, unknown>();
 
 /**
@@ -30,10 +27,7 @@ export function parseNewestReports<Kind extends keyof StatusReports>(
   }));
 }
 
-/**
- * The age up to which a fan-out's watchers are counted. A fan-out reports every second, so the clients of one
- * with an older report have moved to another one.
- */
+/** The maximum age of a fan-out's status report whose watchers are still counted. A fan-out reports every second. If its report is older, its clients have moved to another fan-out. */
 const FANOUT_REPORT_SECONDS_MAX = 3;
 
 /** Adds up the watchers of NATS clients in the status reports of the fan-outs. */

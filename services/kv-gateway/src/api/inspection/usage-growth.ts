@@ -1,12 +1,12 @@
 import type { Usage, UsageEntry } from "@quorate/inspection";
 
-interface Sample {
+interface UsageSample {
   readonly at: number;
   readonly usage: Usage;
 }
 
 const RETENTION_MS = 3_600_000;
-const SPACING_MS = 600_000;
+const SAMPLE_SPACING_MS = 600_000;
 const PREFIXES_MAX = 64;
 
 /** Remembers sizes for an hour, to tell how prefixes have grown. */
@@ -15,7 +15,7 @@ export class UsageGrowth {
    * The samples by prefix, with the prefixes ordered by last use. Within a prefix, the oldest sample comes
    * first.
    */
-  readonly #samples = new Map<string, Sample[]>();
+  readonly #samples = new Map<string, UsageSample[]>();
 
   /**
    * Records a sample.
@@ -24,28 +24,28 @@ export class UsageGrowth {
    */
   record(usage: Usage, now: number): void {
     const { name } = usage.total;
-    const samples = this.#samplesOf(name, now);
-    if (now - (samples.at(-1)?.at ?? -Infinity) >= SPACING_MS) samples.push({ at: now, usage });
+    const samples = this.#unexpiredSamples(name, now);
+    if (now - (samples.at(-1)?.at ?? -Infinity) >= SAMPLE_SPACING_MS) samples.push({ at: now, usage });
     this.#samples.delete(name);
     this.#samples.set(name, samples);
-    const [oldest] = this.#samples.keys();
-    if (this.#samples.size > PREFIXES_MAX) this.#samples.delete(oldest!);
+    const [leastRecentlyUsedPrefix] = this.#samples.keys();
+    if (this.#samples.size > PREFIXES_MAX) this.#samples.delete(leastRecentlyUsedPrefix!);
   }
 
-  /** Adds to each entry its growth since the oldest sample that includes its size. */
+  /** Adds a `growth` field to each key or prefix in `usage`. The growth is measured against the oldest sample from which its earlier size is known. */
   withGrowth(usage: Usage, now: number): Usage {
     const samples = [...this.#samples.keys()]
       .filter((prefix) => usage.total.name.startsWith(prefix))
-      .flatMap((prefix) => this.#samplesOf(prefix, now))
+      .flatMap((prefix) => this.#unexpiredSamples(prefix, now))
       .sort((a, b) => a.at - b.at);
     const addGrowth = (entry: UsageEntry): UsageEntry => {
       for (const sample of samples) {
-        const before = findEarlierSize(sample.usage, entry);
-        if (before === undefined) continue;
+        const earlierSize = findEarlierSize(sample.usage, entry);
+        if (earlierSize === undefined) continue;
         const seconds = Math.round((now - sample.at) / 1000);
         return {
           ...entry,
-          growth: { keys: entry.keys - before.keys, bytes: entry.bytes - before.bytes, seconds },
+          growth: { keys: entry.keys - earlierSize.keys, bytes: entry.bytes - earlierSize.bytes, seconds },
         };
       }
       return entry;
@@ -53,12 +53,12 @@ export class UsageGrowth {
     return { ...usage, total: addGrowth(usage.total), entries: usage.entries.map(addGrowth) };
   }
 
-  #samplesOf(prefix: string, now: number): Sample[] {
+  #unexpiredSamples(prefix: string, now: number): UsageSample[] {
     return (this.#samples.get(prefix) ?? []).filter(({ at }) => now - at <= RETENTION_MS);
   }
 }
 
-/** Returns the size that `entry` had in an earlier list; `undefined` if the list doesn't tell. */
+/** Returns the size that the key or prefix `entry` had in an earlier usage sample, or `undefined` if that sample doesn't show it. */
 function findEarlierSize(
   { total, entries, next }: Usage,
   entry: UsageEntry,

@@ -4,15 +4,12 @@ import type { InspectionApi } from "./inspection-api";
 import { NAMES_MAX } from "../../middleware/metrics/named-totals";
 import { PREFIX_BYTES_MAX } from "../../routing/key-prefixes";
 
-const INTERVAL_MS = 60_000;
-/** The wait after a failure, and while the store is empty. */
+const SAMPLE_INTERVAL_MS = 60_000;
+/** The delay before the next sample after a failed sample, or while the store is empty. */
 const RETRY_MS = 5000;
-const ENTRIES_MAX = 30;
+const USAGE_ENTRIES_MAX = 30;
 
-/**
- * Measures the largest prefixes once a minute. The metrics show the result, and growth is known when somebody
- * asks.
- */
+/** Measures the space usage of the largest prefixes once a minute. The sizes are exported as metrics, and also serve as the baseline from which a later usage request computes growth. */
 export class UsageSampler {
   /** The prefixes of the last sample. */
   rows: readonly UsageRow[] = [];
@@ -34,8 +31,8 @@ export class UsageSampler {
 
   async #sample(): Promise<void> {
     const depthMax = this.prefixDepth;
-    const options = { depthMax, entriesMax: ENTRIES_MAX, order: "size" } as const;
-    // Without a response the metrics have no sizes, which is better than old ones.
+    const options = { depthMax, entriesMax: USAGE_ENTRIES_MAX, order: "size" } as const;
+    // If the measurement fails, the metrics show no sizes, which is better than stale sizes.
     const rows = await usageTree("", options, (prefix) => this.#measure(prefix)).catch(() => []);
     this.rows = rows
       .filter(
@@ -45,12 +42,12 @@ export class UsageSampler {
       .sort((a, b) => b.bytes - a.bytes)
       .slice(0, NAMES_MAX);
     if (this.#isClosed) return;
-    this.#timer = this.clock.setTimer(rows.length > 1 ? INTERVAL_MS : RETRY_MS, () => void this.#sample());
+    this.#timer = this.clock.setTimer(rows.length > 1 ? SAMPLE_INTERVAL_MS : RETRY_MS, () => void this.#sample());
   }
 
   #measure(prefix: string): Promise<Usage> {
     return new Promise((resolve, reject) =>
-      this.api.measure({ prefix: parseKeyText(prefix), from: EMPTY_BYTES }, INTERVAL_MS, (result) =>
+      this.api.measure({ prefix: parseKeyText(prefix), from: EMPTY_BYTES }, SAMPLE_INTERVAL_MS, (result) =>
         "code" in result ? reject(result) : resolve(result),
       ),
     );

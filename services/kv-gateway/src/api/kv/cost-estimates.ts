@@ -1,10 +1,7 @@
 import type { KeyRequest } from "../../call/routed-call";
 import { isSingleKey, type RequestOp } from "@quorate/mvcc";
 
-/**
- * Counts the puts with `ignore_value`, each of which writes a stored value again. Of a transaction's two
- * branches, the costlier one counts.
- */
+/** Counts the puts with `ignore_value` in a request. Each of them rewrites the key's existing value. For a transaction, the branch with more such puts is counted. */
 export function countIgnoreValuePuts(request: KeyRequest): number {
   if (!("compare" in request)) return "ignoreValue" in request && request.ignoreValue ? 1 : 0;
   return Math.max(sumOf(request.success, countIgnoreValuePuts), sumOf(request.failure, countIgnoreValuePuts));
@@ -13,12 +10,12 @@ export function countIgnoreValuePuts(request: KeyRequest): number {
 /** Counts the compares over ranges, each of which may read any number of keys. */
 export function countRangeCompares(request: KeyRequest): number {
   if (!("compare" in request)) return 0;
-  let ranges = Math.max(
+  let rangeCompareCount = Math.max(
     sumOf(request.success, countRangeCompares),
     sumOf(request.failure, countRangeCompares),
   );
-  for (const compare of request.compare) if (!isSingleKey(compare)) ranges += 1;
-  return ranges;
+  for (const compare of request.compare) if (!isSingleKey(compare)) rangeCompareCount += 1;
+  return rangeCompareCount;
 }
 
 function sumOf(operations: readonly RequestOp[], count: (request: KeyRequest) => number): number {

@@ -36,37 +36,19 @@ import { NO_NAME, PrefixNames } from "../../middleware/metrics/prefix-names";
 import type { ReportedSpace, LeaderTracker } from "../../routing/leader-tracker";
 import { RecentWrites, type WriteTotals } from "./recent-writes";
 
-/**
- * The size limit for a write when the free space has just shrunk to the reserve. It falls steeply as the
- * reserve is used up.
- */
-const RESERVE_WRITE_BYTES = 2 * 1024 * 1024;
-/**
- * The size limit for a write never falls below `bytes`, or below the fraction `fractionMax` of the free space
- * if that is less.
- */
+/** The maximum size of a write at the moment when the store's free space has shrunk to the reserve (the space kept for clients that write little). The limit falls steeply as the reserve is used up. */
+const WRITE_BYTES_MAX_AT_RESERVE = 2 * 1024 * 1024;
+/** The lower bound of the size limit for a write. It is the smaller of `bytes` and `fractionMax` times the free space. */
 const WRITE_LIMIT_FLOOR = { bytes: 1024, fractionMax: 1 / 256 };
-/**
- * With less than this fraction of the reserve left, the first stage of refusals was not enough, and the
- * second begins.
- */
-const SECOND_STAGE_FRACTION = 0.8;
-/**
- * The shortest period for which a client's writes are remembered. A shorter one would forget a client between
- * two of its bursts.
- */
-const RECENT_MS_MIN = 10_000;
-/**
- * How long a completed write stays pending if no report of the leader includes it. The leader reports only
- * large changes.
- */
-const UNREPORTED_MS_MAX = 1000;
-/**
- * A write that is smaller than this fraction of the free space stops being pending with its response. It is
- * too small to matter.
- */
-const UNREPORTED_FRACTION_MIN = 2 ** -16;
-/** With less free space, a few batches of writes with `ignore_value` could fill the store. */
+/** When less than this fraction of the reserved space is left, the guard's second stage begins. It also refuses clients that spread heavy writes over many prefixes or connections. */
+const SECOND_STAGE_RESERVE_FRACTION = 0.8;
+/** The minimum period for which a client's writes are remembered. With a shorter period, the guard would forget a client between two bursts of writes. */
+const RECENT_WRITES_PERIOD_MS_MIN = 10_000;
+/** The maximum time for which a completed write is subtracted from the free space that the leader last reported. A limit is needed because the leader sends a new report only after a large change. */
+const UNREPORTED_WRITE_MS_MAX = 1000;
+/** A write that is smaller than this fraction of the free space is too small to matter. It is removed from the pending bytes as soon as it completes, without waiting for the leader's next space report. */
+const TRACKED_WRITE_FRACTION_MIN = 2 ** -16;
+/** With less free space than this, the store counts as nearly full: a few batches of puts with `ignore_value`, which rewrite existing values, could fill it. */
 const NEARLY_FULL_BYTES = 512 * 1024 * 1024;
 const RETRY_MS_MIN = 100;
 /**
@@ -79,16 +61,13 @@ export class HistoryGuard {
   readonly #recentByClient = new RecentWrites();
   /** The recent writes by host. Only clients without a user are counted here. */
   readonly #recentByHost = new RecentWrites();
-  readonly #prefixes = new PrefixNames(PREFIX_DEPTH);
+  readonly #prefixNames = new PrefixNames(PREFIX_DEPTH);
   /**
    * The estimated bytes of the writes that this gateway has admitted, but that the leader's last report of
    * the free space doesn't include yet. These are the writes in flight, and those in `#unreportedWrites`.
    */
   #pendingBytes = 0;
-  /**
-   * The completed writes that the leader's last report doesn't include, oldest first. A response arrives
-   * sooner than the next report.
-   */
+  /** The completed writes that the leader's last report of the free space doesn't include yet, oldest first. A write's response arrives before the report that includes the write. */
   readonly #unreportedWrites = new Deque<{
     readonly bytes: number;
     readonly revision: number;
@@ -109,28 +88,24 @@ export class HistoryGuard {
     return (this.routing.tracker.storeSpace?.freeBytes ?? Infinity) < NEARLY_FULL_BYTES;
   }
 
-  /**
-   * Checks a write that may add data, and returns the failure if it is refused. {@link ended} must be called
-   * afterwards.
-   */
+  /** Checks a write that may add data, and returns the failure if the write is refused. The caller must call {@link ended} when the write has ended. */
   checkWrite(call: RoutedCall, context: CallContext): RequestFailure | undefined {
     const { storeSpace: space } = this.routing.tracker;
     if (space === undefined) return undefined;
-    // The store is full already. The leader decides how far the workers of a queue may go beyond the quota.
+    // The store is already full, but this write of a work queue's worker is flagged as allowed to exceed the storage quota by a margin. The leader enforces that margin.
     if (space.freeBytes === 0 && hasQuotaMarginFlag(call.bytes)) return undefined;
     this.#forgetReportedWrites(space, call.startedAt);
     const bytes = estimateStoredBytes(call.bytes.length);
     const historyBytes = space.historyBytes + this.#pendingBytes;
     const reserveBytes = reservedStoreBytes(space);
-    // The leader refuses pending writes that would take the second half of the reserve.
+    // The leader itself refuses writes that would use the second half of the reserve. So the pending writes can't reduce the free space below half of the reserve.
     const remainingBytes =
       Math.max(space.freeBytes - this.#pendingBytes, Math.min(space.freeBytes, reserveBytes / 2)) - bytes;
-    // The writes of each client are counted only once history takes more than half of the space that it may
-    // have.
+    // Writes are tracked per client only once the history is larger than the remaining free space.
     if (historyBytes > remainingBytes) {
       const [client, host] = writerNames(flowOfCall(context));
-      const prefix = this.#prefixes.nameOf(call.key);
-      const periodMs = Math.max(RECENT_MS_MIN, space.keptMs);
+      const prefix = this.#prefixNames.nameOf(call.key);
+      const periodMs = Math.max(RECENT_WRITES_PERIOD_MS_MIN, space.keptMs);
       this.#recentByClient.rotateIfDue(call.startedAt, periodMs);
       this.#recentByHost.rotateIfDue(call.startedAt, periodMs);
       const reserveFraction = remainingBytes / reserveBytes;
@@ -150,7 +125,7 @@ export class HistoryGuard {
               reserveFraction,
             ));
         if (isOffender || isTooLarge(bytes, remainingBytes, reserveFraction))
-          return this.#refusal(space, prefix, isOffender);
+          return this.#refuseWrite(space, prefix, isOffender);
       }
       this.#recentByClient.add(client, prefix, bytes);
       if (host !== undefined) this.#recentByHost.add(host, prefix, bytes);
@@ -165,13 +140,13 @@ export class HistoryGuard {
     const { tracker, newestSeen } = this.routing;
     if (
       outcome?.kind === "ok" &&
-      bytes > UNREPORTED_FRACTION_MIN * (tracker.storeSpace?.freeBytes ?? Infinity)
+      bytes > TRACKED_WRITE_FRACTION_MIN * (tracker.storeSpace?.freeBytes ?? Infinity)
     )
       this.#unreportedWrites.push({ bytes, revision: newestSeen.revision, completedAt: this.clock.now() });
     else this.#pendingBytes -= bytes;
   }
 
-  /** Counts the values that a write has stored beyond those of its request. */
+  /** Accounts for the existing values that a write with `ignore_value` has stored again. The size of the request didn't include them. */
   valuesRewritten(call: RoutedCall): void {
     const { storeSpace: space } = this.routing.tracker;
     if (space === undefined) return;
@@ -184,7 +159,7 @@ export class HistoryGuard {
     });
     if (space.historyBytes + this.#pendingBytes <= space.freeBytes - this.#pendingBytes) return;
     const [client, host] = writerNames(flowOfSender(call));
-    const prefix = this.#prefixes.nameOf(call.key);
+    const prefix = this.#prefixNames.nameOf(call.key);
     this.#recentByClient.add(client, prefix, bytes);
     if (host !== undefined) this.#recentByHost.add(host, prefix, bytes);
   }
@@ -195,30 +170,26 @@ export class HistoryGuard {
       write !== undefined;
       write = this.#unreportedWrites.peek()
     ) {
-      if (write.revision > revision && now - write.completedAt < UNREPORTED_MS_MAX) return;
+      if (write.revision > revision && now - write.completedAt < UNREPORTED_WRITE_MS_MAX) return;
       this.#pendingBytes -= write.bytes;
       this.#unreportedWrites.shift();
     }
   }
 
-  #refusal({ keptMs, waitMs, since }: ReportedSpace, prefix: string, isOffender: boolean): RequestFailure {
+  #refuseWrite({ keptMs, waitMs, since }: ReportedSpace, prefix: string, isOffender: boolean): RequestFailure {
     this.limitReached("history");
     const retryMs = Math.ceil(Math.max(RETRY_MS_MIN, since + waitMs - this.clock.now()));
-    const where = prefix === NO_NAME ? "" : ` under ${prefix}`;
+    const prefixText = prefix === NO_NAME ? "" : ` under ${prefix}`;
     const retentionText = `history younger than ${durationText(keptMs / 1000)} is not compacted`;
     const reason = isOffender
-      ? `this client writes too much${where}: ${retentionText}, and would fill the store`
+      ? `this client writes too much${prefixText}: ${retentionText}, and would fill the store`
       : `the store is nearly full of history, and takes only smaller writes: ${retentionText}`;
     const text = `quorate: ${reason}. Try again in ${durationText(Math.ceil(retryMs / 1000))}`;
     return { ...definiteFailure("too-much-history", text), retryMs };
   }
 }
 
-/**
- * Returns the names under which a write is counted. A client with a user is counted as that user alone.
- * Otherwise each service or connection is a client, because a host may run many programs, and its host is
- * counted separately.
- */
+/** Returns the client name and the host name under which a write is counted. An authenticated client is counted by its user name only. Without a user, each service or connection counts as a client, because one host may run many programs. The write is then also counted for the host. */
 function writerNames([userOrHost, connection]: FlowKey): readonly [client: string, host?: string] {
   return isUser(userOrHost) ? [userOrHost] : [connection, userOrHost];
 }
@@ -229,22 +200,18 @@ function writerNames([userOrHost, connection]: FlowKey): readonly [client: strin
  * @param reserveFraction The fraction of the reserve that would be left.
  */
 function isLargeWriter(
-  written: WriteTotals,
+  recentWrites: WriteTotals,
   bytes: number,
   remainingBytes: number,
   reserveFraction: number,
 ): boolean {
-  if (written.prefixBytes + bytes > remainingBytes) return true;
-  // A client may spread its writes over many prefixes, so that none stands out. Its total counts then, but it
-  // is refused only under the prefixes that get at least half of its average.
-  const isUsualPrefix = 2 * (written.prefixBytes + bytes) * written.prefixes >= written.clientBytes;
-  return reserveFraction < SECOND_STAGE_FRACTION && written.clientBytes > remainingBytes && isUsualPrefix;
+  if (recentWrites.prefixBytes + bytes > remainingBytes) return true;
+  // A client may spread its writes over many prefixes, so that no single prefix is over the limit. Then the client's total is checked. Only its busy prefixes are refused: those with at least half of its average bytes per prefix.
+  const isBusyPrefix = 2 * (recentWrites.prefixBytes + bytes) * recentWrites.prefixes >= recentWrites.clientBytes;
+  return reserveFraction < SECOND_STAGE_RESERVE_FRACTION && recentWrites.clientBytes > remainingBytes && isBusyPrefix;
 }
 
-/**
- * A host may spread a flood over many connections. Writes that are much smaller than the flood's are taken to
- * be another program's.
- */
+/** Whether a write belongs to a flood of writes that one host spreads over many connections. A write of less than half the host's average size is assumed to come from another program on that host. */
 function isPartOfFlood(
   hostWrites: WriteTotals,
   bytes: number,
@@ -253,7 +220,7 @@ function isPartOfFlood(
 ): boolean {
   const { prefixBytes, prefixWrites } = hostWrites;
   return (
-    reserveFraction < SECOND_STAGE_FRACTION &&
+    reserveFraction < SECOND_STAGE_RESERVE_FRACTION &&
     prefixBytes > remainingBytes &&
     2 * bytes * prefixWrites >= prefixBytes
   );
@@ -267,16 +234,13 @@ function isTooLarge(bytes: number, remainingBytes: number, reserveFraction: numb
   return (
     bytes >
     Math.max(
-      RESERVE_WRITE_BYTES * reserveFraction ** 6,
+      WRITE_BYTES_MAX_AT_RESERVE * reserveFraction ** 6,
       Math.min(WRITE_LIMIT_FLOOR.bytes, WRITE_LIMIT_FLOOR.fractionMax * remainingBytes),
     )
   );
 }
 
-/**
- * Estimates the space that a write takes in the store. A small value is stored twice until its event is
- * compacted.
- */
+/** Estimates the space that a write takes in the store. A value of up to 1 KiB is stored twice, under its key and in its history event, until that event is compacted. */
 function estimateStoredBytes(requestBytes: number): number {
   return requestBytes + Math.min(requestBytes, 1024) + 64;
 }

@@ -35,40 +35,26 @@ import type { SliceOptions, SliceReader } from "./range-slices";
 import { touchesManyKeys } from "../../routing/call-costs";
 import { UnaryRange } from "./unary-range";
 
-/**
- * The cost that is assumed for an operation whose work can't be derived from the size of its request, such as
- * a put with `ignore_value`. One batch takes at most 16 of them.
- */
-const ASSUMED_COST = BATCH_COST.max / 16;
+/** The batch cost that is assumed for an operation whose work can't be derived from its request size, such as a put with `ignore_value`. A batch can hold at most 16 such operations. */
+const UNKNOWN_WORK_COST = BATCH_COST.max / 16;
 
-/**
- * The cost that is assumed for a put with `ignore_value` after a cheap write of its kind, as when a worker
- * takes small jobs. A batch then rewrites no more values than one transaction can.
- */
+/** The batch cost that is assumed for a put with `ignore_value` if the previous write of that kind was cheap, as when a queue's worker takes small jobs. A batch can hold 128 such puts, so it rewrites no more values than one transaction can. */
 const SMALL_VALUE_COST = BATCH_COST.max / 128;
 
-/** The readers for the two kinds of consistency. */
+/** One reader actor for linearizable reads and one for serializable reads. */
 export interface ReaderPair {
   readonly linearizable: ActorRef<ReadCall>;
   readonly serializable: ActorRef<ReadCall>;
 }
 
 export interface KvReaders extends ReaderPair {
-  /** Used for ranges that may be large, because calls in the same batch wait for the whole response. */
+  /** The readers for ranges that may be large. These are kept apart from small reads, because all calls in a batch wait for the batch's whole response. */
   readonly long: ReaderPair;
-  /**
-   * Used for reads that a member didn't answer at the first attempt, because it must read them in several
-   * steps.
-   */
+  /** The readers for retrying a read that a member deferred, because the read is too long to run in one step. */
   readonly stepped: ReaderPair;
-  /**
-   * Used for reads that may lag, so that they share no batch with those that wait for a member to catch up.
-   */
+  /** The readers for reads that accept stale data. These are kept apart, so that they are not batched with reads that wait for a member to catch up. */
   readonly lagging: ReaderPair;
-  /**
-   * Used for the ranges with which the workers of a queue poll for jobs. These need no read index, because
-   * their results are only hints.
-   */
+  /** The reader for the range requests that a work queue's workers send to poll for jobs. These reads skip ReadIndex, because their results are only hints. */
   readonly jobPolls: ActorRef<ReadCall>;
 }
 
@@ -143,12 +129,12 @@ export class KvApi implements SliceReader {
     bytes: Uint8Array,
     {
       range,
-      mayBeLarge: long,
+      mayBeLarge,
       needsSteps = false,
       inParts = false,
       isJobPoll = false,
       serializable,
-      prefersLarge: takesLarge,
+      prefersLarge,
     }: SliceOptions,
     context: CallContext,
     done: ResponseCallback,
@@ -157,12 +143,12 @@ export class KvApi implements SliceReader {
     const call = calls.begin("slice", bytes, context, done);
     call.key = range.key;
     call.request = range;
-    call.prefersLarge = takesLarge;
+    call.prefersLarge = prefersLarge;
     call.inParts = inParts;
     const shortReaders = context.mayLag === true && serializable ? readers.lagging : readers;
     if (isJobPoll) readers.jobPolls.tell(call);
     else if (needsSteps) selectReader(readers.stepped, serializable).tell(call);
-    else selectReader(long ? readers.long : shortReaders, serializable).tell(call);
+    else selectReader(mayBeLarge ? readers.long : shortReaders, serializable).tell(call);
     return call;
   }
 
@@ -196,11 +182,11 @@ export class KvApi implements SliceReader {
     const { readers } = this.dependencies;
     if (!readsRanges(request)) return this.#sendReadTxn(readers, { request, bytes, context }, done);
     let retry: ReadCall | undefined;
-    const first = this.#sendReadTxn(readers.long, { request, bytes, context }, (outcome) => {
+    const firstAttempt = this.#sendReadTxn(readers.long, { request, bytes, context }, (outcome) => {
       if (outcome.kind === "failed" || outcome.next === undefined) return done(outcome);
       retry = this.#sendReadTxn(readers.stepped, { request, bytes, context }, done);
     });
-    return { abandon: () => (retry ?? first).abandon() };
+    return { abandon: () => (retry ?? firstAttempt).abandon() };
   }
 
   #sendReadTxn(
@@ -235,19 +221,17 @@ export class KvApi implements SliceReader {
     call.clientBatch = context.batch;
     call.isIndependent = kind === "compact";
     const ignoreValuePuts = request === undefined ? 0 : countIgnoreValuePuts(request);
-    call.assumedCost = request === undefined ? 0 : ASSUMED_COST * countRangeCompares(request);
-    if (touchesManyKeys(call)) call.assumedCostUnlessCheap = ASSUMED_COST;
+    call.assumedCost = request === undefined ? 0 : UNKNOWN_WORK_COST * countRangeCompares(request);
+    if (touchesManyKeys(call)) call.assumedCostUnlessCheap = UNKNOWN_WORK_COST;
     if (ignoreValuePuts > 0) {
-      // A put with `ignore_value` stores a value again whose size is known only from the response. So its
-      // limits are checked as late as possible, when it is sent and the responses to earlier such puts have
-      // been counted.
+      // A put with `ignore_value` rewrites the existing value, and only the response reveals that value's size. So the limits are checked as late as possible, just before the put is sent. By then the sizes from earlier responses have been counted.
       call.checkBeforeSend = () => this.#checkLimits(call, context, addsData);
       const isNearLimit =
         history.isNearlyFull || rates?.appliesTo(toPutOrTxnOp(request), context.caller) === true;
-      const isSmallLikely = ignoreValuePuts === 1 && !isNearLimit;
-      // Near a limit, a batch of such writes could exceed it, so each costs a full batch.
-      call.assumedCostUnlessCheap = isNearLimit ? BATCH_COST.max : call.assumedCost + ASSUMED_COST;
-      call.assumedCost += isSmallLikely ? SMALL_VALUE_COST : ignoreValuePuts * ASSUMED_COST;
+      const isLikelySmallValue = ignoreValuePuts === 1 && !isNearLimit;
+      // Near a space or rate limit, a batch of several such writes could exceed the limit. So each write is given the cost of a full batch.
+      call.assumedCostUnlessCheap = isNearLimit ? BATCH_COST.max : call.assumedCost + UNKNOWN_WORK_COST;
+      call.assumedCost += isLikelySmallValue ? SMALL_VALUE_COST : ignoreValuePuts * UNKNOWN_WORK_COST;
     }
     const refusal = ignoreValuePuts > 0 ? undefined : this.#checkLimits(call, context, addsData);
     if (refusal === undefined) proposer.tell(call);
@@ -264,7 +248,7 @@ export class KvApi implements SliceReader {
   }
 }
 
-/** Returns the request as an operation, if it may put something. */
+/** Wraps a put or a transaction as a `RequestOp`. Any other request can't put a key, and becomes the operation "none". */
 function toPutOrTxnOp(request: KeyRequest | undefined): RequestOp {
   if (request !== undefined && "compare" in request) return { kind: "txn", request };
   return request !== undefined && "value" in request ? { kind: "put", request } : { kind: "none" };

@@ -8,14 +8,12 @@ import type { MemberDirectory } from "../../routing/member-directory";
 import { NODE_TIMEOUT_MS, type NodeQueries } from "../../routing/node-queries";
 
 /** The request of `etcdctl endpoint health`. */
-const PROBE = Uint8Array.from(etcdserverpb.RangeRequest.encode({ key: utf8("health") }).finish());
+const HEALTH_PROBE_REQUEST = Uint8Array.from(etcdserverpb.RangeRequest.encode({ key: utf8("health") }).finish());
 
 /**
- * Fails `etcdctl endpoint health` at a learner, as etcd does, so that a rolling update waits until the
- * learner is a voter. Other requests are served.
+ * Wraps the Range method so that `etcdctl endpoint health` fails at a learner, as in etcd. A rolling update then waits until the learner is a voter. All other requests are served.
  *
- * @param range Must include the check of the caller's permissions. That check must not come before this one,
- *   because the probe counts "permission denied" as healthy.
+ * @param range The Range method, including its permission check. The permission check must run after the learner check, because etcdctl counts "permission denied" as healthy.
  */
 export function refusingProbeAtLearner(
   range: ApiMethod,
@@ -27,23 +25,23 @@ export function refusingProbeAtLearner(
     readonly directory: Pick<MemberDirectory, "homeMember" | "isLearner">;
   },
 ): ApiMethod {
-  /** The home member, once it is known to have a vote. */
-  let voter: MemberId | undefined;
+  /** The gateway's home member (the member whose id and status it reports), once that member is confirmed to be a voter. */
+  let confirmedVoter: MemberId | undefined;
   return (request, context, done) => {
     const { homeMember } = directory;
-    if (homeMember === undefined || !equalBytes(request, PROBE)) return range(request, context, done);
-    // Only a site switchover makes a voter a learner again.
-    if (directory.isLearner(homeMember)) voter = undefined;
-    if (voter === homeMember) return range(request, context, done);
+    if (homeMember === undefined || !equalBytes(request, HEALTH_PROBE_REQUEST)) return range(request, context, done);
+    // Forget the confirmation if the member is a learner again, which happens only in a switchover between sites.
+    if (directory.isLearner(homeMember)) confirmedVoter = undefined;
+    if (confirmedVoter === homeMember) return range(request, context, done);
     let call: Abandonable | undefined;
     let isAbandoned = false;
-    // The member directory may be seconds old, and mistakes a learner that has just started for a voter.
+    // Ask the member itself. The gateway's cached member list may be seconds old, and may mistake a newly started learner for a voter.
     queries.status(homeMember, NODE_TIMEOUT_MS, (status) => {
       if (status?.members.some((member) => member.id === homeMember && hasVote(member)) === true)
-        voter = homeMember;
+        confirmedVoter = homeMember;
       if (isAbandoned) return;
-      if (voter === homeMember || (status === undefined && !directory.isLearner(homeMember)))
-        call = range(PROBE, context, done);
+      if (confirmedVoter === homeMember || (status === undefined && !directory.isLearner(homeMember)))
+        call = range(HEALTH_PROBE_REQUEST, context, done);
       else done({ kind: "failed", failure: definiteFailure("at-learner") });
     });
     return {

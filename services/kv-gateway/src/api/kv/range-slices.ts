@@ -11,25 +11,22 @@ import type { CallOutcome, ReadCall } from "../../call/routed-call";
 import type { Abandonable, CallContext } from "../../call/api-method";
 import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 
-/**
- * Key-values stay in the buffer of their slice if they fill at least this fraction of it. Otherwise they are
- * copied.
- */
+/** If the key-values fill at least this fraction of the buffer in which they arrived, they are passed on without a copy. Otherwise they are copied. */
 const ZERO_COPY_FRACTION_MIN = 7 / 8;
 
 export interface SliceOptions {
-  /** The first key of the whole range. */
+  /** The key range of the whole request, of which this read is one slice. */
   readonly range: KeyRange;
   readonly serializable: boolean;
   /** Whether the response may be large, so that other calls shouldn't share a batch with it. */
   readonly mayBeLarge: boolean;
-  /** Whether a node has deferred the range, because it must read it in several steps. */
+  /** Whether this is the retry of a range that a node deferred, because the range is too long to read in one step. */
   readonly needsSteps?: boolean;
-  /** Whether the whole range is wanted in parts, instead of its first slice. Needs `needsSteps`. */
+  /** Whether the member should send the whole range as a multi-part response, instead of only its first slice. Requires `needsSteps`. */
   readonly inParts?: boolean;
   /** Whether this is a poll for jobs by a worker of a queue. */
   readonly isJobPoll?: boolean;
-  /** Whether one large slice is better than several smaller ones. */
+  /** Whether the caller prefers one large slice (a portion of the range) to several smaller slices. */
   readonly prefersLarge: boolean;
 }
 
@@ -45,9 +42,10 @@ export interface SliceReader {
 
 export interface RangeSlicesListener {
   /**
-   * @param kvs Encoded `kvs` fields of a RangeResponse, possibly empty. They belong to the listener, which
-   *   should `releaseBuffer` after their last use.
-   * @param end Set for the last part. Call `next` to get the next one.
+   * Receives the next part of the range. To get the part after it, call `RangeSlices.next`.
+   *
+   * @param kvs The encoded `kvs` fields of a RangeResponse, possibly empty. The listener owns the buffer, and should call `releaseBuffer` after its last use.
+   * @param end Set only for the last part.
    */
   onPart(kvs: Uint8Array, end: RangeEnd | undefined): void;
   fail(failure: RequestFailure): void;
@@ -59,20 +57,17 @@ export interface RangeSlicesListener {
  * revision is compacted in between.
  */
 export class RangeSlices implements Abandonable {
-  readonly #request: RangeRequest;
-  readonly #message: etcdserverpb.RangeRequest.$Properties;
+  readonly #decodedRequest: RangeRequest;
+  readonly #wireRequest: etcdserverpb.RangeRequest.$Properties;
   #nextKey: Uint8Array;
   #pinnedRevision: number;
-  #sentKeys = 0;
-  #count = 0;
+  #sentKeyCount = 0;
+  #totalKeyCount = 0;
   #hasMore = false;
   #header: Uint8Array | undefined;
-  /**
-   * The kind of the next request: more keys, a check for one more key after the limit, or the count of the
-   * rest.
-   */
+  /** What the next request to a member asks for: "keys" reads more keys, "one-more" checks whether a key exists beyond the limit, and "count" counts the remaining keys. */
   #nextRequestKind: "keys" | "one-more" | "count" = "keys";
-  #call: Abandonable | undefined;
+  #currentSliceCall: Abandonable | undefined;
   #isFinished = false;
 
   constructor(
@@ -81,21 +76,21 @@ export class RangeSlices implements Abandonable {
     private readonly kv: SliceReader,
     private readonly listener: RangeSlicesListener,
   ) {
-    this.#request = request;
-    this.#message = etcdserverpb.RangeRequest.decode(bytes);
+    this.#decodedRequest = request;
+    this.#wireRequest = etcdserverpb.RangeRequest.decode(bytes);
     this.#nextKey = request.key;
     this.#pinnedRevision = request.revision;
   }
 
   abandon(): void {
     this.#isFinished = true;
-    this.#call?.abandon();
+    this.#currentSliceCall?.abandon();
   }
 
   /** Requests the next part. */
   next(): void {
     // The state at an applied revision never changes, so later slices need no quorum.
-    this.#requestSlice(this.#header === undefined ? this.#request.serializable : true);
+    this.#requestSlice(this.#header === undefined ? this.#decodedRequest.serializable : true);
   }
 
   /**
@@ -108,20 +103,20 @@ export class RangeSlices implements Abandonable {
   }
 
   #requestSlice(serializable: boolean): void {
-    const { limit, countOnly } = this.#request;
-    let remainingLimit = limit > 0 ? limit - this.#sentKeys : 0;
+    const { limit, countOnly } = this.#decodedRequest;
+    let remainingLimit = limit > 0 ? limit - this.#sentKeyCount : 0;
     if (this.#nextRequestKind === "one-more") remainingLimit = 1;
     const bytes = etcdserverpb.RangeRequest.encode({
-      ...this.#message,
+      ...this.#wireRequest,
       key: this.#nextKey,
       revision: this.#pinnedRevision,
       limit: remainingLimit,
       countOnly: countOnly || this.#nextRequestKind === "count",
       serializable,
     }).finish();
-    this.#call = this.kv.readSlice(
+    this.#currentSliceCall = this.kv.readSlice(
       bytes,
-      { range: this.#request, serializable, mayBeLarge: true, prefersLarge: false },
+      { range: this.#decodedRequest, serializable, mayBeLarge: true, prefersLarge: false },
       this.#header === undefined ? this.context : { ...this.context, mayLag: true },
       (outcome) => this.#onResponse(outcome, serializable),
     );
@@ -130,10 +125,9 @@ export class RangeSlices implements Abandonable {
   #onResponse(outcome: CallOutcome, serializable: boolean): void {
     if (this.#isFinished) return;
     if (outcome.kind === "failed") {
-      // This member lags behind the one that chose the revision. A linearizable read waits until it has
-      // caught up.
-      const lags = outcome.failure.code === "future-revision" && this.#header !== undefined;
-      return lags && serializable ? this.#requestSlice(false) : this.#fail(outcome.failure);
+      // A "future-revision" error means that this member lags behind the member that served the first slice. Retry with a linearizable read, which waits until the member has caught up.
+      const isMemberLagging = outcome.failure.code === "future-revision" && this.#header !== undefined;
+      return isMemberLagging && serializable ? this.#requestSlice(false) : this.#fail(outcome.failure);
     }
     let page: RangePage;
     try {
@@ -142,9 +136,7 @@ export class RangeSlices implements Abandonable {
       if (!(error instanceof DecodeError)) throw error;
       return this.#fail(definiteFailure("internal", error.message));
     }
-    // A member in this process uses the slice's buffer again, for a later slice. Left to the garbage
-    // collector, the buffers would add up to the size of the range. The key-values stay in that buffer,
-    // unless they would keep much more memory alive than they take.
+    // Releasing the response's buffer lets a member in this process reuse it for a later slice. If the buffers were left to the garbage collector, they would add up to the size of the whole range. The key-values are not copied out of the buffer, unless they fill too little of it.
     const { kvs } = page;
     const isZeroCopy =
       outcome.memoryHandle !== undefined &&
@@ -154,23 +146,23 @@ export class RangeSlices implements Abandonable {
     if (!isZeroCopy) releaseBuffer(outcome.bytes);
   }
 
-  #processPage(page: RangePage, next: Uint8Array | undefined): void {
+  #processPage(page: RangePage, nextKey: Uint8Array | undefined): void {
     this.#header ??= new Uint8Array(page.header);
     if (this.#pinnedRevision <= 0) this.#pinnedRevision = page.revision;
-    this.#count += page.count;
-    const isProbe = this.#nextRequestKind === "one-more";
-    const kvs = isProbe ? page.kvs.subarray(0, 0) : page.kvs;
-    if (isProbe && page.keys > 0) this.#hasMore = true;
-    if (!isProbe) this.#sentKeys += page.keys;
+    this.#totalKeyCount += page.count;
+    const isCheckForMoreKeys = this.#nextRequestKind === "one-more";
+    const kvs = isCheckForMoreKeys ? page.kvs.subarray(0, 0) : page.kvs;
+    if (isCheckForMoreKeys && page.keys > 0) this.#hasMore = true;
+    if (!isCheckForMoreKeys) this.#sentKeyCount += page.keys;
     if (page.more) this.#hasMore = true;
-    if (next === undefined) {
+    if (nextKey === undefined) {
       this.#isFinished = true;
-      return this.listener.onPart(kvs, { header: this.#header, more: this.#hasMore, count: this.#count });
+      return this.listener.onPart(kvs, { header: this.#header, more: this.#hasMore, count: this.#totalKeyCount });
     }
-    this.#nextKey = new Uint8Array(next);
-    const { limit } = this.#request;
+    this.#nextKey = new Uint8Array(nextKey);
+    const { limit } = this.#decodedRequest;
     if (this.#hasMore) this.#nextRequestKind = "count";
-    else if (limit > 0 && this.#sentKeys >= limit) this.#nextRequestKind = "one-more";
+    else if (limit > 0 && this.#sentKeyCount >= limit) this.#nextRequestKind = "one-more";
     else this.#nextRequestKind = "keys";
     if (kvs.length === 0) this.next();
     else this.listener.onPart(kvs, undefined);

@@ -8,10 +8,7 @@ import type { StreamMethod, StreamCall, StreamSink } from "../../call/stream-met
 import type { KvApi } from "./kv-api";
 import { RangeSlices, type RangeSlicesListener } from "./range-slices";
 
-/**
- * etcd 3.7's `RangeStream`: responds to one request in chunks, as fast as the caller reads. The chunks merge
- * to the response of Range. Node, broker and gateway never hold more than one chunk.
- */
+/** Implements etcd 3.7's `RangeStream`, which sends the response to one range request in chunks, as fast as the caller reads them. Merged, the chunks equal the response of `Range`. The node, the broker and the gateway never hold more than one chunk. */
 export function rangeStreamMethod(kv: KvApi): StreamMethod {
   return (context, sink) => new RangeStream(kv, context, sink);
 }
@@ -26,7 +23,7 @@ class RangeStream implements StreamCall, RangeSlicesListener {
     private readonly sink: StreamSink,
   ) {}
 
-  /** Only the first request counts. */
+  /** Starts the range read for the stream's first request. Later requests are ignored. */
   receive(bytes: Uint8Array): void {
     if (this.#slices !== undefined) return;
     let request: RangeRequest;

@@ -9,48 +9,45 @@ export interface WriteTotals {
   readonly prefixes: number;
 }
 
-type Period = Map<
+type WritesInPeriod = Map<
   string,
   { bytes: number; readonly byPrefix: Map<string, { bytes: number; writes: number }> }
 >;
 
-/**
- * The most pairs of client and prefix that one period holds. At this number the next period begins early,
- * which bounds the memory.
- */
-const ENTRIES_MAX = 10_000;
+/** The maximum number of (client, prefix) pairs that are tracked in one period. When it is reached, the next period begins early, which bounds the memory. */
+const CLIENT_PREFIX_PAIRS_MAX = 10_000;
 
 /**
  * Counts the bytes that each client has written under each prefix, in the present period and the one before
  * it.
  */
 export class RecentWrites {
-  #current: Period = new Map();
-  #previous: Period = new Map();
-  #entries = 0;
+  #currentPeriod: WritesInPeriod = new Map();
+  #previousPeriod: WritesInPeriod = new Map();
+  #clientPrefixPairCount = 0;
   #periodStart = -Infinity;
 
   /** Begins the next period if it is due. */
   rotateIfDue(now: number, periodMs: number): void {
-    if (now - this.#periodStart < periodMs && this.#entries < ENTRIES_MAX) return;
-    if (now - this.#periodStart >= 2 * periodMs) this.#current.clear();
-    this.#previous = this.#current;
-    this.#current = new Map();
-    this.#entries = 0;
+    if (now - this.#periodStart < periodMs && this.#clientPrefixPairCount < CLIENT_PREFIX_PAIRS_MAX) return;
+    if (now - this.#periodStart >= 2 * periodMs) this.#currentPeriod.clear();
+    this.#previousPeriod = this.#currentPeriod;
+    this.#currentPeriod = new Map();
+    this.#clientPrefixPairCount = 0;
     this.#periodStart = now;
   }
 
   add(client: string, prefix: string, bytes: number): void {
-    let clientTotals = this.#current.get(client);
+    let clientTotals = this.#currentPeriod.get(client);
     if (clientTotals === undefined) {
       clientTotals = { bytes: 0, byPrefix: new Map() };
-      this.#current.set(client, clientTotals);
+      this.#currentPeriod.set(client, clientTotals);
     }
     let prefixTotals = clientTotals.byPrefix.get(prefix);
     if (prefixTotals === undefined) {
       prefixTotals = { bytes: 0, writes: 0 };
       clientTotals.byPrefix.set(prefix, prefixTotals);
-      this.#entries += 1;
+      this.#clientPrefixPairCount += 1;
     }
     clientTotals.bytes += bytes;
     prefixTotals.bytes += bytes;
@@ -58,8 +55,8 @@ export class RecentWrites {
   }
 
   totalsFor(client: string, prefix: string): WriteTotals {
-    const current = this.#current.get(client);
-    const previous = this.#previous.get(client);
+    const current = this.#currentPeriod.get(client);
+    const previous = this.#previousPeriod.get(client);
     const currentPrefix = current?.byPrefix.get(prefix);
     const previousPrefix = previous?.byPrefix.get(prefix);
     return {

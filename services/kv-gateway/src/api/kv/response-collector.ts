@@ -4,7 +4,7 @@ import { JoinedBytes, recycleOnRelease, releaseBuffer } from "@quorate/base";
 export interface ResponseCollector {
   /** Takes ownership of encoded key-values, and releases their memory when it is done with them. */
   add(kvs: Uint8Array): void;
-  /** Frees what was added. More may be added afterwards. */
+  /** Releases all key-values that were added so far. The collector can be used again afterwards. */
   drop(): void;
   /** Completes the response with its other fields. The receiver of the result must release its memory. */
   finish(head: Uint8Array, tail: Uint8Array): { readonly bytes: Uint8Array; readonly chunks?: JoinedBytes };
@@ -55,8 +55,7 @@ export class ContiguousCollector implements ResponseCollector {
     this.add(head);
     this.add(tail);
     const bytes = new Uint8Array(this.#buffer, 0, this.#buffer.byteLength);
-    // The buffer is freed as soon as it is sent. The next response gets its share of the budget at once, and
-    // the garbage collector may come much later.
+    // Free the buffer as soon as the response is sent. Its share of the memory budget goes to the next response at once, and the garbage collector may run much later.
     recycleOnRelease(bytes, (memory) => memory.resize(0));
     return { bytes };
   }

@@ -40,21 +40,18 @@ interface UnaryRangeDependencies {
   readonly done: ResponseCallback;
 }
 
-/** Attempts for a range without a revision, whose first revision may be compacted while it is read. */
+/** The maximum number of attempts for a large range at the current revision. An attempt fails if the revision of its first slice is compacted before the last slice is read. */
 const ATTEMPTS_MAX = 3;
 /**
  * The timeout for a large response over NATS, if the caller sets none. The broker doesn't report when a
  * caller has disconnected.
  */
 const NATS_TIMEOUT_MS = 60_000;
-/**
- * If no response gets memory for this long, a waiting response falls back to being streamed in parts, if its
- * caller accepts that.
- */
+/** If the memory budget grants nothing for this long, a response that waits for memory is streamed in parts instead, provided that its caller accepts parts. */
 const STALL_TIMEOUT_MS = 1000;
-/** A response up to this size is buffered for a client's batch even if the batches' memory is full. */
+/** A response up to this size is buffered for a client's batch request even if the memory for batch responses is full. */
 const ALWAYS_BUFFERED_BYTES_MAX = 64 * 1024;
-const TOO_LARGE: ReadonlySet<FailureCode> = new Set(["answer-too-large", "range-too-large"]);
+const TOO_LARGE_CODES: ReadonlySet<FailureCode> = new Set(["answer-too-large", "range-too-large"]);
 
 /**
  * Runs a Range call. Usually one request to a member is enough. A larger response comes in *slices*, each the
@@ -72,10 +69,10 @@ export class UnaryRange implements Abandonable {
   #reservation: MemoryReservation | undefined;
   /** The call's deadline. Set only for a large response, which may have to wait for memory. */
   #deadline: Timer | undefined;
-  /** True after a node has deferred a sorted range, because it must read it in several steps. */
+  /** True after a node has deferred this sorted range, because the range is too long to read in one step. */
   #needsSteps = false;
-  /** True while the response may still be requested in parts. That is tried only once. */
-  #takesParts: boolean;
+  /** True while the range may still fall back to a multi-part response. The fallback is tried only once. */
+  #canFallBackToParts: boolean;
   #stallTimer: Timer | undefined;
   #isAbandoned = false;
 
@@ -84,7 +81,7 @@ export class UnaryRange implements Abandonable {
     private readonly dependencies: UnaryRangeDependencies,
   ) {
     this.#call = call;
-    this.#takesParts = call.context.takesParts === true;
+    this.#canFallBackToParts = call.context.takesParts === true;
     this.#currentCall = this.#requestFirstSlice();
   }
 
@@ -102,19 +99,19 @@ export class UnaryRange implements Abandonable {
     this.#reservation = undefined;
   }
 
-  /** Returns how many more bytes the connection may use for joined responses. */
-  #connectionAllowance(): number {
+  /** Returns how many more bytes the caller's connection may use for responses that are assembled in memory from slices. */
+  #connectionBytesLeft(): number {
     const { responseBudget } = this.dependencies;
-    return this.#takesParts
+    return this.#canFallBackToParts
       ? responseBudget.bytesMax / 2 - responseBudget.usedBytesOf(flowOfCall(this.#call.context))
       : Infinity;
   }
 
   #startStallTimer(): void {
     const { responseBudget, clock } = this.dependencies;
-    const { grants } = responseBudget;
+    const { grants: grantsAtStart } = responseBudget;
     this.#stallTimer = clock.setTimer(STALL_TIMEOUT_MS, () => {
-      if (!responseBudget.hasWaiting || responseBudget.grants !== grants) return this.#startStallTimer();
+      if (!responseBudget.hasWaiting || responseBudget.grants !== grantsAtStart) return this.#startStallTimer();
       this.#stopJoining();
       this.#requestInParts();
     });
@@ -129,12 +126,11 @@ export class UnaryRange implements Abandonable {
       mayBeLarge: isLongRange(request),
       needsSteps: this.#needsSteps,
       isJobPoll: isShortOfferRequest(bytes, request),
-      // While other responses wait for memory, this slice will probably be dropped and read again. So a small
-      // one is requested.
+      // While other responses wait for memory, this slice will probably be dropped and read again later. So request a small slice in that case.
       prefersLarge: this.#reservation !== undefined || !responseBudget.hasWaiting,
     };
     return kv.readSlice(bytes, options, context, (outcome) => {
-      if (outcome.kind === "ok" && this.#shouldStayAtMember(outcome)) {
+      if (outcome.kind === "ok" && this.#mustAvoidBuffering(outcome)) {
         releaseBuffer(outcome.bytes);
         this.#stopJoining();
         this.#startDeadlineTimer();
@@ -145,32 +141,30 @@ export class UnaryRange implements Abandonable {
         (outcome.next === undefined && !responseBudget.recordArrival(outcome.bytes.length))
       ) {
         this.#reservation?.release();
-        return this.#done(outcome);
+        return this.#finish(outcome);
       }
       const retry = (): void => void (this.#currentCall = this.#requestFirstSlice());
       this.#startDeadlineTimer();
-      if (this.#takesParts && this.#stallTimer === undefined) this.#startStallTimer();
-      // The slice is empty: the other calls of the batch filled the response, or the node deferred it. So
-      // there is nothing to join yet.
+      if (this.#canFallBackToParts && this.#stallTimer === undefined) this.#startStallTimer();
+      // The member returned no keys: either other calls in the batch filled the response, or the member deferred this read. So request the first slice again.
       if (outcome.next !== undefined && equalBytes(outcome.next, request.key)) {
         this.#needsSteps = options.mayBeLarge && !request.countOnly && isSorted(request);
-        this.#reservation?.release(); // others must not wait for these steps
+        this.#reservation?.release(); // other responses must not wait for this memory during the retry
         this.#reservation = undefined;
         return retry();
       }
       const { length } = outcome.bytes;
-      if (this.#reservation === undefined && length > this.#connectionAllowance()) {
+      if (this.#reservation === undefined && length > this.#connectionBytesLeft()) {
         releaseBuffer(outcome.bytes);
         return this.#requestInParts();
       }
-      const isAllowed = length <= responseSizeLimit(context, responseBudget);
+      const isWithinSizeLimit = length <= responseSizeLimit(context, responseBudget);
       if (
-        isAllowed &&
+        isWithinSizeLimit &&
         this.#reservation === undefined &&
         !responseBudget.hasCapacity(length, outcome.next === undefined)
       ) {
-        // There is no memory for this slice. Keeping it while it waits would use that memory anyway. So it is
-        // dropped, and read again once its memory is reserved.
+        // The memory budget has no room for this slice. Keeping the slice while waiting would use that memory anyway. So drop the slice, and read it again once the memory is reserved.
         releaseBuffer(outcome.bytes);
         this.#reservation = responseBudget.open(flowOfCall(context));
         return this.#reservation.reserve(length, retry);
@@ -180,46 +174,40 @@ export class UnaryRange implements Abandonable {
       if (outcome.next === undefined) return this.#respondLarge(outcome, reservation);
       const dependencies = {
         ...this.dependencies,
-        done: (joined: CallOutcome) => this.#done(joined),
-        connectionAllowance: () => this.#connectionAllowance(),
+        done: (joined: CallOutcome) => this.#finish(joined),
+        connectionAllowance: () => this.#connectionBytesLeft(),
       };
       this.#currentCall = new LargeRange(this.#call, dependencies, outcome, reservation);
     });
   }
 
-  /**
-   * True if the response is large and belongs to a client's batch while the batches' memory is full. It
-   * should then stay at the member.
-   */
-  #shouldStayAtMember({ bytes, next }: Extract<CallOutcome, { readonly kind: "ok" }>): boolean {
+  /** True if the gateway should not buffer this response, but fetch it from the member in parts later. This applies to a large response to a client's batch request while the memory for batch responses is full. */
+  #mustAvoidBuffering({ bytes, next }: Extract<CallOutcome, { readonly kind: "ok" }>): boolean {
     if (next === undefined && bytes.length <= ALWAYS_BUFFERED_BYTES_MAX) return false;
     return this.#call.context.batch?.isFull === true && !this.#call.request.countOnly;
   }
 
-  /**
-   * Starts the timer for the whole call. Each slice has a deadline of its own, but a wait for memory has
-   * none.
-   */
+  /** Starts the deadline timer for the whole call. Each slice request has its own deadline, but without this timer a wait for memory would have none. */
   #startDeadlineTimer(): void {
     const { timeoutMs, client } = this.#call.context;
-    const ms = timeoutMs === Infinity && client?.protocol === "nats" ? NATS_TIMEOUT_MS : timeoutMs;
-    if (ms === Infinity) return;
-    this.#deadline ??= this.dependencies.clock.setTimer(ms, () => {
+    const effectiveTimeoutMs = timeoutMs === Infinity && client?.protocol === "nats" ? NATS_TIMEOUT_MS : timeoutMs;
+    if (effectiveTimeoutMs === Infinity) return;
+    this.#deadline ??= this.dependencies.clock.setTimer(effectiveTimeoutMs, () => {
       this.abandon();
       fail(this.dependencies.done, "timeout");
     });
   }
 
-  #done(outcome: CallOutcome): void {
-    const isTooLarge = outcome.kind === "failed" && TOO_LARGE.has(outcome.failure.code);
-    if (isTooLarge && this.#takesParts) return this.#requestInParts();
+  #finish(outcome: CallOutcome): void {
+    const isTooLarge = outcome.kind === "failed" && TOO_LARGE_CODES.has(outcome.failure.code);
+    if (isTooLarge && this.#canFallBackToParts) return this.#requestInParts();
     this.#deadline?.cancel();
     this.#stallTimer?.cancel();
     this.dependencies.done(outcome);
   }
 
   #requestInParts(): void {
-    this.#takesParts = false;
+    this.#canFallBackToParts = false;
     this.#stallTimer?.cancel();
     const { request, bytes, context } = this.#call;
     const { kv } = this.dependencies;
@@ -233,32 +221,28 @@ export class UnaryRange implements Abandonable {
       prefersLarge: false,
     };
     this.#partsCall = kv.readSlice(bytes, options, context, (outcome) => {
-      // A response in parts may have been queued beyond the deadline.
+      // The call may have been abandoned, for example at its deadline, while the multi-part response was queued.
       if (this.#isAbandoned) return outcome.kind === "ok" ? outcome.parts?.close() : undefined;
-      this.#done(outcome);
+      this.#finish(outcome);
     });
   }
 
-  /**
-   * Responds with a large response that arrived in one slice. It has the same memory limits as one that is
-   * joined.
-   */
+  /** Responds with a large response that arrived in a single slice. The same memory limits apply as for a response that is assembled from several slices. */
   #respondLarge(
-    { bytes, memoryHandle: hold }: Extract<CallOutcome, { readonly kind: "ok" }>,
+    { bytes, memoryHandle }: Extract<CallOutcome, { readonly kind: "ok" }>,
     reservation: MemoryReservation,
   ): void {
-    const done = (outcome: CallOutcome): void => this.#done(outcome);
+    const done = (outcome: CallOutcome): void => this.#finish(outcome);
     if (bytes.length > responseSizeLimit(this.#call.context, this.dependencies.responseBudget)) {
       reservation.release();
       return fail(done, "answer-too-large");
     }
-    // Memory may only become free later.
-    const ownedBytes = hold === undefined ? new Uint8Array(bytes) : bytes;
+    // The response may have to wait for memory, so copy the bytes if they are only borrowed for this callback.
+    const ownedBytes = memoryHandle === undefined ? new Uint8Array(bytes) : bytes;
     this.#currentCall = { abandon: () => reservation.release() };
     const onSettled = (refusal: ResponseRefusal | undefined): void => {
       if (refusal === undefined) return respondWithReservation(ownedBytes, reservation, done);
-      // The response is larger than its reservation, and had to give that up while it waited for the rest. It
-      // is complete, so it needn't be read again. It only waits for memory once more.
+      // "gave-way" means that the response was preempted: it needed more than its reservation, and lost the reservation while it waited. The response is already complete, so it is not read again. It only waits for memory once more.
       if (refusal === "gave-way")
         return reservation.takeAll(ownedBytes.length, () =>
           respondWithReservation(ownedBytes, reservation, done),
@@ -274,7 +258,7 @@ function isSorted({ sortOrder, sortTarget }: RangeRequest): boolean {
   return sortOrder === "descend" || sortTarget !== "key";
 }
 
-/** The most bytes that the caller and the memory for large responses allow. */
+/** Returns the maximum response size: the smaller of the caller's limit and the memory budget for large responses. */
 function responseSizeLimit(
   { responseBytesMax = RESPONSE_BYTES_MAX }: CallContext,
   budget: ResponseBudget,
@@ -290,28 +274,25 @@ class LargeRange implements Abandonable {
   #reservation: MemoryReservation;
   readonly #bytesMax: number;
   readonly #collector: ResponseCollector;
-  #length = 0;
+  #collectedBytes = 0;
   #slices: RangeSlices;
   #attempts = 1;
-  /**
-   * True if this attempt has waited for memory. If its revision is compacted, it then doesn't count towards
-   * `ATTEMPTS_MAX`.
-   */
-  #hasWaited = false;
+  /** True if the current attempt has had to wait for memory. If such an attempt fails because its revision was compacted, it doesn't count towards `ATTEMPTS_MAX`. */
+  #hasWaitedForMemory = false;
   #isFinished = false;
 
   constructor(
     private readonly call: UnaryRangeCall,
     private readonly dependencies: UnaryRangeDependencies & { readonly connectionAllowance: () => number },
-    first: CallOutcome,
+    firstSlice: CallOutcome,
     reservation: MemoryReservation,
   ) {
     this.#bytesMax = responseSizeLimit(call.context, dependencies.responseBudget);
     this.#reservation = reservation;
     this.#collector =
       call.context.takesParts === true ? new ChunkedCollector() : new ContiguousCollector(this.#bytesMax);
-    this.#slices = this.#open();
-    this.#slices.acceptFirstSlice(first);
+    this.#slices = this.#createSliceReader();
+    this.#slices.acceptFirstSlice(firstSlice);
   }
 
   abandon(): void {
@@ -321,65 +302,65 @@ class LargeRange implements Abandonable {
     this.#reservation.release();
   }
 
-  #open(): RangeSlices {
+  #createSliceReader(): RangeSlices {
     return new RangeSlices(this.call, this.call.context, this.dependencies.kv, {
-      onPart: (kvs, end) => this.#add(kvs, end),
-      fail: (failure) => this.#failed(failure),
+      onPart: (kvs, end) => this.#addSlice(kvs, end),
+      fail: (failure) => this.#onSliceFailure(failure),
     });
   }
 
-  #add(kvs: Uint8Array, end: RangeEnd | undefined): void {
+  #addSlice(kvs: Uint8Array, end: RangeEnd | undefined): void {
     const head = end && encodeRangeHead(end.header);
     const tail = end && encodeRangeTail(end);
     const bytes = kvs.length + (head?.length ?? 0) + (tail?.length ?? 0);
     const isTooLarge =
-      this.#length + bytes > this.#bytesMax ||
-      (this.#length > 0 && bytes > this.dependencies.connectionAllowance());
-    if (isTooLarge) return this.#end(definiteFailure("answer-too-large"));
+      this.#collectedBytes + bytes > this.#bytesMax ||
+      (this.#collectedBytes > 0 && bytes > this.dependencies.connectionAllowance());
+    if (isTooLarge) return this.#failCall(definiteFailure("answer-too-large"));
     let isSettled = false;
     const onSettled = (refusal: ResponseRefusal | undefined): void => {
       isSettled = true;
       if (this.#isFinished) return;
       if (refusal === "gave-way") return this.#restart();
-      if (refusal !== undefined) return this.#end(definiteFailure(refusal));
-      this.#length += bytes;
+      if (refusal !== undefined) return this.#failCall(definiteFailure(refusal));
+      this.#collectedBytes += bytes;
       this.#collector.add(kvs);
       if (head === undefined || tail === undefined) this.#slices.next();
       else this.#succeed(head, tail);
     };
     this.#reservation.grow(bytes, onSettled, end !== undefined);
-    this.#hasWaited ||= !isSettled;
+    this.#hasWaitedForMemory ||= !isSettled;
   }
 
-  #failed(failure: RequestFailure): void {
+  #onSliceFailure(failure: RequestFailure): void {
     const { request } = this.call;
     const mayRetry = request.revision <= 0 && this.#attempts < ATTEMPTS_MAX;
-    if (failure.code !== "compacted" || !mayRetry) return this.#end(failure);
+    if (failure.code !== "compacted" || !mayRetry) return this.#failCall(failure);
     // The caller asked for the current state and has got nothing yet, so a newer revision will do.
-    if (!this.#hasWaited) this.#attempts += 1;
+    if (!this.#hasWaitedForMemory) this.#attempts += 1;
     this.#restart();
   }
 
   /** Drops what was read, and starts again once this range has been granted as much memory as it had. */
   #restart(): void {
-    const bytes = this.#length;
-    this.#length = 0;
-    this.#hasWaited = false;
+    const bytes = this.#collectedBytes;
+    this.#collectedBytes = 0;
+    this.#hasWaitedForMemory = false;
     this.#collector.drop();
     this.#slices.abandon();
     this.#reservation.release();
     this.#reservation = this.dependencies.responseBudget.open(flowOfCall(this.call.context));
-    this.#slices = this.#open();
+    this.#slices = this.#createSliceReader();
     this.#reservation.reserve(bytes, () => this.#slices.next());
   }
 
   #succeed(head: Uint8Array, tail: Uint8Array): void {
     this.#isFinished = true;
-    const { bytes, ...remainder } = this.#collector.finish(head, tail);
-    respondWithReservation(bytes, this.#reservation, this.dependencies.done, remainder);
+    const { bytes, ...otherFields } = this.#collector.finish(head, tail);
+    respondWithReservation(bytes, this.#reservation, this.dependencies.done, otherFields);
   }
 
-  #end(failure: RequestFailure): void {
+  #failCall(failure: RequestFailure): void {
     this.abandon();
     this.dependencies.done({ kind: "failed", failure });
   }

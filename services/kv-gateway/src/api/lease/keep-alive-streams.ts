@@ -9,13 +9,10 @@ export interface KeepAliveStreamsDependencies {
   readonly tracker: LeaderTracker;
 }
 
-/**
- * The limit for a stream's requests in flight. Above it the stream reads no more requests, which slows the
- * client down.
- */
-const OUTSTANDING_MAX = 1000;
+/** The maximum number of in-flight renewals per stream. At this limit the stream stops reading requests, which applies backpressure to the client. */
+const OUTSTANDING_RENEWALS_MAX = 1000;
 
-/** `Lease.LeaseKeepAlive`. */
+/** Serves etcd's streaming call `Lease.LeaseKeepAlive`, and tracks the open streams. */
 export class KeepAliveStreams {
   readonly #streams = new Set<KeepAliveStream>();
 
@@ -46,13 +43,13 @@ interface OutstandingRenewal {
 
 /** One stream of renewals for any number of leases. Responses are sent in the order of the requests. */
 class KeepAliveStream implements StreamCall {
-  readonly #outstanding: OutstandingRenewal[] = [];
-  #leaderLoss: Subscription | undefined;
+  readonly #outstandingRenewals: OutstandingRenewal[] = [];
+  #leaderLossSubscription: Subscription | undefined;
   #isPaused = false;
   /** True while the client reads the responses too slowly. */
-  #isBlocked = false;
+  #isSinkFull = false;
   #halfClosed = false;
-  #ended = false;
+  #hasEnded = false;
 
   constructor(
     private readonly context: CallContext,
@@ -66,13 +63,13 @@ class KeepAliveStream implements StreamCall {
     const { tracker } = this.dependencies;
     if (!this.context.requireLeader) return;
     if (tracker.isLeaderMissing) return this.fail(definiteFailure("no-leader"));
-    this.#leaderLoss = tracker.onLoss(() => this.fail(definiteFailure("no-leader")));
+    this.#leaderLossSubscription = tracker.onLoss(() => this.fail(definiteFailure("no-leader")));
   }
 
   receive(request: Uint8Array): void {
-    if (this.#ended) return;
+    if (this.#hasEnded) return;
     const outstanding: OutstandingRenewal = { call: undefined, response: undefined };
-    this.#outstanding.push(outstanding);
+    this.#outstandingRenewals.push(outstanding);
     outstanding.call = this.dependencies.keepAlive(request, this.context, (outcome) => {
       if (outcome.kind === "failed") return this.fail(outcome.failure);
       outstanding.response = new Uint8Array(outcome.bytes); // copied, since it may wait for earlier responses
@@ -87,7 +84,7 @@ class KeepAliveStream implements StreamCall {
   }
 
   drained(): void {
-    this.#isBlocked = false;
+    this.#isSinkFull = false;
     this.#pauseOrResume();
   }
 
@@ -96,40 +93,40 @@ class KeepAliveStream implements StreamCall {
   }
 
   fail(failure: RequestFailure): void {
-    if (this.#ended) return;
+    if (this.#hasEnded) return;
     this.#end();
     this.dependencies.sink.end(failure);
   }
 
   #flushResponses(): void {
-    if (this.#ended) return;
+    if (this.#hasEnded) return;
     const { sink } = this.dependencies;
     let sentCount = 0;
-    for (const { response } of this.#outstanding) {
+    for (const { response } of this.#outstandingRenewals) {
       if (response === undefined) break;
-      if (!sink.send(response)) this.#isBlocked = true;
+      if (!sink.send(response)) this.#isSinkFull = true;
       sentCount += 1;
     }
-    this.#outstanding.splice(0, sentCount);
+    this.#outstandingRenewals.splice(0, sentCount);
     this.#pauseOrResume();
-    if (!this.#halfClosed || this.#outstanding.length > 0) return;
+    if (!this.#halfClosed || this.#outstandingRenewals.length > 0) return;
     this.#end();
     sink.end();
   }
 
   #pauseOrResume(): void {
-    const mustPause = this.#isBlocked || this.#outstanding.length >= OUTSTANDING_MAX;
-    if (this.#ended || mustPause === this.#isPaused) return;
+    const mustPause = this.#isSinkFull || this.#outstandingRenewals.length >= OUTSTANDING_RENEWALS_MAX;
+    if (this.#hasEnded || mustPause === this.#isPaused) return;
     this.#isPaused = mustPause;
     if (mustPause) this.dependencies.sink.pause();
     else this.dependencies.sink.resume();
   }
 
   #end(): void {
-    this.#ended = true;
-    this.#leaderLoss?.unsubscribe();
-    for (const { call } of this.#outstanding) call?.abandon();
-    this.#outstanding.length = 0;
+    this.#hasEnded = true;
+    this.#leaderLossSubscription?.unsubscribe();
+    for (const { call } of this.#outstandingRenewals) call?.abandon();
+    this.#outstandingRenewals.length = 0;
     this.dependencies.ended();
   }
 }

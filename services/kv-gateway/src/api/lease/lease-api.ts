@@ -19,7 +19,7 @@ export interface LeaseApiDependencies {
   readonly calls: ApiCalls;
   readonly proposer: ActorRef<WriteCall>;
   readonly tracker: Pick<LeaderTracker, "isFullOfLeases">;
-  /** Sends queries to the leader, and repeats them if needed. */
+  /** The actor that sends lease queries to the leader, and retries them if needed. */
   readonly leaseReader: ActorRef<LeaseQueryCall>;
   /** Like `leaseReader`, for queries that list the keys of a lease. */
   readonly leaseKeys: ActorRef<LeaseQueryCall>;
@@ -47,7 +47,7 @@ export class LeaseApi {
       const request = decodeLeaseGrantRequest(bytes);
       if (request.ttlSeconds > LEASE_TTL_SECONDS_MAX) return "lease-ttl-too-large";
       if (this.dependencies.tracker.isFullOfLeases) return "too-many-leases";
-      // The id and the TTL are chosen before the entry is in the log, so that every member applies the same.
+      // The id and the TTL are chosen before the entry is proposed, so that every member applies the same values.
       const id = request.id === NO_LEASE ? this.dependencies.randomLeaseId() : request.id;
       const ttlSeconds = Math.max(request.ttlSeconds, leaseTtlSecondsMin(this.electionTimeoutMs));
       const { calls, proposer } = this.dependencies;
@@ -58,7 +58,7 @@ export class LeaseApi {
         context,
         done,
       );
-      // No other request can refer to an id that is generated here.
+      // No other request can refer to a lease id that is generated here, so such a grant needs no ordering with other writes.
       call.isIndependent = request.id === NO_LEASE;
       proposer.tell(call);
       return call;
@@ -77,14 +77,12 @@ export class LeaseApi {
       const renew = (): Abandonable =>
         this.dependencies.calls.send(this.dependencies.leaseReader, "keep-alive", bytes, context, done);
       const access = { id, access: "write" } as const;
-      // A renewal must not wait behind a large write. The leader's applied state has every acknowledged
-      // change of users, unless the leader was just elected. So only a refusal is checked again, with a
-      // linearizable read.
-      const recheck: ResponseCallback = (outcome) =>
+      // A renewal must not wait behind a large write, so permissions are first checked against the leader's applied state. That state has every acknowledged change of users, unless the leader was just elected. So only a refusal is checked again, with a linearizable read.
+      const recheckRefusal: ResponseCallback = (outcome) =>
         outcome.kind === "failed" && outcome.failure.code === "timeout"
           ? done(outcome)
           : void this.#withAccess(access, context, done, renew);
-      return this.#withAccess(access, context, recheck, renew, this.dependencies.leaderState);
+      return this.#withAccess(access, context, recheckRefusal, renew, this.dependencies.leaderState);
     });
 
   readonly timeToLive: ApiMethod = (bytes, context, done) =>
@@ -93,8 +91,7 @@ export class LeaseApi {
       const { calls, leaseKeys, leaseReader } = this.dependencies;
       const query = (): Abandonable =>
         calls.send(keys ? leaseKeys : leaseReader, "time-to-live", bytes, context, done);
-      // Every user may query the TTL without the keys. No key is attached to NO_LEASE, so only the user is
-      // checked.
+      // Any user may query the TTL without the keys. For that case check access to NO_LEASE, which has no keys, so that only the user's identity is checked.
       return this.#withAccess({ id: keys ? id : NO_LEASE, access: "read" }, context, done, query);
     });
 
@@ -105,18 +102,15 @@ export class LeaseApi {
       return this.dependencies.calls.send(this.dependencies.serializable, "leases", bytes, context, done);
     });
 
-  /**
-   * Runs `next` if the caller may use the keys that are attached to the lease. The lessor only knows whether
-   * a caller is needed.
-   */
+  /** Runs `onAllowed` if the caller has permission for the keys that are attached to the lease. This separate check is needed because the leader's lessor checks only whether authentication is required. */
   #withAccess(
     access: LeaseAccess,
     context: CallContext,
     done: ResponseCallback,
-    next: () => Abandonable,
+    onAllowed: () => Abandonable,
     reader = this.dependencies.linearizable,
   ): Abandonable {
-    if (context.caller === undefined) return next();
+    if (context.caller === undefined) return onAllowed();
     return this.dependencies.calls.send(
       reader,
       "lease-access",
@@ -124,7 +118,7 @@ export class LeaseApi {
       context,
       (outcome) => {
         if (outcome.kind === "failed") done(outcome);
-        else next();
+        else onAllowed();
       },
     );
   }

@@ -15,22 +15,19 @@ import { checkDecodable, failIfNoLeader } from "../api-calls";
 import { ETCD_CLUSTER_VERSION, ETCD_COMPATIBLE_VERSION, ETCD_STORAGE_VERSION } from "../../version";
 
 export interface MaintenanceApiOptions {
-  /** The longest time for `Status`, in milliseconds. */
+  /** The timeout of a `Status` call, in milliseconds. */
   readonly requestTimeoutMs: number;
 }
 
-/**
- * The longest time for a hash, which reads the whole store, and for the physical part of a compaction. etcd
- * has no limit.
- */
+/** The timeout for a hash, which reads the whole store, and for the physical part of a compaction. etcd has no such timeout. */
 const LONG_OPERATION_TIMEOUT_MS = 10 * 60_000;
-/** The time that a member has to finish a compaction before it is polled again. */
+/** The timeout of one query that waits for a member to finish a compaction. After it, the query is sent again. */
 const COMPACTION_POLL_TIMEOUT_MS = 2000;
-/** The longest wait of a defragmentation. */
-const DEFRAGMENT_MS = 30_000;
+/** The maximum time for which `Defragment` waits before it responds. */
+const DEFRAGMENT_WAIT_MS_MAX = 30_000;
 const POLL_INTERVAL_MS = 100;
 /** How long `Status` waits for a lagging member to catch up. */
-const CATCH_UP_MS = 500;
+const STATUS_CATCH_UP_MS = 500;
 const HASH_CATCH_UP_MS = 2000;
 
 /** The methods of etcd's Maintenance service that are about the state of one member. */
@@ -48,10 +45,7 @@ export class MaintenanceApi {
     this.#leaderStatus = new LeaderStatus(queries, clock);
   }
 
-  /**
-   * Returns the home member's own view, without a quorum. So monitoring notices when that member is gone. A
-   * gateway without a home member returns the leader's view.
-   */
+  /** Returns the status of the gateway's home member (the member whose id it reports). No quorum is needed, and the call fails if that member is down, so monitoring notices. A gateway without a home member returns the leader's status. */
   readonly status: ApiMethod = (request, context, done) => {
     if (!checkDecodable(etcdserverpb.StatusRequest, request, done)) return undefined;
     if (failIfNoLeader(context, this.tracker, done)) return undefined;
@@ -88,20 +82,16 @@ export class MaintenanceApi {
     return this.#hash({ kind: "hash", bytes: request }, context, done);
   };
 
-  /**
-   * Responds once the member has deleted all compacted versions, so that its reported size has fallen.
-   * RocksDB shrinks its files later, by itself. The call never fails for a slow or absent member, because
-   * that work goes on without it.
-   */
+  /** Serves `Defragment`. It responds once the member has deleted all compacted versions, so that the member's reported size has fallen. RocksDB shrinks its files later by itself. A slow or unreachable member doesn't fail the call, because the deletion continues in the background anyway. */
   readonly defragment: ApiMethod = (request, context, done) => {
     if (!checkDecodable(etcdserverpb.DefragmentRequest, request, done)) return undefined;
     if (failIfNoLeader(context, this.tracker, done)) return undefined;
     const respond = (): void =>
       done({ kind: "ok", bytes: etcdserverpb.DefragmentResponse.encode({}).finish() });
     const now = this.clock.now();
-    const deadline = now + Math.min(context.timeoutMs / 2, DEFRAGMENT_MS);
+    const deadline = now + Math.min(context.timeoutMs / 2, DEFRAGMENT_WAIT_MS_MAX);
     this.#leaderStatus.find(
-      this.#candidates(),
+      this.#candidateMembers(),
       Math.min(deadline, now + COMPACTION_POLL_TIMEOUT_MS),
       (status) => {
         if (status === undefined || status.compactRevision <= 0) respond();
@@ -117,7 +107,7 @@ export class MaintenanceApi {
    *
    * @param done Called once, with false after `timeoutMs`.
    */
-  whenCompacted(revision: Revision, timeoutMs: number, done: (compacted: boolean) => void): void {
+  whenCompacted(revision: Revision, timeoutMs: number, done: (isCompacted: boolean) => void): void {
     this.#awaitCompaction(revision, this.clock.now() + Math.min(timeoutMs, LONG_OPERATION_TIMEOUT_MS), done);
   }
 
@@ -129,7 +119,7 @@ export class MaintenanceApi {
         this.#awaitCompaction(revision, deadline, done),
       );
     };
-    const [member] = this.#candidates();
+    const [member] = this.#candidateMembers();
     if (member === undefined) return pollAgain();
     const timeoutMs = Math.min(remainingMs, COMPACTION_POLL_TIMEOUT_MS);
     this.queries.maintenance(member, { kind: "compacted", revision }, timeoutMs, (response) => {
@@ -145,18 +135,17 @@ export class MaintenanceApi {
     const revision = this.newestSeen.clientVisibleRevision;
     const respond = (status: NodeStatus): void => {
       this.newestSeen.record(status.revision);
-      // Monitoring needs the status of a member that can't catch up, too. Its applied index shows how far it
-      // lags.
+      // Monitoring also needs the status of a member that can't catch up. Such a status is reported with the newest revision that clients have seen, and its applied index still shows the lag.
       const reportedStatus =
         status.revision >= revision ? status : { ...status, revision: revision as Revision };
       done({ kind: "ok", bytes: encode(reportedStatus) });
     };
-    this.#leaderStatus.find(this.#candidates(), deadline, (status) => {
+    this.#leaderStatus.find(this.#candidateMembers(), deadline, (status) => {
       if (status === undefined) return fail(done, "member-unreachable");
-      const waitMs = Math.min(CATCH_UP_MS, (deadline - this.clock.now()) / 3);
+      const waitMs = Math.min(STATUS_CATCH_UP_MS, (deadline - this.clock.now()) / 3);
       if (status.revision >= revision || waitMs < 1) return respond(status);
       this.queries.waitForRevision(status.memberId, revision, waitMs, (hasReached) => {
-        if (hasReached) this.queries.status(status.memberId, waitMs, (newer) => respond(newer ?? status));
+        if (hasReached) this.queries.status(status.memberId, waitMs, (newerStatus) => respond(newerStatus ?? status));
         else respond(status);
       });
     });
@@ -172,9 +161,9 @@ export class MaintenanceApi {
   }
 
   /**
-   * Sends a query that may take long to the home member, or else to the leader.
+   * Sends a possibly slow maintenance query to the gateway's home member (the member whose id it reports), or to the leader if there is no home member.
    *
-   * @param minRevision The member gets a moment to catch up to this revision.
+   * @param minRevision The query first waits briefly for the member to reach this revision.
    */
   sendQuery(
     query: RawMaintenanceQuery,
@@ -184,25 +173,22 @@ export class MaintenanceApi {
   ): undefined {
     if (failIfNoLeader(context, this.tracker, done)) return undefined;
     const deadline = this.clock.now() + Math.min(context.timeoutMs, LONG_OPERATION_TIMEOUT_MS);
-    this.#queryCandidates(this.#candidates(), { query, minRevision, deadline }, done);
+    this.#queryCandidates(this.#candidateMembers(), { query, minRevision, deadline }, done);
     return undefined;
   }
 
-  /**
-   * Queries the first candidate. It tries the next only if a member isn't connected, or can't catch up: a
-   * slow hash would not be faster at another member.
-   */
+  /** Sends the query to the first candidate member. The next candidate is tried only if a member isn't connected or can't catch up. A timeout is not retried, because a slow hash would be just as slow at another member. */
   #queryCandidates(
     candidates: readonly MemberId[],
     pendingQuery: PendingQuery,
     done: ResponseCallback,
   ): void {
     const { query, minRevision, deadline } = pendingQuery;
-    const [member, ...others] = candidates;
+    const [member, ...remainingCandidates] = candidates;
     const remainingMs = (): number => deadline - this.clock.now();
     if (remainingMs() <= 0) return fail(done, "timeout");
     if (member === undefined) return fail(done, "member-unreachable");
-    const tryNext = (): void => this.#queryCandidates(others, pendingQuery, done);
+    const tryNext = (): void => this.#queryCandidates(remainingCandidates, pendingQuery, done);
     const send = (): void =>
       this.queries.maintenance(member, query, Math.max(1, remainingMs()), (response) => {
         if (response === "absent") tryNext();
@@ -216,12 +202,12 @@ export class MaintenanceApi {
       member,
       minRevision,
       Math.min(HASH_CATCH_UP_MS, remainingMs() / 2),
-      (hasReached) => (hasReached || others.length === 0 ? send() : tryNext()),
+      (hasReached) => (hasReached || remainingCandidates.length === 0 ? send() : tryNext()),
     );
   }
 
-  /** Returns only the home member, or all members with the leader first. */
-  #candidates(): readonly MemberId[] {
+  /** Returns the members to query, in order of preference: only the gateway's home member (the member whose id it reports) if it has one, or else all members with the leader first. */
+  #candidateMembers(): readonly MemberId[] {
     const { homeMember } = this.directory;
     return homeMember === undefined ? this.directory.leaderFirst : [homeMember];
   }
@@ -235,7 +221,7 @@ interface PendingQuery {
 
 type StatusEncoder = (status: NodeStatus) => Uint8Array;
 
-/** The header of `Status` and `Downgrade`. It has a revision, unlike that of `MemberList`. */
+/** Builds the response header for `Status` and `Downgrade`. Unlike the header of `MemberList`, it includes a revision. */
 function toResponseHeader({
   clusterId,
   memberId,
@@ -256,8 +242,7 @@ function encodeStatus(status: NodeStatus): Uint8Array {
   return etcdserverpb.StatusResponse.encode({
     header: toResponseHeader(status),
     version: ETCD_COMPATIBLE_VERSION,
-    // Programs that compare versions ignore the part after the "+" (semver). `etcdctl endpoint status` shows
-    // it.
+    // The part after the "+" is semver build metadata. Programs that compare versions ignore it, but `etcdctl endpoint status` shows it.
     storageVersion: `${ETCD_STORAGE_VERSION}+quorate.${status.clusterVersion}`,
     // Alerts and runbooks compare this size with the quota. etcdctl divides by it, so it must not be 0.
     dbSize: Math.max(1, status.storedBytes),
@@ -271,7 +256,7 @@ function encodeStatus(status: NodeStatus): Uint8Array {
     raftAppliedIndex: status.appliedIndex,
     isLearner: status.members.some(({ id, role }) => id === status.memberId && isLearnerRole(role)),
     downgradeInfo: { enabled: false, targetVersion: "" },
-    // The spread comes late, because V8 adds each property after it by a slow call.
+    // This spread is placed near the end for speed: V8 adds every property that follows a spread through a slow path.
     ...status.statusResponse,
     errors: [
       ...(status.leader === undefined ? ["etcdserver: no leader"] : []),
@@ -284,7 +269,7 @@ function encodeStatus(status: NodeStatus): Uint8Array {
   }).finish();
 }
 
-/** Formats an alarm as Go prints the message. */
+/** Formats an alarm as etcd does, in the text format of Go's protobuf messages. */
 function alarmText({ type, memberId }: Alarm): string {
   const member = memberId === 0n ? "" : `memberID:${memberId} `;
   return `${member}alarm:${ALARM_NAMES[type]} `;

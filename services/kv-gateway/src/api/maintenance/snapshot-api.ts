@@ -14,7 +14,7 @@ export interface SnapshotApiDependencies extends SnapshotDependencies {
   readonly directory: MemberDirectory;
 }
 
-/** Snapshots that may run at once. Each takes disk space. */
+/** The maximum number of snapshots that run at the same time. Each needs disk space for a temporary file. */
 const SNAPSHOTS_MAX = 2;
 
 /**
@@ -23,10 +23,7 @@ const SNAPSHOTS_MAX = 2;
  */
 export class SnapshotApi {
   readonly #streams = new Set<SnapshotStream>();
-  /**
-   * Settles when no snapshot is being converted. A conversion takes about 40 MiB, and two at once on one
-   * thread would end no sooner.
-   */
+  /** Settles when all started snapshots have been converted to etcd's file format. Conversions run one at a time: each takes about 40 MiB of memory, and two on one thread would finish no sooner. */
   #lastConversion: Promise<unknown> = Promise.resolve();
 
   constructor(
@@ -44,7 +41,7 @@ export class SnapshotApi {
         if (this.#streams.size >= SNAPSHOTS_MAX) return sink.end(definiteFailure("too-many-requests"));
         const { directory } = this.options;
         const newStream = new SnapshotStream(
-          { directory, candidates: this.#candidates(), startAfter: this.#lastConversion },
+          { directory, candidates: this.#candidateMembers(), startAfter: this.#lastConversion },
           this.dependencies,
           sink,
         );
@@ -73,12 +70,12 @@ export class SnapshotApi {
    */
   #recordInTimeline(outcome: RequestFailure | "sent", client = "a client"): void {
     const { queries, directory, randomTransferId } = this.dependencies;
-    const common = { id: `snapshot/${randomTransferId()}`, time: Date.now() };
+    const eventBase = { id: `snapshot/${randomTransferId()}`, time: Date.now() };
     const event =
       outcome === "sent"
-        ? ({ ...common, kind: "backup", text: `a snapshot was sent to ${client}` } as const)
+        ? ({ ...eventBase, kind: "backup", text: `a snapshot was sent to ${client}` } as const)
         : ({
-            ...common,
+            ...eventBase,
             kind: "backup-failed",
             text: `a snapshot for ${client} failed: ${toClientStatus(outcome).message}`,
           } as const);
@@ -86,8 +83,8 @@ export class SnapshotApi {
       queries.timeline(member, { told: [event] }, NODE_TIMEOUT_MS, () => undefined);
   }
 
-  /** Returns only the home member, or all members: followers first, then the busier leader, then learners. */
-  #candidates(): readonly MemberId[] {
+  /** Returns the members to take a snapshot from, in order of preference. If the gateway has a home member (the member whose id it reports), that is the only one. Otherwise followers come first, then the busier leader, then learners. */
+  #candidateMembers(): readonly MemberId[] {
     const { homeMember } = this.dependencies.directory;
     if (homeMember !== undefined) return [homeMember];
     const { directory, tracker } = this.dependencies;

@@ -17,7 +17,7 @@ export interface SnapshotStreamOptions {
   readonly directory: string;
   /** The members to read the state from, in order of preference. */
   readonly candidates: readonly MemberId[];
-  /** Settles when the earlier snapshots are converted. Nothing is read before that. */
+  /** Settles when all earlier snapshots have been converted to etcd's file format. This snapshot reads nothing before then. */
   readonly startAfter: Promise<unknown>;
 }
 
@@ -31,15 +31,15 @@ export interface SnapshotDependencies {
   readonly randomTransferId: () => number;
 }
 
-/** The data in one message, as in etcd. */
+/** The number of snapshot bytes in one response message, the same as in etcd. */
 const BLOB_BYTES = 32 * 1024;
-const READ_BYTES = 16 * BLOB_BYTES;
-/** The format that `etcd-snapshot.ts` writes. */
+const FILE_READ_BYTES = 16 * BLOB_BYTES;
+/** The etcd storage version of the file that `etcd-snapshot.ts` writes. */
 const STORAGE_VERSION = "3.5.0";
-const CONFIRM_TIMEOUT_MS = 1000;
+const READ_BARRIER_TIMEOUT_MS = 1000;
 /** The longest wait for a member that lags, and the pause between two attempts, in milliseconds. */
 const CATCH_UP_MS = { max: 30_000, pause: 200 };
-/** The options for transferring the state. There is no rate limit, since a client waits for it. */
+/** The options for transferring a member's state to the gateway. There is no rate limit, because a client is waiting for the snapshot. */
 const TRANSFER_OPTIONS = {
   since: 0,
   bytesPerSecondMax: Infinity,
@@ -59,8 +59,8 @@ const SORT_BYTES_MAX = 16 * 1024 * 1024;
 export class SnapshotStream {
   #source: StateChunks | undefined;
   #cancelled = false;
-  #wake: (() => void) | undefined;
-  readonly #converted = Promise.withResolvers<void>();
+  #resumeSending: (() => void) | undefined;
+  readonly #conversionDone = Promise.withResolvers<void>();
   readonly #clientLeft = Promise.withResolvers<void>();
 
   constructor(
@@ -69,22 +69,26 @@ export class SnapshotStream {
     private readonly sink: StreamSink,
   ) {}
 
-  /** Settles when the file is complete, or never will be. Sending it takes little memory. */
+  /** Settles when the temporary snapshot file is complete or has failed. The next snapshot may start then, because sending a finished file takes little memory. */
   get converted(): Promise<void> {
-    return this.#converted.promise;
+    return this.#conversionDone.promise;
   }
 
-  /** @param ended Called when the temporary file is closed. It gets the failure, if there was one. */
-  start(ended: (outcome: RequestFailure | "sent" | "cancelled") => void): void {
+  /**
+   * Starts to convert and send the snapshot.
+   *
+   * @param onEnded Called with the outcome once the temporary file is closed.
+   */
+  start(onEnded: (outcome: RequestFailure | "sent" | "cancelled") => void): void {
     void this.#run().then((failure) => {
-      ended(this.#cancelled ? "cancelled" : (failure ?? "sent"));
+      onEnded(this.#cancelled ? "cancelled" : (failure ?? "sent"));
       if (!this.#cancelled) this.sink.end(failure);
     });
   }
 
   /** Called when the client has read everything sent so far. */
   drained(): void {
-    this.#wake?.();
+    this.#resumeSending?.();
   }
 
   /** Called when the client has left. */
@@ -92,7 +96,7 @@ export class SnapshotStream {
     this.#cancelled = true;
     this.#clientLeft.resolve();
     this.#source?.[Symbol.dispose]();
-    this.#wake?.();
+    this.#resumeSending?.();
   }
 
   /** Called when the gateway stops. */
@@ -107,11 +111,11 @@ export class SnapshotStream {
     try {
       await Promise.race([this.options.startAfter, this.#clientLeft.promise]);
       if (this.#cancelled) return undefined;
-      const source = await this.#open();
+      const source = await this.#openMemberState();
       if (!(source instanceof StateChunks)) return source;
       await using file = await SpoolFile.create(this.options.directory);
       const bytes = await this.#writeFile(file, source);
-      this.#converted.resolve();
+      this.#conversionDone.resolve();
       await this.#send(file, bytes);
       return undefined;
     } catch (error) {
@@ -119,22 +123,19 @@ export class SnapshotStream {
       return definiteFailure("internal", `the snapshot could not be made: ${messageOf(error)}`);
     } finally {
       this.#source?.[Symbol.dispose]();
-      this.#converted.resolve();
+      this.#conversionDone.resolve();
     }
   }
 
-  /**
-   * Opens the state of a member that has applied every acknowledged write, confirmed by a quorum. Only
-   * without a leader does it accept whatever state a member has, as etcd does.
-   */
-  async #open(): Promise<StateChunks | RequestFailure> {
+  /** Starts a state transfer from a member that has applied every acknowledged write, as confirmed by a quorum. If the cluster has no leader, any member's state is accepted, as in etcd. */
+  async #openMemberState(): Promise<StateChunks | RequestFailure> {
     const { clock, tracker } = this.dependencies;
     const deadline = clock.now() + CATCH_UP_MS.max;
     for (;;) {
-      const opened = await this.#openAny(true);
-      if (opened !== undefined) return opened;
+      const sourceOrFailure = await this.#openFirstCandidate(true);
+      if (sourceOrFailure !== undefined) return sourceOrFailure;
       if (tracker.isLeaderMissing)
-        return (await this.#openAny(false)) ?? definiteFailure("member-unreachable");
+        return (await this.#openFirstCandidate(false)) ?? definiteFailure("member-unreachable");
       if (clock.now() >= deadline) return definiteFailure("member-unreachable");
       await pause(CATCH_UP_MS.pause, clock);
     }
@@ -143,10 +144,10 @@ export class SnapshotStream {
   /**
    * Opens the state of the first candidate that can provide it. Returns `undefined` if no member responds.
    */
-  async #openAny(mustBeConfirmed: boolean): Promise<StateChunks | RequestFailure | undefined> {
-    let busy = false;
+  async #openFirstCandidate(mustBeUpToDate: boolean): Promise<StateChunks | RequestFailure | undefined> {
+    let wasAnyMemberBusy = false;
     for (const member of this.options.candidates) {
-      const isEligible = !mustBeConfirmed || (await this.#confirm(member));
+      const isEligible = !mustBeUpToDate || (await this.#confirmUpToDate(member));
       if (this.#cancelled) return definiteFailure("stopped");
       if (!isEligible) continue;
       const { randomTransferId } = this.dependencies;
@@ -156,15 +157,15 @@ export class SnapshotStream {
       );
       const response = await this.#source.open();
       if (response === "open") return this.#source;
-      busy ||= response === "busy";
+      wasAnyMemberBusy ||= response === "busy";
       this.#source[Symbol.dispose]();
     }
-    return busy ? definiteFailure("too-many-requests") : undefined;
+    return wasAnyMemberBusy ? definiteFailure("too-many-requests") : undefined;
   }
 
-  #confirm(member: MemberId): Promise<boolean> {
+  #confirmUpToDate(member: MemberId): Promise<boolean> {
     return new Promise((resolve) =>
-      this.dependencies.queries.readBarrier(member, CONFIRM_TIMEOUT_MS, resolve),
+      this.dependencies.queries.readBarrier(member, READ_BARRIER_TIMEOUT_MS, resolve),
     );
   }
 
@@ -179,24 +180,24 @@ export class SnapshotStream {
 
   async #send(file: SpoolFile, bytes: number): Promise<void> {
     const digest = createHash("sha256");
-    for (let offset = 0; offset < bytes; offset += READ_BYTES) {
-      const part = await file.read(offset, Math.min(READ_BYTES, bytes - offset));
+    for (let offset = 0; offset < bytes; offset += FILE_READ_BYTES) {
+      const part = await file.read(offset, Math.min(FILE_READ_BYTES, bytes - offset));
       digest.update(part);
       for (let position = 0; position < part.length; position += BLOB_BYTES) {
         const blob = part.subarray(position, position + BLOB_BYTES);
-        await this.#write(blob, bytes - offset - position - blob.length);
+        await this.#sendBlob(blob, bytes - offset - position - blob.length);
         if (this.#cancelled) return;
       }
     }
-    await this.#write(digest.digest(), 0);
+    await this.#sendBlob(digest.digest(), 0);
   }
 
-  async #write(blob: Uint8Array, remainingBytes: number): Promise<void> {
+  async #sendBlob(blob: Uint8Array, remainingBytes: number): Promise<void> {
     if (this.#cancelled) return;
     const message = { remainingBytes, blob, version: STORAGE_VERSION };
     const canSendMore = this.sink.send(etcdserverpb.SnapshotResponse.encode(message).finish());
     if (canSendMore) return;
-    await new Promise<void>((resolve) => (this.#wake = resolve));
-    this.#wake = undefined;
+    await new Promise<void>((resolve) => (this.#resumeSending = resolve));
+    this.#resumeSending = undefined;
   }
 }

@@ -12,35 +12,32 @@ export interface ContendRequest {
   readonly name: Uint8Array;
   readonly lease: LeaseId;
   readonly value: Uint8Array;
-  /** If the lease already has a key in the queue, replaces the key's value. */
+  /** If true and the lease already has a key in the queue of contenders, that key's value is replaced. */
   readonly overwrites: boolean;
   /** The failure to report if the contender's key is deleted. */
   readonly lostFailure: FailureCode;
 }
 
-/** The contender that holds the lock or leads now. */
+/** The result of winning a lock or an election: the contender that now holds the lock or is the leader. */
 export interface ContendResult {
   readonly contender: Contender;
   /** The header of the response that created the key. */
   readonly joinHeader: ResponseHeader;
-  /** The header of the response that showed the key to be the first one. */
+  /** The header of the response which showed that the contender's key is first in the queue. */
   readonly header: ResponseHeader;
 }
 
 export interface ContendDependencies {
   readonly store: RecipeStore;
   readonly deletions: DeletionWatcher;
-  /** Retries an attempt until the cluster responds, even after the caller has disconnected. */
+  /** Runs a cleanup in the background and retries it until the cluster responds, even after the caller has disconnected. */
   readonly cleanUpInBackground: (attempt: () => Promise<unknown>) => void;
 }
 
 /**
- * Waits until the lease holds the lock or leads. The client library has the rules of the queue, and the
- * gateway adds its own callers and failures.
+ * Queues a key for the lease, and waits until the lease holds the lock or wins the election. The queue logic is the client library's `ContenderQueue`. This function adds the gateway's caller identity and failure codes.
  *
- * If the call fails or the caller disconnects, the key is deleted. As in etcd, that includes a key that an
- * earlier call created, unless that key was already the first one in the queue. A call that was replaced by
- * its own retry leaves the key to that retry.
+ * If the call fails or the caller disconnects, the key is deleted. As in etcd, this includes a key that an earlier call created, unless that key was already first in the queue. If the client has retried the call, the key is left for the retry.
  */
 export async function contend(
   { name, lease, value, overwrites, lostFailure }: ContendRequest,
@@ -71,10 +68,7 @@ export async function contend(
   }
 }
 
-/**
- * Identifies the queue entry that a request waits for, so that retries can be recognized. A request without a
- * lease has no such id, because each gets an entry of its own.
- */
+/** Returns an id for the lock or election queue entry that a request waits for, so that a retry of the request can be recognized. A request without a lease has no id, because every such request gets a new queue entry. */
 export function queueEntryId({
   name,
   lease,
@@ -83,7 +77,7 @@ export function queueEntryId({
   return id === 0n ? undefined : `${id} ${binaryString(name)}`;
 }
 
-/** Deletes the contender's key, unless it was replaced by a later one. Safe to repeat. */
+/** Deletes the contender's key, unless the key has since been deleted and created again. Safe to repeat. */
 export async function withdraw(
   contender: Contender,
   store: RecipeStore,

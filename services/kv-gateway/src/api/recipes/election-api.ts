@@ -28,7 +28,7 @@ const {
   ResignResponse,
 } = v3electionpb;
 
-/** etcd's Election service. A leader can lose its leadership without noticing, as the owner of a lock can. */
+/** Implements etcd's Election service. As with a lock, the elected client can lose its leadership without noticing. */
 export class ElectionApi {
   readonly campaign: ApiMethod;
   readonly proclaim: ApiMethod;
@@ -54,8 +54,7 @@ export class ElectionApi {
     );
     this.proclaim = calls.method("ProclaimRequest", ProclaimRequest, async ({ leader, value }, caller) => {
       const contender = toContender(leader);
-      // As in etcd, a leader key without a lease gets a new one. Without a lease the value would stay for
-      // ever.
+      // As in etcd, a leader key without a lease gets a new lease. Otherwise the proclaimed value would never expire.
       const lease = await ensureLease(contender.lease as LeaseId, store, caller);
       const { header, succeeded } = await store.write(proclaimPlan({ ...contender, lease }, value), caller);
       if (!succeeded) throw RecipeError.of("not-elected");
@@ -77,7 +76,7 @@ export class ElectionApi {
 }
 
 /**
- * Converts the leader key of a request.
+ * Converts the `LeaderKey` message of a request to a `Contender`.
  *
  * @throws {RecipeError} The request has no leader key.
  */

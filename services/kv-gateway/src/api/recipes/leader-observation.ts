@@ -15,14 +15,11 @@ import { toRequestFailure, TIMER_MS_MAX } from "./recipe-calls";
 import type { RecipeStore } from "./recipe-store";
 import { wireHeader, wireKeyValue } from "./wire-messages";
 
-/**
- * The `Observe` method of etcd's Election service: sends the leader's key, each of its values and each new
- * leader.
- */
+/** Serves one `Observe` call of etcd's Election service. It sends the elected leader's key and value, and again whenever the value or the leader changes. */
 export class LeaderObservation implements StreamCall {
-  readonly #abort = new AbortController();
+  readonly #abortController = new AbortController();
   readonly #deadline: Timer | undefined;
-  #watch: LeaderWatch | undefined;
+  #leaderWatch: LeaderWatch | undefined;
   #onDrained: () => void = () => undefined;
 
   constructor(
@@ -36,21 +33,21 @@ export class LeaderObservation implements StreamCall {
     this.#deadline = clock.setTimer(context.timeoutMs, () => this.#end(definiteFailure("deadline-exceeded")));
   }
 
-  /** Only the first request counts, as in etcd. */
+  /** Starts observing the election that the stream's first request names. Later requests are ignored, as in etcd. */
   receive(request: Uint8Array): void {
-    if (this.#watch !== undefined) return;
+    if (this.#leaderWatch !== undefined) return;
     try {
       const { name } = decodeMessage("LeaderRequest", v3electionpb.LeaderRequest, request);
-      this.#begin(name);
+      this.#startObserving(name);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       this.#end(definiteFailure("malformed", error.message));
     }
   }
 
-  /** An empty HTTP body is a request without a name. */
+  /** If the requests end before any has arrived, as with an empty HTTP body, observes the election with the empty name. */
   endOfRequests(): void {
-    if (this.#watch === undefined) this.#begin(new Uint8Array(0));
+    if (this.#leaderWatch === undefined) this.#startObserving(new Uint8Array(0));
   }
 
   drained(): void {
@@ -58,27 +55,27 @@ export class LeaderObservation implements StreamCall {
   }
 
   cancel(): void {
-    this.#abort.abort();
+    this.#abortController.abort();
     this.#deadline?.cancel();
-    this.#watch?.end();
+    this.#leaderWatch?.end();
     this.#onDrained();
   }
 
-  #begin(name: Uint8Array): void {
-    this.#watch = new LeaderWatch(this.watch, this.context, (failure) => this.#end(failure));
+  #startObserving(name: Uint8Array): void {
+    this.#leaderWatch = new LeaderWatch(this.watch, this.context, (failure) => this.#end(failure));
     if (this.#isEnded) return;
-    this.#observe(name, this.#watch).catch((error: unknown) => {
+    this.#observe(name, this.#leaderWatch).catch((error: unknown) => {
       if (!this.#isEnded) this.#end(toRequestFailure(error));
     });
   }
 
   async #observe(name: Uint8Array, watch: LeaderWatch): Promise<void> {
-    const contenders = contenderKeys(name);
-    let caller = { context: this.context, signal: this.#abort.signal };
+    const contenderRange = contenderKeys(name);
+    let caller = { context: this.context, signal: this.#abortController.signal };
     const source: LeaderEventSource<ObservedEvent> = {
       first: async () => {
         const read = (): ReturnType<RecipeStore["range"]> =>
-          this.store.range(contenders, FIRST_CONTENDER, caller);
+          this.store.range(contenderRange, FIRST_CONTENDER, caller);
         const { header, revision, keyValues } = await this.store.retryWhileTemporary(read, caller.signal);
         caller = { ...caller, context: withoutAuthRevision(this.context) };
         const [keyValue] = keyValues;
@@ -86,7 +83,7 @@ export class LeaderObservation implements StreamCall {
       },
       watch: (range, fromRevision) => watch.events(range, fromRevision),
     };
-    for await (const { header, keyValue } of leaderEvents(contenders, source)) {
+    for await (const { header, keyValue } of leaderEvents(contenderRange, source)) {
       if (this.#isEnded) return;
       const response = { header: wireHeader(header), kv: wireKeyValue(keyValue) };
       if (this.sink.send(v3electionpb.LeaderResponse.encode(response).finish())) continue;
@@ -95,7 +92,7 @@ export class LeaderObservation implements StreamCall {
   }
 
   get #isEnded(): boolean {
-    return this.#abort.signal.aborted;
+    return this.#abortController.signal.aborted;
   }
 
   #end(failure: RequestFailure): void {
@@ -105,10 +102,7 @@ export class LeaderObservation implements StreamCall {
   }
 }
 
-/**
- * Returns a context that doesn't depend on the auth revision. A change of other users invalidates a JSON Web
- * Token, but must not end an observer that began with it.
- */
+/** Returns a context whose caller is not tied to an auth revision. Any change of users invalidates a JSON Web Token, but must not end an `Observe` stream that was opened with that token. */
 function withoutAuthRevision(context: CallContext): CallContext {
   const { caller } = context;
   return caller === undefined ? context : { ...context, caller: { ...caller, revision: undefined } };

@@ -16,22 +16,19 @@ import type { WatchApi } from "../watch/watch-api";
 import type { WatchStream } from "../watch/watch-stream";
 import { createRequest } from "./wire-messages";
 
-/** An event with the header that the observer gets. */
+/** A change of an election's leader key, with the response header to send to the `Observe` client. */
 export interface ObservedEvent extends LeaderEvent {
   readonly header: ResponseHeader;
 }
 
-/**
- * Reads events from a watch stream of its own, one watcher after the other. The stream is paused while events
- * wait here, so a slow observer only holds up itself.
- */
+/** Reads the events for one `Observe` call from a dedicated watch stream, with one watcher at a time. The stream is paused while unread events are queued here, so a slow client delays only itself. */
 export class LeaderWatch {
   readonly #stream: WatchStream | undefined;
   readonly #events = new Deque<ObservedEvent>();
   #watchId = 0n;
   #compactRevision: number | undefined;
-  #refusal: FailureCode | undefined;
-  #wake: () => void = () => undefined;
+  #permissionRefusal: FailureCode | undefined;
+  #wakeReader: () => void = () => undefined;
   #isEnded = false;
 
   /** @param failed Called when the stream fails, possibly before the constructor returns. */
@@ -40,9 +37,9 @@ export class LeaderWatch {
     { requireLeader, watchable }: Pick<CallContext, "requireLeader" | "watchable">,
     private readonly failed: (failure: RequestFailure) => void,
   ) {
-    // To its client, all watchers of an observer are one watch, which outlives the token.
+    // The client sees the successive watchers as one watch, which may outlive its token. So each new watcher gets the permission check for an already open watch.
     const checkRange: WatchableRanges["checkOpenWatch"] = (range) =>
-      (this.#refusal ??= watchable?.checkOpenWatch(range));
+      (this.#permissionRefusal ??= watchable?.checkOpenWatch(range));
     this.#stream = watch.open(
       {
         write: (response) => this.#receive(response),
@@ -66,8 +63,8 @@ export class LeaderWatch {
     const watchId = this.#watchId;
     this.#compactRevision = undefined;
     this.#events.drain();
-    const watched = { key: range.start, rangeEnd: range.end };
-    this.#stream?.receive(createRequest(watchId, watched, fromRevision));
+    const watchedRange = { key: range.start, rangeEnd: range.end };
+    this.#stream?.receive(createRequest(watchId, watchedRange, fromRevision));
     try {
       while (!this.#isEnded) {
         const event = this.#events.shift();
@@ -76,9 +73,9 @@ export class LeaderWatch {
           continue;
         }
         if (this.#compactRevision !== undefined) throw new WatchCompactedError(this.#compactRevision);
-        const woken = new Promise<void>((resolve) => (this.#wake = resolve));
+        const nextWakeUp = new Promise<void>((resolve) => (this.#wakeReader = resolve));
         this.#stream?.drained();
-        await woken;
+        await nextWakeUp;
       }
       return undefined;
     } finally {
@@ -89,14 +86,14 @@ export class LeaderWatch {
   end(): void {
     this.#isEnded = true;
     this.#stream?.end();
-    this.#wake();
+    this.#wakeReader();
   }
 
-  /** Queues the events of a response. Returns false if the stream has to wait until they were read. */
+  /** Queues the events of a watch response. Returns false if the watch stream must pause until the queued events have been read. */
   #receive(bytes: Uint8Array): boolean {
     const response = decodeMessage("WatchResponse", etcdserverpb.WatchResponse, new Uint8Array(bytes));
-    if (this.#refusal !== undefined) {
-      this.failed(failureFor("recipe", definiteFailure(this.#refusal)));
+    if (this.#permissionRefusal !== undefined) {
+      this.failed(failureFor("recipe", definiteFailure(this.#permissionRefusal)));
       return false;
     }
     if (response.created && response.canceled) {
@@ -107,7 +104,7 @@ export class LeaderWatch {
       });
       return false;
     }
-    if (signedId(response.watchId) !== this.#watchId) return true; // it belongs to a cancelled watcher
+    if (signedId(response.watchId) !== this.#watchId) return true; // the response is for an earlier, cancelled watcher
     if (response.canceled) this.#compactRevision = saturatingNumber(response.compactRevision);
     for (const { type, kv } of response.events) {
       if (kv == null) continue;
@@ -116,7 +113,7 @@ export class LeaderWatch {
       const isDelete = type === mvccpb.Event.EventType.DELETE;
       this.#events.push({ type: isDelete ? "delete" : "put", keyValue, header });
     }
-    if (this.#events.size > 0 || response.canceled) this.#wake();
+    if (this.#events.size > 0 || response.canceled) this.#wakeReader();
     return this.#events.size === 0;
   }
 }

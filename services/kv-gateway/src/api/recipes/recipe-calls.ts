@@ -12,16 +12,13 @@ import type { CallOutcome } from "../../call/routed-call";
 import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 import { RecipeError, REPLACED_BY_RETRY, type Caller, type RecipeStore } from "./recipe-store";
 
-/** The longest delay of a timer, 24 days. A longer deadline counts as none. */
+/** The maximum delay of a Node.js timer, about 24 days. A longer timeout is treated as no timeout. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/**
- * The most callers that wait for one queue entry: a request and its retries. Each keeps the memory of its
- * request.
- */
+/** The maximum number of callers (a request and its retries) that wait for the same entry in a lock's or election's queue. Each waiting caller keeps its request in memory. */
 const CALLERS_PER_ENTRY_MAX = 16;
 
-/** A running call, and the callers that get its response, oldest first. */
+/** A running lock or election call, with the callbacks that wait for its response, oldest first. */
 interface RunningCall {
   readonly call: AbortController;
   readonly callers: ResponseCallback[];
@@ -32,26 +29,20 @@ interface MessageType<Request> {
 }
 
 /**
- * Runs the calls of locks and elections. It limits their number, and aborts a call when its caller leaves,
- * its deadline passes or the gateway stops. A call whose key is still to be deleted counts until that is
- * done.
+ * Runs the calls of the Lock and Election services. It limits their number, and aborts a call when its caller disconnects, its deadline passes or the gateway stops. An aborted call counts towards the limit until its key has been deleted.
  *
- * NATS doesn't report when a caller without a deadline gives up and retries. So a retry replaces the earlier
- * call, and both get its response.
+ * NATS doesn't report when a caller without a deadline gives up and retries. So a retry replaces the earlier call, and both callers get the retry's response.
  */
 export class RecipeCalls {
-  readonly #running = new Set<AbortController>();
+  readonly #runningCalls = new Set<AbortController>();
   /** The calls that a retry would replace, by method, user and queue entry. */
-  readonly #replaceable = new Map<string, RunningCall>();
-  #cleanups = 0;
+  readonly #replaceableCalls = new Map<string, RunningCall>();
+  #runningCleanupCount = 0;
   #isStopping = false;
-  readonly #closed = new AbortController();
+  readonly #cleanupAbortController = new AbortController();
 
   constructor(
-    /**
-     * Calls that may run at once. Most of them wait for another contender. One more fails with "too many
-     * requests".
-     */
+    /** The maximum number of concurrent calls. Most calls are waiting for a lock or an election. Further calls fail with "too many requests". */
     private readonly callsMax: number,
     private readonly calls: ApiCalls,
     private readonly store: RecipeStore,
@@ -60,7 +51,7 @@ export class RecipeCalls {
 
   /** True if no call runs and no key has to be deleted. */
   get idle(): boolean {
-    return this.#count === 0;
+    return this.#callAndCleanupCount === 0;
   }
 
   /**
@@ -79,65 +70,65 @@ export class RecipeCalls {
       this.calls.runChecked(context, done, () => {
         const request = decodeMessage(name, type, bytes);
         if (this.#isStopping) return "stopped";
-        const mayLeaveUnnoticed = context.client?.protocol === "nats" && context.timeoutMs > TIMER_MS_MAX;
-        const entryId = mayLeaveUnnoticed ? queueEntryId?.(request) : undefined;
-        const id = entryId && JSON.stringify([name, context.caller?.user, entryId]);
-        const earlier = id === undefined ? undefined : this.#replaceable.get(id);
-        if (earlier === undefined && this.#count >= this.callsMax) return "too-many-requests";
+        const mayDisconnectUnnoticed = context.client?.protocol === "nats" && context.timeoutMs > TIMER_MS_MAX;
+        const entryId = mayDisconnectUnnoticed ? queueEntryId?.(request) : undefined;
+        const retryKey = entryId && JSON.stringify([name, context.caller?.user, entryId]);
+        const earlierCall = retryKey === undefined ? undefined : this.#replaceableCalls.get(retryKey);
+        if (earlierCall === undefined && this.#callAndCleanupCount >= this.callsMax) return "too-many-requests";
         const running = {
           call: new AbortController(),
-          callers: [...(earlier?.callers.splice(0) ?? []), done],
+          callers: [...(earlierCall?.callers.splice(0) ?? []), done],
         };
-        earlier?.call.abort(REPLACED_BY_RETRY);
+        earlierCall?.call.abort(REPLACED_BY_RETRY);
         if (running.callers.length > CALLERS_PER_ENTRY_MAX)
           fail(running.callers.shift()!, "deadline-exceeded");
-        return this.#begin((caller) => run(request, caller), context, running, id);
+        return this.#startCall((caller) => run(request, caller), context, running, retryKey);
       });
   }
 
-  /** Retries `attempt` until the cluster responds, although no caller waits for it. */
+  /** Runs a cleanup, such as deleting a contender's key, in the background. `attempt` is retried until the cluster responds. */
   readonly cleanUpInBackground = (attempt: () => Promise<unknown>): void => {
-    this.#cleanups += 1;
-    const onFinished = (): void => void (this.#cleanups -= 1);
-    // A refusal ends it too: the caller may have lost the permission to delete the key.
-    this.store.retryWhileTemporary(attempt, this.#closed.signal).then(onFinished, onFinished);
+    this.#runningCleanupCount += 1;
+    const onFinished = (): void => void (this.#runningCleanupCount -= 1);
+    // A permanent failure also ends the cleanup. For example, the caller may have lost the permission to delete the key.
+    this.store.retryWhileTemporary(attempt, this.#cleanupAbortController.signal).then(onFinished, onFinished);
   };
 
-  /** Ends all calls and refuses new ones. Their keys are still deleted. */
+  /** Aborts all calls and refuses new calls. The background deletion of the aborted calls' keys continues. */
   stop(): void {
     this.#isStopping = true;
-    for (const call of [...this.#running]) call.abort(RecipeError.of("stopped"));
+    for (const call of [...this.#runningCalls]) call.abort(RecipeError.of("stopped"));
   }
 
-  /** Stops deleting keys as well. */
+  /** Like `stop`, but also aborts the background deletion of keys. */
   close(): void {
     this.stop();
-    this.#closed.abort(RecipeError.of("stopped"));
+    this.#cleanupAbortController.abort(RecipeError.of("stopped"));
   }
 
-  get #count(): number {
-    return this.#running.size + this.#cleanups;
+  get #callAndCleanupCount(): number {
+    return this.#runningCalls.size + this.#runningCleanupCount;
   }
 
-  #begin(
+  #startCall(
     run: (caller: Caller) => Promise<Uint8Array>,
     context: CallContext,
     running: RunningCall,
-    id: string | undefined,
+    retryKey: string | undefined,
   ): Abandonable {
     const { call, callers } = running;
-    if (id !== undefined) this.#replaceable.set(id, running);
-    this.#running.add(call);
+    if (retryKey !== undefined) this.#replaceableCalls.set(retryKey, running);
+    this.#runningCalls.add(call);
     const { timeoutMs } = context;
     const deadline =
       timeoutMs > TIMER_MS_MAX
         ? undefined
         : this.clock.setTimer(timeoutMs, () => call.abort(RecipeError.of("deadline-exceeded")));
-    const settle = (outcome: () => CallOutcome): void => {
-      this.#running.delete(call);
-      if (id !== undefined && this.#replaceable.get(id) === running) this.#replaceable.delete(id);
+    const settle = (createOutcome: () => CallOutcome): void => {
+      this.#runningCalls.delete(call);
+      if (retryKey !== undefined && this.#replaceableCalls.get(retryKey) === running) this.#replaceableCalls.delete(retryKey);
       deadline?.cancel();
-      for (const done of callers.splice(0)) done(outcome());
+      for (const done of callers.splice(0)) done(createOutcome());
     };
     run({ context, signal: call.signal }).then(
       (bytes) => settle(() => ({ kind: "ok", bytes })),
@@ -155,7 +146,7 @@ export class RecipeCalls {
 /**
  * Converts an error to the failure that the caller gets.
  *
- * @throws The error itself if it is a bug.
+ * @throws Rethrows any unexpected error, because that is a bug.
  */
 export function toRequestFailure(error: unknown): RequestFailure {
   if (error instanceof RecipeError) return error.failure;

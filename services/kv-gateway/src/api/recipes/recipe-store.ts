@@ -21,7 +21,7 @@ import type { KvApi } from "../kv/kv-api";
 import type { LeaseApi } from "../lease/lease-api";
 import { type RequestFailure, definiteFailure, type FailureCode } from "../../call/request-failure";
 
-/** A call of a lock or election failed. */
+/** The error with which a call of the Lock or Election service fails. */
 export class RecipeError extends Error {
   override readonly name = "RecipeError";
 
@@ -65,24 +65,17 @@ export interface RecipeStoreDependencies {
   readonly clock: Clock;
 }
 
-/** The TTL of a lease for callers that bring none, as in etcd. The gateway doesn't renew it. */
+/** The TTL of the lease that the gateway grants when a lock or election request has no lease, as in etcd. The gateway doesn't renew that lease. */
 const SESSION_TTL_SECONDS = 60;
 const RETRY_MS = 250;
 
 type ResponseType<T> = { decode(bytes: Uint8Array): T };
 
-/**
- * The gateway's KV and Lease services as locks and elections call them: with promises, and with failures
- * thrown as {@link RecipeError}.
- */
+/** Wraps the gateway's KV and Lease services for the Lock and Election services. The methods return promises, and throw failures as {@link RecipeError}. */
 export class RecipeStore {
   constructor(private readonly dependencies: RecipeStoreDependencies) {}
 
-  /**
-   * Runs a transaction that writes. It goes on when the caller leaves, because its effect must be undone
-   * then. It is sent once: if the outcome is unknown, the caller is told so, and a key that it may have
-   * created ends with its lease.
-   */
+  /** Runs a transaction that writes. It is not aborted when the caller disconnects, because its result is needed to undo its effect. It is never retried: an unknown outcome is reported to the caller, and any key that was created expires with its lease. */
   write(plan: TransactionPlan, caller: Caller): Promise<TransactionResult> {
     return this.#txn(plan, { ...caller, signal: undefined });
   }
@@ -107,11 +100,11 @@ export class RecipeStore {
   grantLease(caller: Caller): Promise<LeaseId> {
     const { LeaseGrantRequest, LeaseGrantResponse } = etcdserverpb;
     const bytes = LeaseGrantRequest.encode({ TTL: SESSION_TTL_SECONDS }).finish();
-    const idOf = ({ ID }: etcdserverpb.LeaseGrantResponse): LeaseId => signedId(ID) as LeaseId;
-    return callMethod(this.dependencies.lease.grant, bytes, LeaseGrantResponse, idOf, caller);
+    const toLeaseId = ({ ID }: etcdserverpb.LeaseGrantResponse): LeaseId => signedId(ID) as LeaseId;
+    return callMethod(this.dependencies.lease.grant, bytes, LeaseGrantResponse, toLeaseId, caller);
   }
 
-  /** Repeats `attempt` until the cluster answers. Only for attempts that are safe to repeat. */
+  /** Retries `attempt` while it fails with a temporary error, such as a leader change. `attempt` must be safe to repeat. */
   async retryWhileTemporary<T>(attempt: () => Promise<T>, signal: AbortSignal): Promise<T> {
     for (;;) {
       try {
@@ -160,12 +153,12 @@ export function abortablePromise<T>(
     const settleOnce = (settle: () => void): void => {
       if (isSettled) return;
       isSettled = true;
-      signal?.removeEventListener("abort", aborted);
+      signal?.removeEventListener("abort", onAbort);
       cleanUp();
       settle();
     };
-    const aborted = (): void => settleOnce(() => reject(signal!.reason as RecipeError));
-    signal?.addEventListener("abort", aborted);
+    const onAbort = (): void => settleOnce(() => reject(signal!.reason as RecipeError));
+    signal?.addEventListener("abort", onAbort);
     cleanUp = start(
       (value) => settleOnce(() => resolve(value)),
       (error) => settleOnce(() => reject(error)),
@@ -182,8 +175,7 @@ function callMethod<Response, Result>(
   { context, signal }: { readonly context: CallContext; readonly signal: AbortSignal | undefined },
 ): Promise<Result> {
   return abortablePromise(signal, (resolve, reject) => {
-    // The caller may wait for hours, but each of these requests has the default timeout. `requireLeader` was
-    // checked when the caller's request began.
+    // A lock or election call may wait for hours, but each of its inner KV requests gets the default timeout (`Infinity` means that none is given). `requireLeader` was already checked when the outer call began.
     const innerContext: CallContext = {
       ...context,
       timeoutMs: Infinity,
@@ -193,7 +185,7 @@ function callMethod<Response, Result>(
     const call = method(bytes, innerContext, (outcome) => {
       if (outcome.kind === "failed") return reject(new RecipeError(asIndirectFailure(outcome.failure)));
       try {
-        // Decoded messages are views, and `bytes` is only valid during this callback.
+        // Copy the bytes: they are valid only during this callback, and the decoded message keeps views into them.
         resolve(convert(decodeMessage("response", type, new Uint8Array(outcome.bytes))));
       } catch (error) {
         reject(error as Error);
@@ -203,10 +195,7 @@ function callMethod<Response, Result>(
   });
 }
 
-/**
- * Marks a failure of the store as etcd's Lock and Election services forward it. Only "stopped" keeps its
- * status code.
- */
+/** Marks a KV failure as passed on by the Lock or Election service. As in etcd, the client then sees the status code UNKNOWN. The failure "stopped" is not marked, and keeps its code. */
 function asIndirectFailure(failure: RequestFailure): RequestFailure {
   return failure.code === "stopped" ? failure : { ...failure, indirect: true };
 }

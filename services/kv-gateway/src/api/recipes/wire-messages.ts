@@ -13,7 +13,7 @@ export function wireKeyValue(keyValue: KeyValue): mvccpb.KeyValue.$Properties {
   return { key, value, createRevision, modRevision, version, lease: wireId(lease) };
 }
 
-/** Makes the request for a watcher of plain events. */
+/** Builds the request that creates a watcher without previous values, progress notifications or fragments. */
 export function createRequest(
   watchId: bigint,
   range: KeyRange,

@@ -14,11 +14,9 @@ export interface LargeRevisionOptions {
 }
 
 /**
- * Collects the events of a revision that comes in parts, for one watcher. The client gets them only when all
- * are here, because a revision must be one response, or fragments without other responses between them.
+ * Collects one watcher's events of a revision that is so large that the fan-out sends it in parts. The client gets the events only when all have arrived, because a revision must be sent as one response, or as consecutive fragments.
  *
- * The memory comes from a budget. If that has too little, the events are only measured, and a `RevisionRelay`
- * reads them again.
+ * The memory comes from a shared budget. If the budget has too little, the events are only counted and dropped, and a `RevisionRelay` reads them again.
  */
 export class LargeRevision {
   /** The number of events that have arrived, and their size in a response. */
@@ -26,7 +24,7 @@ export class LargeRevision {
   readonly #reservation: MemoryReservation;
   #parts: Uint8Array[] = [];
   #isReleased = false;
-  /** True after the last part. */
+  /** True once the last part of the revision has arrived. */
   isComplete = false;
 
   constructor(
@@ -42,7 +40,7 @@ export class LargeRevision {
   }
 
   /**
-   * Counts a part when it arrives.
+   * Adds the events of a newly arrived part to `size`.
    *
    * @returns The reason for cancelling the watcher if the revision is too large.
    */
@@ -59,29 +57,28 @@ export class LargeRevision {
   }
 
   /**
-   * Buffers a part.
+   * Buffers the events of one part of the revision.
    *
-   * @param added Called once, possibly at once: when the next part may follow, or with the reason why none
-   *   may.
+   * @param onAdded Called once, possibly synchronously. It gets `undefined` when the next part may be added, or the reason why memory was refused.
    */
   add(
     events: readonly Uint8Array[],
-    added: (refusal: ResponseRefusal | undefined) => void,
+    onAdded: (refusal: ResponseRefusal | undefined) => void,
     isLast = false,
   ): void {
-    if (this.#isReleased) return added(undefined);
+    if (this.#isReleased) return onAdded(undefined);
     const { form } = this.options;
     const parts = encodeEvents(events, form);
     const onSettled = (refusal: ResponseRefusal | undefined): void => {
       if (refusal === undefined) pushAll(this.#parts, parts);
-      else if (form.kind === "whole") return added(refusal);
+      else if (form.kind === "whole") return onAdded(refusal);
       else this.release();
-      added(undefined);
+      onAdded(undefined);
     };
     this.#reservation.grow(watchEventsSize(events), onSettled, isLast);
   }
 
-  /** Takes the encoded events. */
+  /** Removes and returns the buffered, encoded events. */
   take(): readonly Uint8Array[] {
     return this.#parts.splice(0);
   }

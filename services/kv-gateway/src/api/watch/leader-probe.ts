@@ -14,7 +14,7 @@ export interface LeaderProbeDependencies {
  */
 export class LeaderProbe {
   #timer: Timer | undefined;
-  #streams = 0;
+  #streamCount = 0;
 
   constructor(
     private readonly intervalMs: number,
@@ -23,14 +23,14 @@ export class LeaderProbe {
 
   /** Registers a stream that requires a leader. The probe runs while there is at least one. */
   acquire(): void {
-    this.#streams += 1;
-    if (this.#streams > 1) return;
+    this.#streamCount += 1;
+    if (this.#streamCount > 1) return;
     this.#timer = setAlignedInterval(this.dependencies.clock, this.intervalMs, () => this.#probe());
   }
 
   release(): void {
-    this.#streams -= 1;
-    if (this.#streams === 0) this.#timer?.cancel();
+    this.#streamCount -= 1;
+    if (this.#streamCount === 0) this.#timer?.cancel();
   }
 
   #probe(): void {

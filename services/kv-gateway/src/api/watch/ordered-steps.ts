@@ -6,7 +6,7 @@ import { Deque } from "@quorate/base";
  */
 export type CancelableWait = (done: () => void) => () => void;
 
-/** Returns a wait that begins `second` when `first` has ended. */
+/** Combines two waits into one, which runs `first` and then `second`. */
 export function inSequence(
   first: CancelableWait | undefined,
   second: CancelableWait | undefined,
@@ -28,7 +28,7 @@ interface Step {
   cancel?: () => void;
 }
 
-/** Runs steps in their order, although some of them must first wait for something. */
+/** A queue of callbacks that run strictly in the order in which they were added. A callback may have an asynchronous wait, which also holds back all later callbacks. */
 export class OrderedSteps {
   readonly #steps = new Deque<Step>();
 

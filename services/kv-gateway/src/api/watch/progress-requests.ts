@@ -1,21 +1,14 @@
 import { BackOff, type Clock, type Timer } from "@quorate/base";
 
-/**
- * The backoff for repeating a progress request. The fan-out usually lags by one message, but one that is cut
- * off may lag for long.
- */
+/** The backoff for repeating a watch progress request. The fan-out usually lags by only one message, but a fan-out that has lost contact with the leader may lag for a long time. */
 const BACK_OFF = { firstMs: 2, maxMs: 500 };
-/** The limit for waiting progress requests. A further request replaces the last one. */
-const WAITING_MAX = 64;
+/** The maximum number of waiting progress requests. At the limit, a new request replaces the newest waiting request. */
+const WAITING_REQUESTS_MAX = 64;
 
-/**
- * Makes sure that the response to a client's progress request never has an older revision than the client has
- * seen. The fan-out responds with the revision of its feed, so the request is repeated until the feed has
- * caught up.
- */
+/** Makes sure that the response to a watch progress request never has an older revision than the client has already seen. The fan-out responds with the last revision that it has received from a raft-node. So the request is repeated until the fan-out has caught up. */
 export class ProgressRequests {
   /** The revision that each waiting request needs, in rising order. */
-  #revisions: number[] = [];
+  #requiredRevisions: number[] = [];
   readonly #backOff = new BackOff(BACK_OFF);
   #retryTimer: Timer | undefined;
 
@@ -30,8 +23,8 @@ export class ProgressRequests {
    * @param revision The newest revision that the client may have seen.
    */
   request(revision: number): void {
-    if (this.#revisions.length === WAITING_MAX) this.#revisions.pop();
-    this.#revisions.push(revision);
+    if (this.#requiredRevisions.length === WAITING_REQUESTS_MAX) this.#requiredRevisions.pop();
+    this.#requiredRevisions.push(revision);
     this.requestFromFanout();
   }
 
@@ -39,11 +32,11 @@ export class ProgressRequests {
    * Handles a progress response of the fan-out. Returns true if it is new enough to be sent to the client.
    */
   onResponse(revision: number): boolean {
-    const isNewEnough = (this.#revisions[0] ?? 0) <= revision;
-    this.#revisions = this.#revisions.filter((needed) => needed > revision);
+    const isNewEnough = (this.#requiredRevisions[0] ?? 0) <= revision;
+    this.#requiredRevisions = this.#requiredRevisions.filter((requiredRevision) => requiredRevision > revision);
     this.#retryTimer?.cancel();
     if (isNewEnough) this.#backOff.reset();
-    if (this.#revisions.length > 0)
+    if (this.#requiredRevisions.length > 0)
       this.#retryTimer = this.clock.setTimer(this.#backOff.next(), this.requestFromFanout);
     return isNewEnough;
   }

@@ -1,11 +1,8 @@
 import { encodeWatchEvents } from "@quorate/wire";
 
-/** An encoded response, or a part of one that `followingBytes` complete. */
+/** An encoded watch response, or one part of it. For a part, `followingBytes` says how many bytes of the response are still to come. */
 export interface WatchResponsePart {
-  /**
-   * The bytes that precede `response`. The two are joined only when they are written, or a revision would be
-   * in memory twice.
-   */
+  /** The bytes that precede `response`. The two are concatenated only when they are written, so that the whole revision is never in memory twice. */
   readonly head?: Uint8Array;
   readonly response: Uint8Array;
   readonly followingBytes?: number;
@@ -13,7 +10,7 @@ export interface WatchResponsePart {
 
 /** How a client accepts the events of one revision. */
 export type ResponseFormat =
-  /** Several responses, each below this size. */
+  /** As several fragment responses, each smaller than `bytesMax`. */
   | { readonly kind: "fragments"; readonly bytesMax: number }
   /** One response, which is written in parts or all at once. */
   | { readonly kind: "parts" | "whole" };
@@ -23,8 +20,8 @@ export type ResponseFormat =
  * all events.
  */
 export function encodeEvents(events: readonly Uint8Array[], form: ResponseFormat): Uint8Array[] {
-  const runs = form.kind === "fragments" ? splitIntoFragments(events, form.bytesMax) : [events];
-  return runs.map(encodeWatchEvents).filter(({ length }) => length > 0);
+  const eventGroups = form.kind === "fragments" ? splitIntoFragments(events, form.bytesMax) : [events];
+  return eventGroups.map(encodeWatchEvents).filter(({ length }) => length > 0);
 }
 
 /**
@@ -32,7 +29,7 @@ export function encodeEvents(events: readonly Uint8Array[], form: ResponseFormat
  * the length of a response first, so the size of the events must be known.
  */
 export class RevisionResponseBuilder {
-  #missingBytes: number;
+  #remainingBytes: number;
 
   /** @param encodeHead Encodes a response without events. */
   constructor(
@@ -40,12 +37,12 @@ export class RevisionResponseBuilder {
     private readonly bytes: number,
     private readonly encodeHead: (fragment: boolean) => Uint8Array,
   ) {
-    this.#missingBytes = bytes;
+    this.#remainingBytes = bytes;
   }
 
   /** The bytes of events that haven't been passed to `buildParts` yet. */
   get missingBytes(): number {
-    return this.#missingBytes;
+    return this.#remainingBytes;
   }
 
   /**
@@ -57,40 +54,38 @@ export class RevisionResponseBuilder {
     const { form, encodeHead } = this;
     if (form.kind === "whole") return [{ response: Buffer.concat([encodeHead(false), ...encoded]) }];
     return encoded.flatMap((events): WatchResponsePart[] => {
-      const isFirst = this.#missingBytes === this.bytes;
-      this.#missingBytes -= events.length;
-      if (form.kind === "fragments") return [{ head: encodeHead(this.#missingBytes > 0), response: events }];
-      const part = { response: events, followingBytes: this.#missingBytes };
+      const isFirst = this.#remainingBytes === this.bytes;
+      this.#remainingBytes -= events.length;
+      if (form.kind === "fragments") return [{ head: encodeHead(this.#remainingBytes > 0), response: events }];
+      const part = { response: events, followingBytes: this.#remainingBytes };
       return isFirst ? [{ response: encodeHead(false), followingBytes: this.bytes }, part] : [part];
     });
   }
 }
 
-/** The most bytes of a response without its events. */
+/** The maximum size of an encoded watch response without its events, in bytes. */
 export const RESPONSE_HEAD_BYTES_MAX = 128;
-/** The most bytes for the tag and length of an event. */
+/** The maximum size of the protobuf tag and length that precede an event, in bytes. */
 const EVENT_HEAD_BYTES = 6;
 
-/**
- * Splits the events of a response into parts below `bytesMax`. A single larger event makes a part of its own.
- */
+/** Splits the events of a watch response into fragments that are smaller than `bytesMax`. An event that is larger than that gets a fragment of its own. */
 export function splitIntoFragments(
   events: readonly Uint8Array[],
   bytesMax: number,
 ): (readonly Uint8Array[])[] {
-  const parts: Uint8Array[][] = [];
-  let part: Uint8Array[] = [];
-  let bytes = RESPONSE_HEAD_BYTES_MAX;
+  const fragments: Uint8Array[][] = [];
+  let fragment: Uint8Array[] = [];
+  let fragmentBytes = RESPONSE_HEAD_BYTES_MAX;
   for (const event of events) {
     const size = event.length + EVENT_HEAD_BYTES;
-    if (part.length > 0 && bytes + size >= bytesMax) {
-      parts.push(part);
-      part = [];
-      bytes = RESPONSE_HEAD_BYTES_MAX;
+    if (fragment.length > 0 && fragmentBytes + size >= bytesMax) {
+      fragments.push(fragment);
+      fragment = [];
+      fragmentBytes = RESPONSE_HEAD_BYTES_MAX;
     }
-    part.push(event);
-    bytes += size;
+    fragment.push(event);
+    fragmentBytes += size;
   }
-  parts.push(part);
-  return parts;
+  fragments.push(fragment);
+  return fragments;
 }

@@ -1,11 +1,8 @@
 import type { WatchOrigin } from "@quorate/protocol";
 import { encodeWatchResponse } from "@quorate/wire";
 
-/**
- * The watch id in the part of a response that several watchers share. Protobuf doesn't encode a 0, so the id
- * is left out.
- */
-const SHARED_ID = 0n;
+/** The placeholder watch id for a response body that several watchers share. Protobuf omits a field whose value is 0, so each watcher's real id can be added separately. */
+const OMITTED_WATCH_ID = 0n;
 
 interface CachedResponse {
   readonly origin: WatchOrigin;
@@ -13,10 +10,7 @@ interface CachedResponse {
   readonly bytes: Uint8Array;
 }
 
-/**
- * Caches encoded responses by their list of events. A fan-out in this process gives all streams the same
- * list, and an entry lives no longer than that list.
- */
+/** Caches encoded watch responses, keyed by their array of events. A fan-out in this process passes the same array object to all streams, so they share one encoding. A cache entry is collected together with its array. */
 const RESPONSE_CACHE = new WeakMap<readonly Uint8Array[], CachedResponse>();
 
 /** Encodes a response without its watch id, once for all streams that get the same events. */
@@ -27,7 +21,7 @@ export function encodeSharedResponse(
 ): Uint8Array {
   const cached = RESPONSE_CACHE.get(events);
   if (cached?.revision === revision && hasSameHeader(cached.origin, origin)) return cached.bytes;
-  const bytes = encodeWatchResponse({ origin, revision, watchId: SHARED_ID, events });
+  const bytes = encodeWatchResponse({ origin, revision, watchId: OMITTED_WATCH_ID, events });
   if (events.length === 1) RESPONSE_CACHE.set(events, { origin, revision, bytes });
   return bytes;
 }

@@ -17,9 +17,7 @@ import { createWatchSchedulers, type WatchSchedulers } from "./watch-schedulers"
 import { LeaderProbe } from "./leader-probe";
 
 export interface WatchApiOptions {
-  /**
-   * 64 random bits, new at each start. They are part of the subjects on which this gateway receives events.
-   */
+  /** The gateway's id: 64 random bits that are new at each start. The id is part of the NATS subjects on which this gateway receives events. */
   readonly gateway: bigint;
   /** The id of the fan-out in the same process, if there is one. It is tried first. */
   readonly localFanout?: bigint | undefined;
@@ -32,21 +30,18 @@ export interface WatchApiOptions {
   readonly electionTimeoutMs: number;
   /** Responses above this size are split if the client accepts fragments. */
   readonly fragmentBytes: number;
-  /** Bytes of events in flight to one stream or waiting for its client. */
+  /** The flow-control window of one watch stream: the maximum bytes of events that are in flight from the fan-out or waiting for the client. */
   readonly watchStreamWindowBytes: number;
-  /**
-   * The budget for the windows of all streams: a new stream's window is at most this, divided by the number
-   * of streams. Default: no limit.
-   */
+  /** The total budget for the flow-control windows of all streams, in bytes. A new stream's window is at most this value divided by the number of streams. Default: no limit. */
   readonly watchWindowsBytes?: number | undefined;
-  /** The most watchers that one stream may have. */
+  /** The maximum number of watchers in one stream. */
   readonly watchStreamWatchersMax: number;
-  /** Memory for revisions that come in parts, for all streams together. */
+  /** The memory budget, shared by all streams, for buffering revisions that are so large that they arrive in parts. */
   readonly largeAnswerBytesMax: number;
 }
 
 export interface WatchApiDependencies {
-  /** A separate connection, so that events don't delay requests. */
+  /** A separate NATS connection for watch events, so that events don't delay requests. */
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
@@ -62,57 +57,51 @@ export interface WatchApiDependencies {
 }
 
 const HEARTBEAT_MS = 1000;
-/**
- * The first `streamsMax` streams align their heartbeats to a common grid, on which the process is awake
- * anyway. With more streams, simultaneous heartbeats would delay other work.
- */
+/** The first `streamsMax` watch streams send their heartbeats at multiples of `gridMs`, when the process wakes up anyway. Further streams are not aligned, because too many simultaneous heartbeats would delay other work. */
 const ALIGNED_HEARTBEATS = { gridMs: 500, streamsMax: 200 };
 const FANOUT_TIMEOUT_MS = 1000;
-/** Half the longest string of the JavaScript engine, because a response may be converted to JSON. */
+/** The default maximum size of a watch response. It is half of V8's maximum string length, because a response may be converted to JSON. */
 const WATCH_RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
-const SHARED_WINDOW_BYTES_MIN = 16 * 1024;
-/**
- * For this long after a fan-out was found to be cut off, the local fan-out isn't preferred, because it may be
- * that one.
- */
+const STREAM_WINDOW_BYTES_MIN = 16 * 1024;
+/** After any fan-out has lost contact with the leader, new streams don't prefer the fan-out in this process for this long, because it may be the affected fan-out. */
 const AVOID_LOCAL_FANOUT_MS = 10_000;
 const GATEWAY_FLOW = flowOfSender({});
 
-/** Opens watch streams. Each has its own stream from a fan-out. */
+/** Opens and tracks the clients' watch streams. Each client stream gets its events through its own stream from a fan-out. */
 export class WatchApi {
   /** Checks whether watches work. */
   readonly probe: WatchProbe;
-  readonly #unserved: UnservedStreamMonitor<WatchStream>;
+  readonly #unservedStreamMonitor: UnservedStreamMonitor<WatchStream>;
   readonly #streams = new Set<WatchStream>();
   readonly #leaderProbe: LeaderProbe;
   readonly #responseBudget: ResponseBudget;
   readonly #schedulers: WatchSchedulers;
-  readonly #openRequests: Pick<Transport, "request">;
+  readonly #fanoutRequester: Pick<Transport, "request">;
   readonly #queuedRequestMemory = { bytes: 0 };
-  #openedCount = 0;
-  #lastCutOffAt = -Infinity;
+  #openedConnectionCount = 0;
+  #lastFanoutCutOffAt = -Infinity;
 
   constructor(
     private readonly options: WatchApiOptions,
     private readonly dependencies: WatchApiDependencies,
   ) {
     const { transport, subjects, clock, scheduler, tracker, queries } = dependencies;
-    const fanouts = new InstanceChoice({}, transport, clock);
-    this.#openRequests = {
+    const fanoutChoice = new InstanceChoice({}, transport, clock);
+    this.#fanoutRequester = {
       request: (subject, ...args) =>
-        (subject === subjects.watchOpen ? fanouts : transport).request(subject, ...args),
+        (subject === subjects.watchOpen ? fanoutChoice : transport).request(subject, ...args),
     };
     this.#schedulers = createWatchSchedulers(scheduler);
     this.probe = new WatchProbe(
-      (delivered) =>
+      (onDelivered) =>
         this.#connect(GATEWAY_FLOW, (_items, _delivery, { isCutOff }) => {
-          // Without any leader there are no events to miss.
-          if (isCutOff === true && tracker.leader !== undefined) this.#lastCutOffAt = clock.now();
-          else delivered();
+          // A fan-out that can't reach the leader fails the probe only if the cluster has a leader. Without a leader there are no events to miss.
+          if (isCutOff === true && tracker.leader !== undefined) this.#lastFanoutCutOffAt = clock.now();
+          else onDelivered();
         }),
       clock,
     );
-    this.#unserved = new UnservedStreamMonitor({
+    this.#unservedStreamMonitor = new UnservedStreamMonitor({
       clock,
       checkLeader: (timeoutMs, done) => {
         const member = tracker.leader?.member;
@@ -120,7 +109,7 @@ export class WatchApi {
         queries.status(member, timeoutMs, (status) => done(status?.leader !== undefined));
       },
       move: (stream) => {
-        this.#lastCutOffAt = clock.now();
+        this.#lastFanoutCutOffAt = clock.now();
         stream.move();
       },
       giveUp: (stream) =>
@@ -131,7 +120,7 @@ export class WatchApi {
           ),
         ),
     });
-    // A revision grows only as fast as its client reads, so the others must be able to pass it.
+    // A large revision is buffered only as fast as its client reads. So the other streams may use the whole budget meanwhile, instead of waiting for a slow client.
     this.#responseBudget = new ResponseBudget({ bytesMax: options.largeAnswerBytesMax, behindFraction: 1 });
     this.#leaderProbe = new LeaderProbe(options.electionTimeoutMs, { clock, tracker, queries });
     tracker.onLoss(() => {
@@ -144,7 +133,7 @@ export class WatchApi {
     return this.#streams.size;
   }
 
-  /** The fan-out in the same process. */
+  /** The id of the fan-out in the same process, if there is one. */
   get localFanout(): bigint | undefined {
     return this.options.localFanout;
   }
@@ -223,13 +212,13 @@ export class WatchApi {
         connect: (consumer) =>
           this.#connect(flow, consumer, () => {
             stream.fanoutLost();
-            this.#unserved.lost(stream);
+            this.#unservedStreamMonitor.lost(stream);
           }),
         startSpan,
-        cutOff: () => this.#unserved.lost(stream),
+        cutOff: () => this.#unservedStreamMonitor.lost(stream),
         ended: () => {
           this.#streams.delete(stream);
-          this.#unserved.forget(stream);
+          this.#unservedStreamMonitor.forget(stream);
           if (requireLeader) this.#leaderProbe.release();
         },
       },
@@ -245,39 +234,39 @@ export class WatchApi {
     for (const stream of [...this.#streams]) stream.fail(definiteFailure("stopped"));
   }
 
-  #newWindowBytes(): number {
+  #windowBytesForNewStream(): number {
     const { watchStreamWindowBytes, watchWindowsBytes = Infinity } = this.options;
     const fairShare = Math.floor(watchWindowsBytes / (this.#streams.size + 1));
-    return Math.min(watchStreamWindowBytes, Math.max(SHARED_WINDOW_BYTES_MIN, fairShare));
+    return Math.min(watchStreamWindowBytes, Math.max(STREAM_WINDOW_BYTES_MIN, fairShare));
   }
 
   #connect(
     flow: FlowKey,
     consumer: ConstructorParameters<typeof WatchConnection>[1]["consumer"],
-    lost?: () => void,
+    onFanoutLost?: () => void,
   ): WatchConnection {
     const { subjects, prng, clock } = this.dependencies;
     const localFanout =
-      clock.now() - this.#lastCutOffAt < AVOID_LOCAL_FANOUT_MS ? undefined : this.options.localFanout;
-    this.#openedCount += 1;
+      clock.now() - this.#lastFanoutCutOffAt < AVOID_LOCAL_FANOUT_MS ? undefined : this.options.localFanout;
+    this.#openedConnectionCount += 1;
     return new WatchConnection(
       {
         share: flow,
         openSubject: subjects.watchOpen,
         nearOpenSubject: localFanout === undefined ? undefined : subjects.watchOpenAt(localFanout),
         controlSubject: (source) => subjects.watchControl(source),
-        deliverSubject: subjects.watchDelivery(this.options.gateway, this.#openedCount.toString(36)),
-        windowBytes: this.#newWindowBytes(),
+        deliverSubject: subjects.watchDelivery(this.options.gateway, this.#openedConnectionCount.toString(36)),
+        windowBytes: this.#windowBytesForNewStream(),
         heartbeatMs: HEARTBEAT_MS,
         heartbeatGridMs: this.#streams.size < ALIGNED_HEARTBEATS.streamsMax ? ALIGNED_HEARTBEATS.gridMs : 1,
         answerMs: FANOUT_TIMEOUT_MS,
       },
       {
         ...this.dependencies,
-        requests: this.#openRequests,
+        requests: this.#fanoutRequester,
         newStreamId: () => ((BigInt(prng.next()) << 32n) | BigInt(prng.next())) as StreamId,
         consumer,
-        lost,
+        lost: onFanoutLost,
       },
     );
   }

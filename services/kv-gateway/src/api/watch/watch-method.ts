@@ -6,16 +6,16 @@ import { type StreamMethod, ENDED_STREAM_CALL } from "../../call/stream-method";
 import type { RequestTraces } from "../../middleware/tracing/request-traces";
 import type { WatchApi } from "./watch-api";
 
-/** `Watch.Watch`: a stream with any number of watchers. */
+/** Implements etcd's `Watch.Watch`, a bidirectional stream with any number of watchers. */
 export function watchMethod(api: WatchApi, traces: RequestTraces): StreamMethod {
   return (context, sink) => {
-    let isFull = false;
-    let isBusy = false;
-    const pauseOrResume = (): void => (isFull || isBusy ? sink.pause() : sink.resume());
-    // A client that doesn't read can't send requests either, or their responses would pile up here.
+    let isSinkFull = false;
+    let hasRequestBacklog = false;
+    const pauseOrResume = (): void => (isSinkFull || hasRequestBacklog ? sink.pause() : sink.resume());
+    // While the client doesn't read its responses, stop reading its requests. Otherwise the responses to those requests would pile up here.
     const pauseIfFull = (canSendMore: boolean): boolean => {
       if (canSendMore) return true;
-      isFull = true;
+      isSinkFull = true;
       pauseOrResume();
       return false;
     };
@@ -27,10 +27,9 @@ export function watchMethod(api: WatchApi, traces: RequestTraces): StreamMethod 
         writeShared: (shared) => pauseIfFull(sink.sendShared(shared)),
         fail: (failure) => sink.end(failure),
         busy: (busy) => {
-          isBusy = busy;
-          // Resuming synchronously, inside the scheduled work of the last request, could run another stream's
-          // work, and so on in an unlimited recursion.
-          if (isBusy) pauseOrResume();
+          hasRequestBacklog = busy;
+          // Resume in a microtask. This callback runs inside the scheduled work of the last request, so resuming synchronously could run another stream's work and recurse without limit.
+          if (hasRequestBacklog) pauseOrResume();
           else queueMicrotask(pauseOrResume);
         },
       },
@@ -55,7 +54,7 @@ export function watchMethod(api: WatchApi, traces: RequestTraces): StreamMethod 
       // A client that sends no more requests still gets events.
       endOfRequests: () => undefined,
       drained: () => {
-        isFull = false;
+        isSinkFull = false;
         pauseOrResume();
         stream.drained();
       },

@@ -2,29 +2,27 @@ import type { QuotaRefusal } from "@quorate/protocol";
 import type { WatchRequest } from "@quorate/wire";
 import { OrderedSteps, type CancelableWait } from "./ordered-steps";
 
-/** Requests that arrive together are scheduled as one unit of work, up to this cost. */
+/** Watch requests that arrive together are scheduled as one unit of work, up to this total cost in bytes. */
 const GROUP_COST_MAX = 16 * 1024;
 
 export interface WatchRequestQueueDependencies {
-  /** Waits for the current users and roles. `undefined`: the stream needs none. */
+  /** Waits until the gateway knows the current users and roles. `undefined` if the stream has no permission checks. */
   readonly waitForAuthState: CancelableWait | undefined;
   readonly costOf: (request: WatchRequest) => number;
   readonly waitForScheduler: (cost: number) => CancelableWait;
   /** Waits until the user's quota admits one more watcher. Returns `undefined` if there is no quota. */
-  readonly waitForQuota: (refused: (refusal: QuotaRefusal) => void) => CancelableWait | undefined;
+  readonly waitForQuota: (onRefused: (refusal: QuotaRefusal) => void) => CancelableWait | undefined;
   readonly handle: (request: WatchRequest, overQuota: QuotaRefusal | undefined) => void;
 }
 
 /**
- * Queues the requests of one watch stream, and handles them in order. A new watcher waits for the current
- * users and roles, then for the fair scheduler, and then for its user's quota.
+ * Queues the requests of one watch stream, and handles them in order. A request for a new watcher waits for the current users and roles, then for the fair scheduler, and then for its user's quota.
  *
- * A client that reconnects sends thousands of requests at once. They share the first two waits, because a
- * wait for each would take more time and memory than its watcher.
+ * A client that reconnects sends thousands of requests at once. These requests share the first two waits, because a separate wait would cost more time and memory than the watcher itself.
  */
 export class WatchRequestQueue {
-  /** The requests that arrived after the running wait for the users and roles began. They need a new wait. */
-  #arrived: WatchRequest[] = [];
+  /** The requests that arrived while a wait for the current users and roles was already running. That wait may return an outdated state for them, so they need a new wait. */
+  #requestsForNextAuthWait: WatchRequest[] = [];
   readonly #authStage = new OrderedSteps();
   readonly #schedulerStage = new OrderedSteps();
   readonly #quotaStage = new OrderedSteps();
@@ -33,27 +31,27 @@ export class WatchRequestQueue {
   constructor(private readonly dependencies: WatchRequestQueueDependencies) {}
 
   add(request: WatchRequest): void {
-    this.#arrived.push(request);
+    this.#requestsForNextAuthWait.push(request);
     this.#awaitAuthState();
   }
 
   /** Drops all requests. None may be added afterwards. */
   clear(): void {
     this.#isCleared = true;
-    this.#arrived = [];
+    this.#requestsForNextAuthWait = [];
     for (const stage of [this.#authStage, this.#schedulerStage, this.#quotaStage]) stage.clear();
   }
 
   #awaitAuthState(): void {
-    const requests = this.#arrived;
+    const requests = this.#requestsForNextAuthWait;
     if (this.#authStage.size > 0 || requests.length === 0) return;
-    this.#arrived = [];
-    const hasCreate = requests.some(({ kind }) => kind === "create");
-    const next = (): void => {
+    this.#requestsForNextAuthWait = [];
+    const hasCreateRequest = requests.some(({ kind }) => kind === "create");
+    const onAuthStateKnown = (): void => {
       this.#awaitScheduler(requests);
       this.#awaitAuthState();
     };
-    this.#authStage.add(next, hasCreate ? this.dependencies.waitForAuthState : undefined);
+    this.#authStage.add(onAuthStateKnown, hasCreateRequest ? this.dependencies.waitForAuthState : undefined);
   }
 
   #awaitScheduler(requests: readonly WatchRequest[]): void {
@@ -73,8 +71,8 @@ export class WatchRequestQueue {
   #awaitQuota(request: WatchRequest): void {
     if (this.#isCleared) return;
     const { waitForQuota, handle } = this.dependencies;
-    let overQuota: QuotaRefusal | undefined;
-    const wait = request.kind === "create" ? waitForQuota((refusal) => (overQuota = refusal)) : undefined;
-    this.#quotaStage.add(() => handle(request, overQuota), wait);
+    let quotaRefusal: QuotaRefusal | undefined;
+    const wait = request.kind === "create" ? waitForQuota((refusal) => (quotaRefusal = refusal)) : undefined;
+    this.#quotaStage.add(() => handle(request, quotaRefusal), wait);
   }
 }

@@ -63,16 +63,13 @@ export interface WatchSink {
   writeShared(shared: SharedMessages): boolean;
   /** Ends the stream. Nothing is written afterwards. */
   fail(failure: RequestFailure): void;
-  /** Called with true when many requests wait for their check, so that no more should be read. */
+  /** Called with true when too many requests are queued, so that the sink stops reading requests. Called with false when the queue is empty again. */
   busy?(isBusy: boolean): void;
 }
 
 export interface WatchStreamOptions {
   readonly flow: FlowKey;
-  /**
-   * True if the gateway itself watches, for a lock or an election. That call was admitted already, so its
-   * watchers skip the memory check.
-   */
+  /** True if the gateway opened this stream itself, for a lock or an election call. That call has already passed the gateway's limits, so the stream's watchers skip the memory check. */
   readonly isInternal: boolean;
   readonly progressNotifyMs: number;
   /** True if the client wants the stream to end when the cluster has no leader. */
@@ -80,7 +77,7 @@ export interface WatchStreamOptions {
   readonly fragmentBytes: number;
   /** The largest response that the client accepts, in bytes. */
   readonly responseBytesMax: number;
-  /** The most watchers of a stream. More are refused, and the stream continues. */
+  /** The maximum number of watchers in the stream. Further create requests are refused, but the stream stays open. */
   readonly watchersMax: number;
 }
 
@@ -90,11 +87,11 @@ export interface WatchStreamDependencies {
   /** Returns the member id to put into response headers. */
   readonly answerAs: () => RespondAs;
   readonly newestSeen: SeenRevision & { record(revision: number): void };
-  /** Memory for revisions that come in parts. */
+  /** The memory budget for buffering revisions that are so large that they arrive in parts. */
   readonly responseBudget: ResponseBudget;
   readonly schedulers: WatchSchedulers;
   readonly memory: ClientMemory | undefined;
-  /** The memory of the waiting requests of all streams. */
+  /** A counter, shared by all watch streams, of the memory that their queued requests use. */
   readonly queuedRequestMemory: { bytes: number };
   readonly connect: (
     consumer: (items: readonly WatchItem[], delivery: number, origin: WatchOrigin) => void,
@@ -104,55 +101,52 @@ export interface WatchStreamDependencies {
   /** Called when the fan-out starts to report that it reaches no leader. */
   readonly cutOff: () => void;
   readonly ended: () => void;
-  /**
-   * The ranges that the client may watch. `undefined`: the gateway watches for itself, and no event reaches a
-   * client.
-   */
+  /** The permission checks for the ranges that the client watches. `undefined` for the gateway's internal streams, whose events reach no client. */
   readonly watchable?: WatchableRanges | undefined;
   readonly quotas?: Pick<WatcherQuotas, "isActive" | "reserve"> | undefined;
 }
 
 type CreateRequest = Extract<WatchRequest, { kind: "create" }>;
 
-/** A watcher of the client. There may be hundreds of thousands, so it keeps no more than it needs. */
+/** The state of one watcher in a client's stream. There may be hundreds of thousands of watchers, so the state is kept small. */
 interface ClientWatcher {
   readonly watchId: bigint;
-  /** The encoded `watchId`, once a response has needed it. */
+  /** The protobuf encoding of `watchId`, cached on first use. */
   idBytes: Uint8Array | undefined;
   readonly spec: WatcherSpec & { readonly range: PackedRange };
   readonly startRevision: Revision;
   readonly progressNotify: boolean;
   readonly fragment: boolean;
   readonly number: WatcherNumber;
-  /** The store's revision when the watcher was created. `undefined` until then. */
+  /** The store's revision when the watcher was created. `undefined` until the fan-out confirms the creation. */
   createdAtRevision: Revision | undefined;
   /** The client has been sent all its events up to this revision. */
   sentRevision: Revision;
-  /** True if it was cancelled before its creation was confirmed. Both are confirmed, in this order. */
+  /** True if the watcher was cancelled before its creation was confirmed. The client then gets the "created" response first and the "canceled" response after it. */
   isCanceled: boolean;
-  /** Set if the gateway has cancelled it. */
+  /** The reason to send to the client, if the gateway cancelled the watcher. */
   cancelReason: string | undefined;
-  /** True if it got events since the last tick of the progress timer. */
+  /** True if the watcher got events since the last tick of the progress timer. */
   isActive: boolean;
-  /** The trace span of the creation, until that is confirmed. */
+  /** The trace span for creating the watcher. It ends when the fan-out confirms the creation. */
   span: CallTrace | undefined;
-  /** The last revision that came in parts. */
+  /** The watcher's latest revision that was so large that it arrived in parts. */
   largeRevision: LargeRevision | undefined;
 }
 
 /** A create request without a response yet. Responses come in the order of the requests. */
 type PendingCreate =
   | { readonly kind: "watcher"; readonly watcher: ClientWatcher }
-  | { readonly kind: "refused"; readonly refusal: Refusal };
+  | { readonly kind: "refused"; readonly refusal: CreateRefusal };
 
-/** An entry of the output queue: a response, or an action for when everything before it was written. */
-type Outgoing =
+/** An item of the output queue: a response to write, or an action to run once all earlier items have been written. */
+type OutputQueueItem =
   | WatchResponsePart
   | { readonly shared: SharedMessages }
   | { readonly consumed: number }
   | RevisionPart
   | { readonly relay: RevisionRelay }
-  /** The client has read the whole revision. */
+  /** A marker after the responses of a large revision. When it is reached, the revision has been written and its memory is released. */
   | { readonly sent: LargeRevision; readonly timer: Timer };
 
 interface RevisionPart {
@@ -163,91 +157,76 @@ interface RevisionPart {
 
 type EventsItem = Extract<WatchItem, { kind: "events" }>;
 
-/** The id in responses to refused create requests, and in those about all watchers. No watcher has it. */
+/** The watch id in responses that belong to no single watcher: refusals of create requests, and progress responses for the whole stream. */
 const NO_WATCH_ID = -1n;
 /**
  * The memory limits for queued requests, for one stream and for all. At either limit, a stream stops reading.
  */
-const WAITING_BYTES_MAX = { perStream: 1024 * 1024, all: 16 * 1024 * 1024 };
-/** The memory of a stream without watchers. */
-const STREAM_BYTES = 6 * 1024;
-/**
- * The time after which a large revision no longer counts against the budget if its client doesn't read. Other
- * streams wait for it.
- */
-const UNREAD_TIMEOUT_MS = 30_000;
+const QUEUED_REQUEST_BYTES_MAX = { perStream: 1024 * 1024, all: 16 * 1024 * 1024 };
+/** The estimated memory of a watch stream without watchers. */
+const EMPTY_STREAM_BYTES = 6 * 1024;
+/** If a client doesn't read a buffered large revision within this time, the revision stops counting against the memory budget. Otherwise other streams would wait for that memory for ever. */
+const UNREAD_REVISION_TIMEOUT_MS = 30_000;
 
-const REFUSED_REVISION = etcdRefusal(definiteFailure("compacted"));
-const REFUSED_RANGE = etcdRefusal(definiteFailure("malformed", "mvcc: watcher range is empty"));
-const REFUSED_ID = etcdRefusal(
+const NEGATIVE_REVISION_REFUSAL = etcdRefusal(definiteFailure("compacted"));
+const EMPTY_RANGE_REFUSAL = etcdRefusal(definiteFailure("malformed", "mvcc: watcher range is empty"));
+const DUPLICATE_ID_REFUSAL = etcdRefusal(
   definiteFailure("malformed", "mvcc: duplicate watch ID provided on the WatchStream"),
 );
-const REFUSED_TOO_MANY = quorateRefusal(
+const TOO_MANY_WATCHERS_REFUSAL = quorateRefusal(
   definiteFailure("too-many-streams", "quorate: too many watchers on this stream"),
 );
 
 /** Why a watcher is not created, and the fields of the response that say so. */
-interface Refusal {
+interface CreateRefusal {
   readonly failure: RequestFailure;
   readonly fields: Pick<WatchResponse, "cancelReason" | "failure">;
 }
 
-function etcdRefusal(failure: RequestFailure): Refusal {
+function etcdRefusal(failure: RequestFailure): CreateRefusal {
   return { failure, fields: { cancelReason: toClientStatus(failure).message } };
 }
 
-/**
- * Builds a refusal that etcd doesn't have. Only these carry the failure's name, so that all other responses
- * stay as etcd's are.
- */
-function quorateRefusal(failure: RequestFailure): Refusal {
+/** Builds a refusal for a reason that doesn't exist in etcd. Only such refusals include the extra `failure` field, so that all other responses are identical to etcd's. */
+function quorateRefusal(failure: RequestFailure): CreateRefusal {
   return { failure, fields: { ...etcdRefusal(failure).fields, failure: toFailureIdentity(failure) } };
 }
 
 /**
- * A client's Watch stream, with etcd's rules for ids, the order of responses, cancels, progress and
- * fragments. Events come through a `WatchConnection`, which survives the loss of a fan-out.
+ * A client's Watch stream, with etcd's rules for ids, the order of responses, cancels, progress and fragments. Events come through a `WatchConnection`, which survives the loss of a fan-out.
  *
- * Nothing is written while the client doesn't read. Events are acknowledged to the fan-out only when they
- * were written, and the fan-out stops when its window is full. So a client that never reads takes two windows
- * of memory at most.
+ * Nothing is written while the client doesn't read. Events are acknowledged to the fan-out only after they are written, and the fan-out stops sending when its flow-control window is full. So a client that never reads uses at most two windows of memory.
  *
- * A new watcher waits for the current users and roles. Events wait for those under which they were written.
+ * A new watcher waits until the gateway knows the current users and roles. Events wait until the gateway knows the users and roles that applied when the events were written.
  */
 export class WatchStream {
   readonly #connection: WatchConnection;
-  readonly #byId = new Map<bigint, ClientWatcher>();
-  readonly #byNumber = new Map<WatcherNumber, ClientWatcher>();
-  readonly #creates = new Deque<PendingCreate>();
-  readonly #requests: WatchRequestQueue;
-  readonly #deliveries = new OrderedSteps();
-  /** Created with the client's first progress request. */
-  #progress: ProgressRequests | undefined;
-  #lastDelivery = 0;
-  #isCutOff = false;
-  #isBusy = false;
-  /** The memory of the requests in `#requests`. */
-  #waitingBytes = 0;
+  readonly #watchersById = new Map<bigint, ClientWatcher>();
+  readonly #watchersByNumber = new Map<WatcherNumber, ClientWatcher>();
+  readonly #pendingCreates = new Deque<PendingCreate>();
+  readonly #requestQueue: WatchRequestQueue;
+  readonly #pendingDeliveries = new OrderedSteps();
+  /** Tracks the client's watch progress requests. Created at the first such request. */
+  #progressRequests: ProgressRequests | undefined;
+  #lastDeliveryNumber = 0;
+  #isFanoutCutOff = false;
+  #hasRequestBacklog = false;
+  /** The memory of the requests in `#requestQueue`. */
+  #queuedRequestBytes = 0;
   /** The memory of the stream and its watchers. */
-  #bytes = 0;
+  #memoryBytes = 0;
   /** The memory that the fan-out will need for the watchers that it has not confirmed yet. */
-  #expectedBytes = 0;
-  readonly #outputQueue = new Deque<Outgoing>();
-  /**
-   * For each delivery in `#outputQueue`: the revision up to which the client has its events once it is
-   * written.
-   */
+  #unconfirmedWatcherBytes = 0;
+  readonly #outputQueue = new Deque<OutputQueueItem>();
+  /** One revision for each fan-out delivery in `#outputQueue`. Once that delivery is written, the client has all events up to this revision. */
   readonly #unwrittenRevisions = new Deque<number>();
   #origin: WatchOrigin = { clusterId: 0n, memberId: 0n, term: 0, authVersion: 0 };
-  #nextId = 0n;
-  /**
-   * The newest revisions that the gateway had seen at the last create request. Watchers share this object,
-   * which saves memory.
-   */
+  #nextWatchId = 0n;
+  /** The newest revision and compact revision that the gateway had seen at the last create request. Watchers that were created at the same revisions share this object, which saves memory. */
   #seenRevision: SeenRevision | undefined;
-  #isBlocked = false;
-  /** The revision whose next part waits for memory. The output queue waits with it. */
-  #awaitingMemory: LargeRevision | undefined;
+  #isSinkFull = false;
+  /** The large revision whose next part is waiting for memory. Nothing is written from the output queue meanwhile. */
+  #revisionAwaitingMemory: LargeRevision | undefined;
   #progressTimer: Timer | undefined;
   #isEnded = false;
   readonly #unsubscribeFromPermissions: (() => void) | undefined;
@@ -259,33 +238,33 @@ export class WatchStream {
     this.#connection = dependencies.connect((items, delivery, origin) =>
       this.#enqueueDelivery(items, delivery, origin),
     );
-    this.#requests = new WatchRequestQueue({
+    this.#requestQueue = new WatchRequestQueue({
       waitForAuthState: this.#waitForAuthState(undefined),
       costOf: queuedRequestBytes,
       waitForScheduler: (cost) => waitForScheduler(dependencies.schedulers.requests, options.flow, cost),
-      waitForQuota: (refused) => this.#waitForQuota(refused),
-      handle: (request, overQuota) => this.#handle(request, overQuota),
+      waitForQuota: (onRefused) => this.#waitForQuota(onRefused),
+      handle: (request, quotaRefusal) => this.#handleQueuedRequest(request, quotaRefusal),
     });
-    this.#trackMemory(STREAM_BYTES);
-    this.#unsubscribeFromPermissions = dependencies.watchable?.onChange(() => this.#cancelForbidden());
+    this.#trackMemory(EMPTY_STREAM_BYTES);
+    this.#unsubscribeFromPermissions = dependencies.watchable?.onChange(() => this.#cancelForbiddenWatchers());
   }
 
   get watcherCount(): number {
-    return this.#byId.size;
+    return this.#watchersById.size;
   }
 
   get requiresLeader(): boolean {
     return this.options.requiresLeader;
   }
 
-  /** True while no fan-out serves it. */
+  /** True while the stream has no fan-out to get its events from. */
   get isUnserved(): boolean {
-    const next = this.#outputQueue.peek();
-    return this.#connection.isUnserved || (next !== undefined && "relay" in next && next.relay.isUnserved);
+    const nextOutput = this.#outputQueue.peek();
+    return this.#connection.isUnserved || (nextOutput !== undefined && "relay" in nextOutput && nextOutput.relay.isUnserved);
   }
 
   get isCutOff(): boolean {
-    return this.#isCutOff;
+    return this.#isFanoutCutOff;
   }
 
   /** Moves the stream to another fan-out, if there is a better one. The client notices nothing. */
@@ -293,16 +272,16 @@ export class WatchStream {
     this.#connection.move();
   }
 
-  /** Called when the stream has lost its fan-out, whose cut-off report then no longer applies. */
+  /** Called when the stream has lost its fan-out. Forgets that this fan-out reported having no contact with the leader. */
   fanoutLost(): void {
-    this.#isCutOff = false;
+    this.#isFanoutCutOff = false;
   }
 
   get user(): string | undefined {
     return this.dependencies.watchable?.user();
   }
 
-  /** Revisions by which the client is behind because it doesn't read; 0 if nothing waits. */
+  /** The number of revisions by which the client lags because it reads too slowly. 0 if no events wait to be written. */
   get lagRevisions(): number {
     const newest = this.#newestRevision;
     return Math.max(0, newest - (this.#unwrittenRevisions.peek() ?? newest));
@@ -314,27 +293,26 @@ export class WatchStream {
 
   receive(request: WatchRequest): void {
     if (this.#isEnded) return;
-    this.#countWaiting(queuedRequestBytes(request));
-    this.#requests.add(request);
-    const { perStream, all } = WAITING_BYTES_MAX;
-    const isOverLimit = this.#waitingBytes >= perStream || this.dependencies.queuedRequestMemory.bytes >= all;
-    // A stream resumes when its last waiting request is done. Without a waiting request, it would never
-    // resume.
-    if (isOverLimit && this.#waitingBytes > 0) this.#setBusy(true);
+    this.#addQueuedRequestBytes(queuedRequestBytes(request));
+    this.#requestQueue.add(request);
+    const { perStream, all } = QUEUED_REQUEST_BYTES_MAX;
+    const isOverLimit = this.#queuedRequestBytes >= perStream || this.dependencies.queuedRequestMemory.bytes >= all;
+    // Pause only if this stream has queued requests. A stream resumes when its last queued request is done, so a stream without any would never resume.
+    if (isOverLimit && this.#queuedRequestBytes > 0) this.#setBusy(true);
   }
 
-  #countWaiting(bytes: number): void {
-    this.#waitingBytes += bytes;
+  #addQueuedRequestBytes(bytes: number): void {
+    this.#queuedRequestBytes += bytes;
     this.dependencies.queuedRequestMemory.bytes += bytes;
   }
 
-  #waitForQuota(refused: (refusal: QuotaRefusal) => void): CancelableWait | undefined {
+  #waitForQuota(onRefused: (refusal: QuotaRefusal) => void): CancelableWait | undefined {
     const { watchable, quotas } = this.dependencies;
     const user = quotas?.isActive === true ? watchable?.user() : undefined;
     if (user === undefined) return undefined;
     return (done) =>
       quotas!.reserve(user, 1, (refusal) => {
-        if (refusal !== undefined) refused(refusal);
+        if (refusal !== undefined) onRefused(refusal);
         done();
       });
   }
@@ -345,27 +323,27 @@ export class WatchStream {
   }
 
   #setBusy(isBusy: boolean): void {
-    if (isBusy === this.#isBusy) return;
-    this.#isBusy = isBusy;
+    if (isBusy === this.#hasRequestBacklog) return;
+    this.#hasRequestBacklog = isBusy;
     this.dependencies.sink.busy?.(isBusy);
   }
 
-  #handle(request: WatchRequest, overQuota: QuotaRefusal | undefined): void {
-    this.#countWaiting(-queuedRequestBytes(request));
-    this.#execute(request, overQuota);
-    if (this.#waitingBytes === 0 && !this.#isEnded) this.#setBusy(false);
+  #handleQueuedRequest(request: WatchRequest, quotaRefusal: QuotaRefusal | undefined): void {
+    this.#addQueuedRequestBytes(-queuedRequestBytes(request));
+    this.#execute(request, quotaRefusal);
+    if (this.#queuedRequestBytes === 0 && !this.#isEnded) this.#setBusy(false);
   }
 
-  #execute(request: WatchRequest, overQuota: QuotaRefusal | undefined): void {
+  #execute(request: WatchRequest, quotaRefusal: QuotaRefusal | undefined): void {
     switch (request.kind) {
       case "create":
-        return this.#create(request, overQuota);
+        return this.#createWatcher(request, quotaRefusal);
       case "cancel":
         return this.#cancel(request.watchId);
       case "progress":
-        if (this.#byNumber.size === 0) return;
-        this.#progress ??= new ProgressRequests(this.dependencies.clock, () => this.#connection.progress([]));
-        return this.#progress.request(this.dependencies.newestSeen.revision);
+        if (this.#watchersByNumber.size === 0) return;
+        this.#progressRequests ??= new ProgressRequests(this.dependencies.clock, () => this.#connection.progress([]));
+        return this.#progressRequests.request(this.dependencies.newestSeen.revision);
       case "none":
         return;
       default:
@@ -375,53 +353,53 @@ export class WatchStream {
 
   /** Called when the client reads again. */
   drained(): void {
-    this.#isBlocked = false;
+    this.#isSinkFull = false;
     this.#flush();
   }
 
   /** Frees everything. The client gets no more responses. Idempotent. */
   end(): void {
     if (this.#isEnded) return;
-    this.#trackMemory(-this.#bytes);
-    this.#trackExpectedMemory(-this.#expectedBytes);
+    this.#trackMemory(-this.#memoryBytes);
+    this.#trackExpectedMemory(-this.#unconfirmedWatcherBytes);
     this.#isEnded = true;
     this.#progressTimer?.cancel();
-    this.#progress?.close();
+    this.#progressRequests?.close();
     this.#unsubscribeFromPermissions?.();
-    this.#requests.clear();
-    this.#countWaiting(-this.#waitingBytes);
-    this.#deliveries.clear();
+    this.#requestQueue.clear();
+    this.#addQueuedRequestBytes(-this.#queuedRequestBytes);
+    this.#pendingDeliveries.clear();
     this.#connection.close();
-    for (const entry of this.#outputQueue.drain()) {
-      if ("part" in entry) entry.large.release();
-      else if ("relay" in entry) entry.relay.close();
-      else if ("sent" in entry) release(entry);
+    for (const output of this.#outputQueue.drain()) {
+      if ("part" in output) output.large.release();
+      else if ("relay" in output) output.relay.close();
+      else if ("sent" in output) releaseSentRevision(output);
     }
-    for (const { span, largeRevision: large } of this.#byNumber.values()) {
+    for (const { span, largeRevision } of this.#watchersByNumber.values()) {
       span?.endAsAbandoned();
-      large?.release();
+      largeRevision?.release();
     }
     this.dependencies.ended();
   }
 
   fail(failure: RequestFailure): void {
     if (this.#isEnded) return;
-    for (const { span } of this.#byNumber.values()) span?.end(failure);
+    for (const { span } of this.#watchersByNumber.values()) span?.end(failure);
     this.end();
     this.dependencies.sink.fail(failure);
   }
 
-  #create(request: CreateRequest, overQuota: QuotaRefusal | undefined): void {
-    const packed = PackedRange.of(request.range);
-    const forbidden = this.dependencies.watchable?.checkNewWatch(request.range);
+  #createWatcher(request: CreateRequest, quotaRefusal: QuotaRefusal | undefined): void {
+    const packedRange = PackedRange.of(request.range);
+    const permissionError = this.dependencies.watchable?.checkNewWatch(request.range);
     const refusal =
-      this.#validateCreate(request, forbidden) ??
-      (overQuota && quorateRefusal(quotaExceeded(overQuota))) ??
-      this.#checkMemory(packed);
+      this.#validateCreate(request, permissionError) ??
+      (quotaRefusal && quorateRefusal(quotaExceeded(quotaRefusal))) ??
+      this.#checkMemory(packedRange);
     const span = this.dependencies.startSpan?.(request.range);
     if (refusal !== undefined) {
       span?.end(refusal.failure);
-      this.#creates.push({ kind: "refused", refusal });
+      this.#pendingCreates.push({ kind: "refused", refusal });
       this.#connection.open();
       return this.#respondToCreates();
     }
@@ -429,7 +407,7 @@ export class WatchStream {
     if (this.#seenRevision?.revision !== revision || this.#seenRevision.compactRevision !== compactRevision)
       this.#seenRevision = { revision, compactRevision };
     const { prevKv, noPut, noDelete, startRevision, progressNotify, fragment } = request;
-    const spec = { range: packed, prevKv, noPut, noDelete };
+    const spec = { range: packedRange, prevKv, noPut, noDelete };
     const number = this.#connection.create(
       spec,
       startRevision,
@@ -453,68 +431,68 @@ export class WatchStream {
       span,
       largeRevision: undefined,
     };
-    this.#trackMemory(watcherMemory(packed));
-    this.#trackExpectedMemory(estimateWatcherBytes(packed));
-    this.#byId.set(watcher.watchId, watcher);
-    this.#byNumber.set(number, watcher);
-    this.#creates.push({ kind: "watcher", watcher });
-    if (progressNotify) this.#startProgress();
+    this.#trackMemory(watcherMemory(packedRange));
+    this.#trackExpectedMemory(estimateWatcherBytes(packedRange));
+    this.#watchersById.set(watcher.watchId, watcher);
+    this.#watchersByNumber.set(number, watcher);
+    this.#pendingCreates.push({ kind: "watcher", watcher });
+    if (progressNotify) this.#startProgressTimer();
   }
 
   #validateCreate(
     { startRevision, range, watchId }: CreateRequest,
-    forbidden: FailureCode | undefined,
-  ): Refusal | undefined {
-    if (startRevision < 0) return REFUSED_REVISION;
-    if (forbidden !== undefined)
-      return { failure: definiteFailure(forbidden), fields: { cancelReason: formatCancelReason(forbidden) } };
-    if (isEmptyRange(range)) return REFUSED_RANGE;
-    if (watchId !== 0n && this.#byId.has(watchId)) return REFUSED_ID;
-    return this.#byId.size >= this.options.watchersMax ? REFUSED_TOO_MANY : undefined;
+    permissionError: FailureCode | undefined,
+  ): CreateRefusal | undefined {
+    if (startRevision < 0) return NEGATIVE_REVISION_REFUSAL;
+    if (permissionError !== undefined)
+      return { failure: definiteFailure(permissionError), fields: { cancelReason: formatCancelReason(permissionError) } };
+    if (isEmptyRange(range)) return EMPTY_RANGE_REFUSAL;
+    if (watchId !== 0n && this.#watchersById.has(watchId)) return DUPLICATE_ID_REFUSAL;
+    return this.#watchersById.size >= this.options.watchersMax ? TOO_MANY_WATCHERS_REFUSAL : undefined;
   }
 
-  #checkMemory(range: PackedRange): Refusal | undefined {
+  #checkMemory(range: PackedRange): CreateRefusal | undefined {
     const { isInternal, flow } = this.options;
-    const text = isInternal ? undefined : this.dependencies.memory?.findRefusal(flow, watcherMemory(range));
-    return text === undefined ? undefined : quorateRefusal(definiteFailure("too-many-streams", text));
+    const refusalText = isInternal ? undefined : this.dependencies.memory?.findRefusal(flow, watcherMemory(range));
+    return refusalText === undefined ? undefined : quorateRefusal(definiteFailure("too-many-streams", refusalText));
   }
 
   #trackMemory(bytes: number): void {
     if (this.#isEnded) return;
-    this.#bytes += bytes;
+    this.#memoryBytes += bytes;
     this.dependencies.memory?.charge(this.options.flow, bytes);
   }
 
   #trackExpectedMemory(bytes: number): void {
     if (this.#isEnded) return;
-    this.#expectedBytes += bytes;
+    this.#unconfirmedWatcherBytes += bytes;
     this.dependencies.memory?.reservePending(bytes);
   }
 
-  #cancelForbidden(): void {
-    for (const watcher of [...this.#byId.values()]) {
+  #cancelForbiddenWatchers(): void {
+    for (const watcher of [...this.#watchersById.values()]) {
       if (watcher.isCanceled) continue;
-      const forbidden = this.dependencies.watchable?.checkOpenWatch(watcher.spec.range.unpacked());
-      if (forbidden === undefined) continue;
+      const permissionError = this.dependencies.watchable?.checkOpenWatch(watcher.spec.range.unpacked());
+      if (permissionError === undefined) continue;
       watcher.isCanceled = true;
-      watcher.cancelReason = formatCancelReason(forbidden);
+      watcher.cancelReason = formatCancelReason(permissionError);
       if (watcher.createdAtRevision !== undefined) this.#finishCancel(watcher);
     }
     this.#flush();
   }
 
   #allocateId(): bigint {
-    while (this.#byId.has(this.#nextId)) this.#nextId += 1n;
-    const id = this.#nextId;
-    this.#nextId += 1n;
+    while (this.#watchersById.has(this.#nextWatchId)) this.#nextWatchId += 1n;
+    const id = this.#nextWatchId;
+    this.#nextWatchId += 1n;
     return id;
   }
 
   #cancel(watchId: bigint): void {
-    const watcher = this.#byId.get(watchId);
+    const watcher = this.#watchersById.get(watchId);
     if (watcher === undefined || watcher.isCanceled) return;
     if (watcher.createdAtRevision === undefined) {
-      watcher.isCanceled = true; // confirmed later, since the creation must be confirmed first
+      watcher.isCanceled = true; // the cancel response is sent later, after the "created" response
       return;
     }
     this.#finishCancel(watcher);
@@ -523,13 +501,12 @@ export class WatchStream {
 
   #finishCancel(watcher: ClientWatcher): void {
     const { cancelReason } = watcher;
-    // A client may resume after the revision in the header, so that revision must not skip events which this
-    // watcher has not got.
+    // A client may resume watching after the revision in the response header. So if this watcher may still lack events, the header must have the last revision that was sent to it.
     const mayLackEvents =
-      cancelReason !== undefined || this.#deliveries.size > 0 || this.#connection.isBehind(watcher.number);
-    if (this.#byId.delete(watcher.watchId)) this.#trackMemory(-watcherMemory(watcher.spec.range));
-    if (this.#byNumber.has(watcher.number)) this.#connection.cancel(watcher.number);
-    this.#forget(watcher);
+      cancelReason !== undefined || this.#pendingDeliveries.size > 0 || this.#connection.isBehind(watcher.number);
+    if (this.#watchersById.delete(watcher.watchId)) this.#trackMemory(-watcherMemory(watcher.spec.range));
+    if (this.#watchersByNumber.has(watcher.number)) this.#connection.cancel(watcher.number);
+    this.#removeWatcher(watcher);
     this.#queueResponse({
       watchId: watcher.watchId,
       revision: mayLackEvents ? Math.min(watcher.sentRevision, this.#newestRevision) : this.#newestRevision,
@@ -538,25 +515,21 @@ export class WatchStream {
     });
   }
 
-  #forget({ number, largeRevision: large }: ClientWatcher): void {
-    this.#byNumber.delete(number);
-    if (large === undefined || large.isComplete) return;
-    large.release();
-    if (this.#awaitingMemory === large) this.#awaitingMemory = undefined;
+  #removeWatcher({ number, largeRevision }: ClientWatcher): void {
+    this.#watchersByNumber.delete(number);
+    if (largeRevision === undefined || largeRevision.isComplete) return;
+    largeRevision.release();
+    if (this.#revisionAwaitingMemory === largeRevision) this.#revisionAwaitingMemory = undefined;
   }
 
-  /**
-   * Queues a delivery from the fan-out. It waits until this gateway knows the users and roles under which its
-   * events were written.
-   */
-  #enqueueDelivery(items: readonly WatchItem[], delivery: number, origin: WatchOrigin): void {
-    const wasCutOff = this.#isCutOff;
-    this.#isCutOff = origin.isCutOff === true;
-    if (this.#isCutOff && !wasCutOff) this.dependencies.cutOff();
-    // A delivery that only reports the position repeats the last number. It is of no use while deliveries
-    // wait, and the next one follows within a second.
-    if (delivery === this.#lastDelivery && this.#deliveries.size > 0) return;
-    this.#lastDelivery = delivery;
+  /** Queues a delivery (a batch of watch items) from the fan-out. The delivery waits until this gateway knows the users and roles that applied when its events were written. */
+  #enqueueDelivery(items: readonly WatchItem[], deliveryNumber: number, origin: WatchOrigin): void {
+    const wasCutOff = this.#isFanoutCutOff;
+    this.#isFanoutCutOff = origin.isCutOff === true;
+    if (this.#isFanoutCutOff && !wasCutOff) this.dependencies.cutOff();
+    // A heartbeat delivery only reports the fan-out's position, and repeats the previous delivery number. Drop it while other deliveries are queued: the next heartbeat follows within a second.
+    if (deliveryNumber === this.#lastDeliveryNumber && this.#pendingDeliveries.size > 0) return;
+    this.#lastDeliveryNumber = deliveryNumber;
     const { authVersion } = origin;
     const knowsAuthState = this.dependencies.watchable?.knowsAuthVersion(authVersion) === true;
     const schedulerWait =
@@ -564,16 +537,16 @@ export class WatchStream {
         ? undefined
         : waitForScheduler(this.dependencies.schedulers.deliveries, this.options.flow, costOfItems(items));
     const wait = inSequence(knowsAuthState ? undefined : this.#waitForAuthState(authVersion), schedulerWait);
-    this.#deliveries.add(() => this.#deliver(items, delivery, origin), wait);
+    this.#pendingDeliveries.add(() => this.#deliver(items, deliveryNumber, origin), wait);
   }
 
-  #deliver(items: readonly WatchItem[], delivery: number, origin: WatchOrigin): void {
+  #deliver(items: readonly WatchItem[], deliveryNumber: number, origin: WatchOrigin): void {
     this.#origin = { ...origin, memberId: this.dependencies.answerAs() ?? origin.memberId };
     if (items.length > 0) this.dependencies.newestSeen.record(this.#connection.revision);
     for (const item of items) this.#handleItem(item);
-    const next = items.findLast((item) => item.kind === "events")?.next;
-    this.#unwrittenRevisions.push(next === undefined ? this.#connection.revision : next - 1);
-    this.#outputQueue.push({ consumed: delivery });
+    const nextRevision = items.findLast((item) => item.kind === "events")?.next;
+    this.#unwrittenRevisions.push(nextRevision === undefined ? this.#connection.revision : nextRevision - 1);
+    this.#outputQueue.push({ consumed: deliveryNumber });
     this.#respondToCreates(); // the response to a refused create may have waited for a revision
     this.#flush();
   }
@@ -581,8 +554,8 @@ export class WatchStream {
   #handleItem(item: WatchItem): void {
     if (item.kind === "progress") return this.#handleProgress(item.revision, item.watchers);
     if (item.kind === "events") return this.#handleEvents(item);
-    const watcher = this.#byNumber.get(item.watcher);
-    if (watcher === undefined) return; // it was cancelled
+    const watcher = this.#watchersByNumber.get(item.watcher);
+    if (watcher === undefined) return; // the watcher was cancelled
     switch (item.kind) {
       case "created":
         watcher.createdAtRevision = item.revision;
@@ -592,7 +565,7 @@ export class WatchStream {
         watcher.span = undefined;
         return this.#respondToCreates();
       case "compacted":
-        this.#forget(watcher); // as in etcd, its id stays in use until the client cancels it
+        this.#removeWatcher(watcher); // as in etcd, the watch id stays in use until the client cancels the watcher
         return this.#queueResponse({
           watchId: watcher.watchId,
           revision: 0,
@@ -608,45 +581,45 @@ export class WatchStream {
   #respondToCreates(): void {
     const { revision } = this.#connection;
     if (revision === 0) return;
-    for (let next = this.#creates.peek(); next !== undefined; next = this.#creates.peek()) {
-      if (next.kind === "watcher" && next.watcher.createdAtRevision === undefined) break;
-      this.#creates.shift();
-      if (next.kind === "refused") {
+    for (let pendingCreate = this.#pendingCreates.peek(); pendingCreate !== undefined; pendingCreate = this.#pendingCreates.peek()) {
+      if (pendingCreate.kind === "watcher" && pendingCreate.watcher.createdAtRevision === undefined) break;
+      this.#pendingCreates.shift();
+      if (pendingCreate.kind === "refused") {
         this.#queueResponse({
           watchId: NO_WATCH_ID,
           revision: this.#newestRevision,
           created: true,
           canceled: true,
-          ...next.refusal.fields,
+          ...pendingCreate.refusal.fields,
         });
         continue;
       }
-      // Not the current revision: clients may resume from this one, and later events haven't been sent yet.
-      const { watchId, createdAtRevision: createdAt = revision } = next.watcher;
-      this.#queueResponse({ watchId, revision: createdAt, created: true });
-      if (next.watcher.isCanceled) this.#finishCancel(next.watcher);
+      // Respond with the revision at which the watcher was created, not the current revision. A client may resume from this revision, and later events haven't been sent yet.
+      const { watchId, createdAtRevision = revision } = pendingCreate.watcher;
+      this.#queueResponse({ watchId, revision: createdAtRevision, created: true });
+      if (pendingCreate.watcher.isCanceled) this.#finishCancel(pendingCreate.watcher);
     }
     this.#flush();
   }
 
   #handleEvents(item: EventsItem): void {
     const { watchers, revision, events, nextSub } = item;
-    const idBytes: Uint8Array[] = [];
+    const encodedWatchIds: Uint8Array[] = [];
     for (const number of watchers) {
-      const watcher = this.#byNumber.get(number);
-      if (watcher === undefined) continue; // it was cancelled
+      const watcher = this.#watchersByNumber.get(number);
+      if (watcher === undefined) continue; // the watcher was cancelled
       watcher.isActive = true;
       if (nextSub !== undefined || watcher.largeRevision?.isComplete === false)
-        this.#handlePart(watcher, item);
+        this.#handleLargeRevisionPart(watcher, item);
       else if (watcher.fragment) this.#respondInFragments(watcher, revision, events);
       else if (watchers.length === 1 && events.length === 1)
         this.#respondWithEvent(watcher, revision, events[0]!);
-      else idBytes.push((watcher.idBytes ??= copyEncodedId(watcher.watchId)));
+      else encodedWatchIds.push((watcher.idBytes ??= copyEncodedId(watcher.watchId)));
       watcher.sentRevision = revision;
     }
-    if (idBytes.length === 0) return;
+    if (encodedWatchIds.length === 0) return;
     const sharedBody = encodeSharedResponse(this.#origin, revision, events);
-    this.#outputQueue.push({ shared: new SharedMessages(idBytes, sharedBody) });
+    this.#outputQueue.push({ shared: new SharedMessages(encodedWatchIds, sharedBody) });
   }
 
   /** Queues a response with a single event, which is the most frequent case. The event is not copied here. */
@@ -655,22 +628,22 @@ export class WatchStream {
     this.#outputQueue.push({ shared: new SharedMessages([head], event) });
   }
 
-  #handlePart(watcher: ClientWatcher, part: EventsItem): void {
+  #handleLargeRevisionPart(watcher: ClientWatcher, part: EventsItem): void {
     const { watchId, number } = watcher;
     const { responseBudget } = this.dependencies;
     const { responseBytesMax, flow } = this.options;
     if (watcher.largeRevision?.isComplete !== false) {
-      const form = this.#responseFormat(watcher);
+      const format = this.#responseFormat(watcher);
       watcher.largeRevision = new LargeRevision(
-        { revision: part.next, flow, form, responseBytesMax },
+        { revision: part.next, flow, form: format, responseBytesMax },
         responseBudget,
       );
     }
-    const { largeRevision: large } = watcher;
-    const cancelReason = large.countPart(part.events);
+    const { largeRevision } = watcher;
+    const cancelReason = largeRevision.countPart(part.events);
     if (cancelReason !== undefined) {
       this.#connection.cancel(number);
-      this.#forget(watcher);
+      this.#removeWatcher(watcher);
       return this.#queueResponse({
         watchId,
         revision: watcher.sentRevision,
@@ -678,8 +651,8 @@ export class WatchStream {
         ...quorateRefusal(definiteFailure("message-too-large", cancelReason)).fields,
       });
     }
-    large.isComplete = part.nextSub === undefined;
-    this.#outputQueue.push({ part, watcher, large });
+    largeRevision.isComplete = part.nextSub === undefined;
+    this.#outputQueue.push({ part, watcher, large: largeRevision });
   }
 
   #responseFormat({ fragment }: ClientWatcher): ResponseFormat {
@@ -687,20 +660,19 @@ export class WatchStream {
     return { kind: this.dependencies.sink.takesParts === true ? "parts" : "whole" };
   }
 
-  /** Adds the part at the head of the queue to its revision, when there is memory for it. */
-  #bufferPart(entry: RevisionPart): void {
-    const { part, large } = entry;
+  /** Buffers the part of a large revision that is at the head of the output queue, as soon as the budget has memory for it. */
+  #bufferPart(revisionPart: RevisionPart): void {
+    const { part, large } = revisionPart;
     let isAsync = false;
-    this.#awaitingMemory = large;
+    this.#revisionAwaitingMemory = large;
     large.add(
       part.events,
       (refusal) => {
-        this.#awaitingMemory = undefined;
-        // All streams that hold memory wait for more, so this one is ended. The client reopens it and
-        // continues with the same revision.
+        this.#revisionAwaitingMemory = undefined;
+        // Memory was refused because all streams that hold memory are waiting for more. End this stream to break the deadlock. Its client reconnects and continues at the same revision.
         if (refusal !== undefined) return this.fail(definiteFailure("stopped"));
         this.#outputQueue.shift();
-        if (part.nextSub === undefined) this.#queueCompleteRevision(entry);
+        if (part.nextSub === undefined) this.#queueCompleteRevision(revisionPart);
         if (isAsync) this.#flush();
       },
       part.nextSub === undefined,
@@ -710,20 +682,20 @@ export class WatchStream {
 
   /** Puts the responses of a complete revision before everything else in the queue. */
   #queueCompleteRevision({ part: { revision }, watcher: { watchId, spec }, large }: RevisionPart): void {
-    const laterEntries = this.#outputQueue.drain();
+    const laterOutputs = this.#outputQueue.drain();
     const builder = new RevisionResponseBuilder(large.options.form, large.size.bytes, (fragment) =>
       encodeWatchResponse({ origin: this.#origin, revision, watchId, fragment }),
     );
-    if (large.mustBeReadAgain) this.#outputQueue.push({ relay: this.#relay(spec, large, builder) });
+    if (large.mustBeReadAgain) this.#outputQueue.push({ relay: this.#createRelay(spec, large, builder) });
     else {
       for (const part of builder.buildParts(large.take())) this.#outputQueue.push(part);
-      const timer = this.dependencies.clock.setTimer(UNREAD_TIMEOUT_MS, () => large.release());
+      const timer = this.dependencies.clock.setTimer(UNREAD_REVISION_TIMEOUT_MS, () => large.release());
       this.#outputQueue.push({ sent: large, timer });
     }
-    for (const entry of laterEntries) this.#outputQueue.push(entry);
+    for (const entry of laterOutputs) this.#outputQueue.push(entry);
   }
 
-  #relay(
+  #createRelay(
     spec: WatcherSpec,
     { options, size }: LargeRevision,
     builder: RevisionResponseBuilder,
@@ -733,51 +705,50 @@ export class WatchStream {
       {
         connect: this.dependencies.connect,
         arrived: () => this.#flush(),
-        // A response that has begun can't be taken back. The client reopens the stream, and then learns of
-        // the compaction.
+        // A compaction removed events of a response that is already partly sent, and that response can't be withdrawn. So end the stream. The client reconnects and then gets the compaction error.
         compacted: () => this.fail(definiteFailure("stopped")),
       },
     );
   }
 
   #respondInFragments({ watchId }: ClientWatcher, revision: Revision, events: readonly Uint8Array[]): void {
-    const parts = splitIntoFragments(events, this.options.fragmentBytes);
-    parts.forEach((part, index) => {
-      this.#queueResponse({ watchId, revision, events: part, fragment: index < parts.length - 1 });
+    const fragments = splitIntoFragments(events, this.options.fragmentBytes);
+    fragments.forEach((part, index) => {
+      this.#queueResponse({ watchId, revision, events: part, fragment: index < fragments.length - 1 });
     });
   }
 
   /** Handles a progress item: these watchers have been sent all events up to `revision`. */
-  #handleProgress(revision: Revision, numbers: readonly WatcherNumber[]): void {
-    const hasBegun = ({ startRevision }: ClientWatcher): boolean => revision >= startRevision;
-    if (numbers.length === 0) {
-      if (this.#progress?.onResponse(revision) === false) return;
+  #handleProgress(revision: Revision, watcherNumbers: readonly WatcherNumber[]): void {
+    const hasReachedStartRevision = ({ startRevision }: ClientWatcher): boolean => revision >= startRevision;
+    if (watcherNumbers.length === 0) {
+      if (this.#progressRequests?.onResponse(revision) === false) return;
       if (
-        ![...this.#byNumber.values()].every(
-          (watcher) => watcher.createdAtRevision !== undefined && hasBegun(watcher),
+        ![...this.#watchersByNumber.values()].every(
+          (watcher) => watcher.createdAtRevision !== undefined && hasReachedStartRevision(watcher),
         )
       )
         return;
-      if (this.#byNumber.size > 0) this.#queueResponse({ watchId: NO_WATCH_ID, revision });
+      if (this.#watchersByNumber.size > 0) this.#queueResponse({ watchId: NO_WATCH_ID, revision });
       return;
     }
-    for (const number of numbers) {
-      const watcher = this.#byNumber.get(number);
-      if (watcher !== undefined && !watcher.isActive && hasBegun(watcher)) {
+    for (const number of watcherNumbers) {
+      const watcher = this.#watchersByNumber.get(number);
+      if (watcher !== undefined && !watcher.isActive && hasReachedStartRevision(watcher)) {
         this.#queueResponse({ watchId: watcher.watchId, revision });
       }
     }
   }
 
-  #startProgress(): void {
+  #startProgressTimer(): void {
     if (this.#progressTimer !== undefined) return;
     this.#progressTimer = this.dependencies.clock.setTimer(this.options.progressNotifyMs, () => {
       this.#progressTimer = undefined;
-      const notified = [...this.#byNumber.values()].filter(({ progressNotify }) => progressNotify);
-      const idle = notified.filter((watcher) => watcher.createdAtRevision !== undefined && !watcher.isActive);
-      for (const watcher of notified) watcher.isActive = false;
-      if (idle.length > 0) this.#connection.progress(idle.map(({ number }) => number));
-      if (notified.length > 0) this.#startProgress();
+      const progressWatchers = [...this.#watchersByNumber.values()].filter(({ progressNotify }) => progressNotify);
+      const idleWatchers = progressWatchers.filter((watcher) => watcher.createdAtRevision !== undefined && !watcher.isActive);
+      for (const watcher of progressWatchers) watcher.isActive = false;
+      if (idleWatchers.length > 0) this.#connection.progress(idleWatchers.map(({ number }) => number));
+      if (progressWatchers.length > 0) this.#startProgressTimer();
     });
   }
 
@@ -789,52 +760,52 @@ export class WatchStream {
   /** Writes the output queue. An exception ends only this stream. */
   #flush(): void {
     try {
-      this.#write();
+      this.#writeOutputQueue();
     } catch (error) {
       this.fail(definiteFailure("internal", `quorate: cannot send a watch response: ${messageOf(error)}`));
     }
   }
 
-  #write(): void {
+  #writeOutputQueue(): void {
     const { sink } = this.dependencies;
-    while (!this.#isBlocked && this.#awaitingMemory === undefined && !this.#isEnded) {
-      const next = this.#outputQueue.peek();
-      if (next === undefined) return;
-      if ("part" in next) {
-        this.#bufferPart(next);
+    while (!this.#isSinkFull && this.#revisionAwaitingMemory === undefined && !this.#isEnded) {
+      const output = this.#outputQueue.peek();
+      if (output === undefined) return;
+      if ("part" in output) {
+        this.#bufferPart(output);
         continue;
       }
-      if ("relay" in next && !next.relay.isDone) {
-        const part = next.relay.next();
+      if ("relay" in output && !output.relay.isDone) {
+        const part = output.relay.next();
         if (part === undefined) return;
         this.#writePart(part);
         continue;
       }
-      if ("shared" in next) {
-        this.#isBlocked = !sink.writeShared(next.shared);
-        if (next.shared.remaining > 0) continue;
+      if ("shared" in output) {
+        this.#isSinkFull = !sink.writeShared(output.shared);
+        if (output.shared.remaining > 0) continue;
       }
       this.#outputQueue.shift();
-      if ("consumed" in next) {
+      if ("consumed" in output) {
         this.#unwrittenRevisions.shift();
-        this.#connection.consumed(next.consumed);
-      } else if ("sent" in next) release(next);
-      else if ("response" in next) this.#writePart(next);
+        this.#connection.consumed(output.consumed);
+      } else if ("sent" in output) releaseSentRevision(output);
+      else if ("response" in output) this.#writePart(output);
     }
   }
 
   #writePart({ head, response, followingBytes }: WatchResponsePart): void {
     const bytes = head === undefined ? response : Buffer.concat([head, response]);
-    this.#isBlocked = !this.dependencies.sink.write(bytes, followingBytes);
+    this.#isSinkFull = !this.dependencies.sink.write(bytes, followingBytes);
   }
 }
 
-/** Copies the encoded id out of the encoder's pool, which it would keep in memory. */
+/** Encodes a watch id and copies it out of the encoder's buffer pool. Without the copy, the cached id would keep the whole pool buffer in memory. */
 function copyEncodedId(watchId: bigint): Uint8Array {
   return new Uint8Array(encodeWatchId(watchId));
 }
 
-/** Returns the memory of a watcher. Its keys are copied on their way to the fan-out. */
+/** Estimates the memory of a watcher, in bytes. The keys count several times, because they are copied on their way to the fan-out. */
 function watcherMemory({ keyBytes }: PackedRange): number {
   return 512 + 3 * keyBytes;
 }
@@ -845,15 +816,12 @@ function queuedRequestBytes(request: WatchRequest): number {
   return 1024 + 3 * ((key?.length ?? 0) + (rangeEnd?.length ?? 0));
 }
 
-/**
- * Formats a cancel reason as a Go client prints the error. Go clients log in again when they find etcd's
- * complete text.
- */
+/** Formats a cancel reason in the way that Go prints a gRPC error. etcd's Go client matches this exact text to decide whether to log in again. */
 function formatCancelReason(refusal: FailureCode): string {
   return goErrorText(toClientStatus(definiteFailure(refusal)));
 }
 
-function release({ sent, timer }: { readonly sent: LargeRevision; readonly timer: Timer }): void {
+function releaseSentRevision({ sent, timer }: { readonly sent: LargeRevision; readonly timer: Timer }): void {
   timer.cancel();
   sent.release();
 }

@@ -9,10 +9,7 @@ import type { ConnectionLimits } from "../../middleware/limits/connection-limits
 export interface ClientPortOptions {
   /** The address to listen on, as `listenUrl` allows. Port 0 chooses a free one. */
   readonly url: string;
-  /**
-   * A client that has not sent its first bytes after this many milliseconds is disconnected. Default:
-   * {@link SNIFF_MS}.
-   */
+  /** A client that has not sent its first bytes after this many milliseconds is disconnected. Default: {@link FIRST_BYTES_TIMEOUT_MS}. */
   readonly sniffMs?: number;
   /** If set, TLS connections are accepted. */
   readonly tls?: TlsOptions | undefined;
@@ -22,9 +19,7 @@ export interface ClientPortOptions {
   readonly limits?: ConnectionLimits;
 }
 
-/**
- * Serves a connection. Gets a paused socket with all bytes from the first one on, and must handle its errors.
- */
+/** Serves a connection. The handler gets a paused socket from which no bytes have been consumed, and must handle the socket's errors. */
 export type SocketHandler = (socket: Socket, isEncrypted: boolean) => void;
 
 /** The servers for each protocol. */
@@ -39,22 +34,19 @@ export interface ProtocolServers {
  * How long a new connection may take to send its first bytes. Clients send them at once, and idle connections
  * must not pile up.
  */
-const SNIFF_MS = 10_000;
+const FIRST_BYTES_TIMEOUT_MS = 10_000;
 
 /** The response to `http://` on a TLS port, as Go's servers send it. */
 const PLAINTEXT_ON_TLS_RESPONSE =
   "HTTP/1.0 400 Bad Request\r\nConnection: close\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
 
-/**
- * The port that etcd's clients connect to. gRPC and HTTP/1 share it. The first bytes tell them apart, also
- * inside TLS, since not all clients negotiate the protocol (ALPN).
- */
+/** The port that etcd's clients connect to, shared by gRPC and HTTP/1. The protocol is detected from a connection's first bytes. This is also done inside TLS, because not all clients negotiate the protocol with ALPN. */
 export class ClientPort implements AsyncDisposable {
-  readonly #sniffing = new Set<Socket>();
-  readonly #sniffMs: number;
+  readonly #socketsBeingSniffed = new Set<Socket>();
+  readonly #firstBytesTimeoutMs: number;
   readonly #server: Server;
   readonly #tls: TlsTermination | undefined;
-  readonly #acceptsPlain: boolean;
+  readonly #acceptsPlaintext: boolean;
   readonly #limits: ConnectionLimits | undefined;
   #url: string;
 
@@ -63,9 +55,9 @@ export class ClientPort implements AsyncDisposable {
     private readonly servers: ProtocolServers,
   ) {
     this.#url = options.url;
-    this.#sniffMs = options.sniffMs ?? SNIFF_MS;
+    this.#firstBytesTimeoutMs = options.sniffMs ?? FIRST_BYTES_TIMEOUT_MS;
     this.#limits = options.limits;
-    this.#acceptsPlain = options.plain ?? options.tls === undefined;
+    this.#acceptsPlaintext = options.plain ?? options.tls === undefined;
     this.#tls =
       options.tls &&
       new TlsTermination(options.tls, {
@@ -76,9 +68,9 @@ export class ClientPort implements AsyncDisposable {
     // Half-open: an HTTP/1 client may close its side after the request, and still read the response.
     // `noDelay`, as in Node's HTTP server, sends small responses at once.
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
-      const admission = this.#limits?.admit(socket) ?? "served";
-      if (admission === "dropped") socket.destroy();
-      else this.#sniff(socket, false, admission === "refused");
+      const limitDecision = this.#limits?.admit(socket) ?? "served";
+      if (limitDecision === "dropped") socket.destroy();
+      else this.#sniff(socket, false, limitDecision === "refused");
     });
   }
 
@@ -92,12 +84,12 @@ export class ClientPort implements AsyncDisposable {
     return clientPort;
   }
 
-  /** The URL it listens on, with the real port. */
+  /** The URL on which this port listens, with the actual port number. */
   get url(): string {
     return this.#url;
   }
 
-  /** The port it listens on, or 0 after `stop`. */
+  /** The actual port number, or 0 after `stop`. */
   get port(): number {
     return (this.#server.address() as AddressInfo | null)?.port ?? 0;
   }
@@ -105,7 +97,7 @@ export class ClientPort implements AsyncDisposable {
   /** Accepts no more connections and closes those whose protocol isn't known yet. Idempotent. */
   stop(): void {
     this.#server.close();
-    for (const socket of this.#sniffing) socket.destroy();
+    for (const socket of this.#socketsBeingSniffed) socket.destroy();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -115,43 +107,43 @@ export class ClientPort implements AsyncDisposable {
   #dispatch(socket: Socket, protocol: SniffedProtocol, isEncrypted: boolean): void {
     if (protocol === "tls") {
       if (this.#tls !== undefined && !isEncrypted) this.#tls.accept(socket);
-      else refuse(socket); // TLS clients report this at once
+      else refuse(socket); // a TLS client reports the closed connection at once
       return;
     }
-    if (!isEncrypted && !this.#acceptsPlain)
+    if (!isEncrypted && !this.#acceptsPlaintext)
       return refuse(socket, protocol === "http1" ? PLAINTEXT_ON_TLS_RESPONSE : "");
-    // An HTTP/2 client that has closed its side is gone.
+    // Only HTTP/1 clients half-close a connection. An HTTP/2 client that closes its side has disconnected.
     if (protocol === "http2") socket.allowHalfOpen = false;
     this.servers[protocol](socket, isEncrypted);
   }
 
   #sniff(socket: Socket, isEncrypted: boolean, isRefused = false): void {
-    let received: Buffer | undefined;
-    const drop = (): void => void socket.destroy();
-    const forget = (): void => {
+    let receivedBytes: Buffer | undefined;
+    const destroySocket = (): void => void socket.destroy();
+    const stopSniffing = (): void => {
       sniffTimer.cancel();
-      this.#sniffing.delete(socket);
+      this.#socketsBeingSniffed.delete(socket);
       this.#limits?.endPending(socket);
     };
-    const sniffTimer = startTimer(this.#sniffMs, () => {
+    const sniffTimer = startTimer(this.#firstBytesTimeoutMs, () => {
       this.#limits?.countFirstBytesTimeout();
-      drop();
+      destroySocket();
     });
-    this.#sniffing.add(socket);
+    this.#socketsBeingSniffed.add(socket);
     this.#limits?.awaitFirstBytes(socket);
-    const decide = (chunk: Buffer): void => {
-      received = received === undefined ? chunk : Buffer.concat([received, chunk]);
-      const protocol = sniffProtocol(received);
+    const detectProtocol = (chunk: Buffer): void => {
+      receivedBytes = receivedBytes === undefined ? chunk : Buffer.concat([receivedBytes, chunk]);
+      const protocol = sniffProtocol(receivedBytes);
       if (protocol === undefined) return;
-      forget();
-      socket.off("data", decide).off("end", drop).off("error", drop).off("close", forget);
-      // The servers read these bytes before they read from the connection.
+      stopSniffing();
+      socket.off("data", detectProtocol).off("end", destroySocket).off("error", destroySocket).off("close", stopSniffing);
+      // Put the sniffed bytes back, so that the protocol's server reads the connection from its start.
       socket.pause();
-      socket.unshift(received);
+      socket.unshift(receivedBytes);
       if (isRefused) return refuseAtLimit(socket, protocol);
       this.#dispatch(socket, protocol, isEncrypted);
     };
-    socket.on("data", decide).on("end", drop).on("error", drop).on("close", forget);
+    socket.on("data", detectProtocol).on("end", destroySocket).on("error", destroySocket).on("close", stopSniffing);
   }
 }
 
@@ -168,31 +160,28 @@ const TLS_HANDSHAKE = 0x16;
  * Detects the protocol from the first bytes of a client. Anything that is neither TLS nor HTTP/2 counts as
  * HTTP/1, whose parser answers 400 to invalid bytes.
  *
- * @param start Everything received so far.
+ * @param firstBytes Everything received so far.
  * @returns `undefined` while more bytes are needed. HTTP/2 needs its whole preface of 24 bytes.
  */
-export function sniffProtocol(start: Uint8Array): SniffedProtocol | undefined {
-  if (start[0] === TLS_HANDSHAKE) return "tls";
-  const common = Math.min(start.length, PREFACE.length);
-  if (PREFACE.compare(start, 0, common, 0, common) !== 0) return "http1";
-  return common < PREFACE.length ? undefined : "http2";
+export function sniffProtocol(firstBytes: Uint8Array): SniffedProtocol | undefined {
+  if (firstBytes[0] === TLS_HANDSHAKE) return "tls";
+  const comparedLength = Math.min(firstBytes.length, PREFACE.length);
+  if (PREFACE.compare(firstBytes, 0, comparedLength, 0, comparedLength) !== 0) return "http1";
+  return comparedLength < PREFACE.length ? undefined : "http2";
 }
 
 const REFUSAL_REASON = "too many connections";
 const HTTP1_REFUSAL = `HTTP/1.1 429 Too Many Requests\r\nConnection: close\r\nRetry-After: 1\r\nContent-Length: ${REFUSAL_REASON.length + 1}\r\n\r\n${REFUSAL_REASON}\n`;
-/** The time that a refused client has to read the reason. */
+/** How long a refused connection stays open, so that the client can read the reason. */
 const REFUSAL_LINGER_MS = 1000;
 
-/**
- * Tells a client that the gateway has too many connections, and closes the client's connection. A TLS client
- * isn't told: the handshake costs too much.
- */
+/** Tells a client that the gateway has too many connections, and closes the connection. A TLS connection is closed without a message, because the handshake would cost too much. */
 function refuseAtLimit(socket: Socket, protocol: SniffedProtocol): void {
   socket.on("error", () => socket.destroy());
   if (protocol === "tls") return void socket.destroy();
   const closeTimer = startTimer(REFUSAL_LINGER_MS, () => socket.destroy());
   socket.once("close", () => closeTimer.cancel());
-  // Unread bytes of the client would make the system drop the response.
+  // Keep reading. If the socket were closed with unread data, the operating system would reset the connection and drop the response.
   socket.on("end", () => socket.destroy()).resume();
   if (protocol === "http2") refuseConnection(socket, REFUSAL_REASON);
   else socket.end(HTTP1_REFUSAL);

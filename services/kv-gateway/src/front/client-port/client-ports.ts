@@ -28,10 +28,10 @@ import { ClientPort, type ProtocolServers } from "./client-port";
 
 export interface ClientPortsOptions extends TlsSettings, AutoTlsSettings, Omit<AccessOptions, "ownUrls"> {
   readonly listenClientUrls: readonly string[];
-  /** If set, HTTP is served here, and the client URLs serve only gRPC. */
+  /** If set, HTTP requests are served only at these URLs, and `listenClientUrls` serve only gRPC. */
   readonly listenClientHttpUrls?: readonly string[] | undefined;
   readonly listenMetricsUrls?: readonly string[] | undefined;
-  /** If set, the web UI is served only here. */
+  /** If set, the web UI is served only at these URLs. */
   readonly listenPageUrls?: readonly string[] | undefined;
   readonly grpcKeepaliveMinTimeMs: number;
   readonly grpcKeepaliveIntervalMs: number;
@@ -62,7 +62,7 @@ export interface ClientPortUrls {
   readonly metrics: readonly string[];
 }
 
-/** The methods of an address without gRPC. A gRPC call there gets UNIMPLEMENTED, which names the service. */
+/** The empty method table for an address that serves no gRPC. A gRPC call to such an address fails with UNIMPLEMENTED and the name of the service. */
 const NO_METHODS: ClientPortsDependencies["methods"] = { unary: {}, streams: {} };
 
 const METRICS_CONNECTIONS_MAX = 1000;
@@ -79,10 +79,7 @@ export class ClientPorts {
   readonly #ports: ClientPort[] = [];
   readonly #servers: ClientPortServer[] = [];
   #urls: ClientPortUrls = { client: [], http: [], webUi: [], metrics: [] };
-  /**
-   * The TLS options, shared by all addresses, since `--auto-tls` may generate a certificate each time they
-   * are built.
-   */
+  /** The TLS options. They are built once and shared by all addresses, because with `--auto-tls` each build may generate a new certificate. */
   #tls: TlsOptions | undefined;
   readonly #limits: ConnectionLimits;
   /**
@@ -125,24 +122,24 @@ export class ClientPorts {
       ...(options.advertiseClientUrls ?? []),
       ...[listenClientUrls, listenClientHttpUrls, listenPageUrls, listenMetricsUrls].flat(),
     ];
-    const access = new HttpAccess({ ...options, ownUrls });
-    // As in etcd, the whitelist doesn't keep monitoring out. Browsers may use its names.
-    const whitelisted = options.hostWhitelist?.map((host) => `http://${host}`) ?? [];
+    const clientAccess = new HttpAccess({ ...options, ownUrls });
+    // As in etcd, the host whitelist doesn't apply to the metrics addresses. Its hosts only count as the gateway's own URLs there, so that browsers may use them.
+    const whitelistedUrls = options.hostWhitelist?.map((host) => `http://${host}`) ?? [];
     const metricsAccess = new HttpAccess({
       corsOrigins: options.corsOrigins,
-      ownUrls: [...ownUrls, ...whitelisted],
+      ownUrls: [...ownUrls, ...whitelistedUrls],
     });
-    const withWebUi = loadWebUi ? serveWebUi(loadWebUi, api.fullHandler) : api.fullHandler;
-    const httpHandler = listenPageUrls.length === 0 ? withWebUi : api.fullHandler;
-    const http = listenClientHttpUrls.length > 0 ? refuseHttp : httpHandler;
+    const handlerWithWebUi = loadWebUi ? serveWebUi(loadWebUi, api.fullHandler) : api.fullHandler;
+    const httpHandler = listenPageUrls.length === 0 ? handlerWithWebUi : api.fullHandler;
+    const clientUrlHttpHandler = listenClientHttpUrls.length > 0 ? refuseHttp : httpHandler;
     for (const warning of tlsWarnings(options)) dependencies.logger.warn(warning);
     const ports = new ClientPorts(options, dependencies);
     try {
       ports.#urls = {
-        client: await ports.#open(listenClientUrls, methods, http, access),
-        http: await ports.#open(listenClientHttpUrls, NO_METHODS, httpHandler, access),
-        webUi: await ports.#open(listenPageUrls, NO_METHODS, withWebUi, access),
-        metrics: await ports.#open(
+        client: await ports.#listenOnUrls(listenClientUrls, methods, clientUrlHttpHandler, clientAccess),
+        http: await ports.#listenOnUrls(listenClientHttpUrls, NO_METHODS, httpHandler, clientAccess),
+        webUi: await ports.#listenOnUrls(listenPageUrls, NO_METHODS, handlerWithWebUi, clientAccess),
+        metrics: await ports.#listenOnUrls(
           listenMetricsUrls,
           NO_METHODS,
           api.monitoringHandler,
@@ -176,15 +173,15 @@ export class ClientPorts {
    */
   async stop(graceMs: number): Promise<void> {
     this.close();
-    const stopped = this.#servers.map((server) => server.stop(graceMs));
+    const stopPromises = this.#servers.map((server) => server.stop(graceMs));
     this.dependencies.api.stop();
-    await Promise.all(stopped);
+    await Promise.all(stopPromises);
   }
 
-  async #open(
+  async #listenOnUrls(
     urls: readonly string[],
     methods: GrpcServerDependencies["methods"],
-    http: HttpHandler,
+    httpHandler: HttpHandler,
     access: HttpAccess,
     limits = this.#limits,
   ): Promise<string[]> {
@@ -193,25 +190,25 @@ export class ClientPorts {
     const server = new ClientPortServer(this.#serverOptions(), {
       ...dependencies,
       methods,
-      http: access.guard(http),
+      http: access.guard(httpHandler),
       isOriginAllowed: (headers, isEncrypted) => access.findRefusal({ headers }, isEncrypted) === undefined,
     });
     this.#servers.push(server);
-    const opened: string[] = [];
-    for (const sameAddress of groupByAddress(urls)) {
+    const listeningUrls: string[] = [];
+    for (const urlsOfAddress of groupByAddress(urls)) {
       const port = await ClientPort.listen(
         {
-          url: sameAddress[0]!,
-          tls: sameAddress.some(isEncryptedUrl) ? (this.#tls ??= toTlsOptions(this.options)) : undefined,
-          plain: !sameAddress.every(isEncryptedUrl),
+          url: urlsOfAddress[0]!,
+          tls: urlsOfAddress.some(isEncryptedUrl) ? (this.#tls ??= toTlsOptions(this.options)) : undefined,
+          plain: !urlsOfAddress.every(isEncryptedUrl),
           limits,
         },
         { http1: server.http1, http2: server.http2, logger },
       );
       this.#ports.push(port);
-      for (const url of sameAddress) opened.push(withPort(url, port.port));
+      for (const url of urlsOfAddress) listeningUrls.push(withPort(url, port.port));
     }
-    return opened;
+    return listeningUrls;
   }
 
   #serverOptions(): GrpcServerOptions {
@@ -247,10 +244,7 @@ export interface ClientPortServerDependencies extends Omit<GrpcServerDependencie
   readonly http: ConnectionHandler;
 }
 
-/**
- * Serves all connections of a client port. The request decides whether it goes to gRPC or to the HTTP API,
- * not the version of HTTP.
- */
+/** Serves all connections of a client port. Each request is routed to gRPC or to the HTTP API by its headers, so HTTP/2 can carry both. */
 export class ClientPortServer implements ProtocolServers, AsyncDisposable {
   readonly #http1: Http1Server;
   readonly #http2: GrpcServer;

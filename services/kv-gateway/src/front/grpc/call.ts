@@ -49,21 +49,15 @@ export interface GrpcCallDependencies {
   readonly failed: FailureListener;
   /** Limits the memory and time of partly received messages. Default: no limit. */
   readonly incompleteRequests?: IncompleteRequests | undefined;
-  /** The admission queue for large messages. Set if they must wait for memory. */
+  /** The queue in which large request messages wait for memory. Unset if they needn't wait. */
   readonly largeRequests?: LargeRequests | undefined;
-  /**
-   * The client under which a large message is queued. A token's user is known only after the message has
-   * arrived.
-   */
+  /** Identifies the client for fair queuing of large messages. It has no user from a token, because the token is checked only after the message has arrived. */
   readonly sender?: Sender;
 }
 
 /** Receives the messages of a caller. */
 export interface GrpcCallHandler {
-  /**
-   * True if the handler buffers its message until the end of the requests. The message counts as incomplete
-   * until then.
-   */
+  /** True if the handler keeps its request message until the client ends the stream, as for a unary call. Until then the message counts against the limits for incomplete requests. */
   readonly buffersMessage?: boolean;
   receive(message: Uint8Array): void;
   endOfRequests(): void;
@@ -71,21 +65,18 @@ export interface GrpcCallHandler {
   cancel(): void;
 }
 
-/**
- * The size from which a buffered message counts as incomplete. A smaller one takes less memory than its
- * stream, and counting it would slow down all calls.
- */
-const COUNTED_BYTES_MIN = 1024;
+/** The minimum size at which a buffered message counts against the limits for incomplete requests. A smaller message takes less memory than its HTTP/2 stream, and tracking it would slow down all calls. */
+const TRACKED_MESSAGE_BYTES_MIN = 1024;
 
 /** One gRPC call on an HTTP/2 stream: reads its messages, watches its deadline, and ends it exactly once. */
 export class GrpcCall implements IncompleteRequest, LargeRequest {
   readonly #startedAt: Instant;
   readonly #deadline: Timer | undefined;
   #handler: GrpcCallHandler | undefined;
-  #open = true;
+  #isOpen = true;
   /** True while a message has arrived only in part. */
-  #isIncomplete = false;
-  #isLarge = false;
+  #hasIncompleteMessage = false;
+  #isInLargeRequestQueue = false;
   #status: GrpcStatus = { code: GrpcCode.OK, message: "" };
 
   constructor(
@@ -96,12 +87,12 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     this.#startedAt = meter.start();
     if (options.timeoutMs !== Infinity)
       this.#deadline = startTimer(Math.ceil(options.timeoutMs), () => this.#onDeadline());
-    // A reset stream is "closed" too.
+    // The event "close" also fires when the client resets the stream.
     stream.on("close", () => this.#onDisconnect());
   }
 
   get isOpen(): boolean {
-    return this.#open;
+    return this.#isOpen;
   }
 
   get host(): string {
@@ -110,34 +101,34 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
 
   /** Starts to pass messages to `handler`. */
   read(handler: GrpcCallHandler): void {
-    if (!this.#open) return handler.cancel();
+    if (!this.#isOpen) return handler.cancel();
     this.#handler = handler;
     const { stream, headers } = this.dependencies;
     const encoding = String(headers["grpc-encoding"] ?? "");
-    const fault = encodingFault(encoding);
-    if (fault !== undefined) return this.#abort(definiteFailure(fault.code, fault.detail));
+    const encodingError = encodingFault(encoding);
+    if (encodingError !== undefined) return this.#abort(definiteFailure(encodingError.code, encodingError.detail));
     const reader = new MessageReader(encoding, this.options.messageBytesMax);
     let bufferedBytes = 0;
     stream.on("data", (chunk: Buffer) => {
       reader.push(chunk);
-      for (let next = this.#open && reader.next(); next; next = this.#open && reader.next()) {
-        if (!(next instanceof Uint8Array)) return this.#abort(definiteFailure(next.code, next.detail));
-        if (handler.buffersMessage === true && next.length >= COUNTED_BYTES_MIN) bufferedBytes = next.length;
-        handler.receive(next);
-        // One frame may hold thousands of small messages. Those after a pause stay in the reader.
-        if (this.#open && stream.isPaused && reader.isPartial) {
-          if (this.#isIncomplete) this.#trackIncomplete(0);
+      for (let messageOrError = this.#isOpen && reader.next(); messageOrError; messageOrError = this.#isOpen && reader.next()) {
+        if (!(messageOrError instanceof Uint8Array)) return this.#abort(definiteFailure(messageOrError.code, messageOrError.detail));
+        if (handler.buffersMessage === true && messageOrError.length >= TRACKED_MESSAGE_BYTES_MIN) bufferedBytes = messageOrError.length;
+        handler.receive(messageOrError);
+        // One HTTP/2 frame may hold thousands of small messages. If the handler has paused the stream, the remaining messages stay in the reader until the stream resumes.
+        if (this.#isOpen && stream.isPaused && reader.isPartial) {
+          if (this.#hasIncompleteMessage) this.#trackIncomplete(0);
           return stream.callAgainOnResume();
         }
       }
       if (reader.isPartial) reader.compact();
-      const bytes = reader.partialBytes + (stream.clientHasEnded ? 0 : bufferedBytes);
-      if (this.#open && (bytes > 0 || this.#isIncomplete)) this.#trackIncomplete(bytes);
-      if (this.#isIncomplete && !this.#isLarge) this.#queueIfLarge(reader.announcedBytes);
+      const incompleteBytes = reader.partialBytes + (stream.clientHasEnded ? 0 : bufferedBytes);
+      if (this.#isOpen && (incompleteBytes > 0 || this.#hasIncompleteMessage)) this.#trackIncomplete(incompleteBytes);
+      if (this.#hasIncompleteMessage && !this.#isInLargeRequestQueue) this.#queueIfLarge(reader.announcedBytes);
     });
     stream.on("end", () => {
-      if (!this.#open) return;
-      if (this.#isIncomplete) this.#trackIncomplete(0);
+      if (!this.#isOpen) return;
+      if (this.#hasIncompleteMessage) this.#trackIncomplete(0);
       if (reader.isPartial)
         this.#abort(definiteFailure("unreadable-message", "grpc: unexpected end of a message"));
       else handler.endOfRequests();
@@ -145,7 +136,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
   }
 
   get isIncomplete(): boolean {
-    return this.#isIncomplete;
+    return this.#hasIncompleteMessage;
   }
 
   admit(bytes: number): void {
@@ -174,16 +165,16 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
    * Ends the call. Idempotent.
    *
    * @param failure `undefined`: the call succeeded.
-   * @param last The last bytes of the response.
+   * @param lastBytes The last bytes of the response.
    */
-  end(failure?: RequestFailure, last?: Uint8Array): void {
-    if (!this.#open) return;
+  end(failure?: RequestFailure, lastBytes?: Uint8Array): void {
+    if (!this.#isOpen) return;
     if (failure !== undefined) {
       const status = grpcStatusOf(failure);
       this.dependencies.failed(this.options.name, status, failure.unknownOutcome, failure.traceparent);
       return this.#finish({ ...status, ...toFailureIdentity(failure) }, undefined);
     }
-    this.#finish(this.#status, last);
+    this.#finish(this.#status, lastBytes);
   }
 
   #queueIfLarge(bytes: number): void {
@@ -195,24 +186,24 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     )
       return;
     stream.isWindowFrozen = true;
-    this.#isLarge = true;
+    this.#isInLargeRequestQueue = true;
     largeRequests.enqueue(this, bytes, flowOfSender(sender));
   }
 
   #trackIncomplete(bytes: number): void {
     const { incompleteRequests } = this.dependencies;
-    this.#isIncomplete = bytes > 0;
+    this.#hasIncompleteMessage = bytes > 0;
     if (bytes > 0) incompleteRequests?.track(this, bytes);
     else incompleteRequests?.release(this);
   }
 
-  #finish(status: GrpcStatus, last: Uint8Array | undefined): void {
+  #finish(status: GrpcStatus, lastBytes: Uint8Array | undefined): void {
     const { stream } = this.dependencies;
     this.#close(status.code);
     this.#status = status;
     if (stream.closed) return;
-    if (last !== undefined) this.begin();
-    if (stream.headersSent) stream.end(last);
+    if (lastBytes !== undefined) this.begin();
+    if (stream.headersSent) stream.end(lastBytes);
     else stream.respond({ ...RESPONSE_HEADERS, ...trailersOf(status) }, { endStream: true });
     stream.removeAllListeners("data").resume(); // discards the rest of the request
   }
@@ -225,19 +216,19 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
   }
 
   #onDeadline(): void {
-    if (this.#open) this.#abort(definiteFailure("deadline-exceeded"));
+    if (this.#isOpen) this.#abort(definiteFailure("deadline-exceeded"));
   }
 
   #onDisconnect(): void {
-    if (!this.#open) return;
+    if (!this.#isOpen) return;
     this.#close(GrpcCode.CANCELLED);
     this.#handler?.cancel();
   }
 
   #close(code: number): void {
-    this.#open = false;
-    if (this.#isIncomplete) this.#trackIncomplete(0);
-    if (this.#isLarge) this.dependencies.largeRequests?.release(this);
+    this.#isOpen = false;
+    if (this.#hasIncompleteMessage) this.#trackIncomplete(0);
+    if (this.#isInLargeRequestQueue) this.dependencies.largeRequests?.release(this);
     this.#deadline?.cancel();
     this.dependencies.meter.end(this.#startedAt, code);
   }
@@ -261,7 +252,7 @@ export function parseGrpcContext(headers: IncomingHttpHeaders): CallContext | st
   const requireLeader = headers["hasleader"] === "true";
   const traceparent = firstValue(headers["traceparent"]);
 
-  // Some clients send it twice, and Node joins the two. etcd takes the first one.
+  // Some clients send the `token` header twice, and Node joins the values with a comma. Use the first value, as etcd does.
   const token = parseAuthorization(firstValue(headers["token"])?.split(",")[0] ?? headers.authorization);
   return { timeoutMs, requireLeader, responseBytesMax: SEND_BYTES_MAX, traceparent, token };
 }

@@ -13,7 +13,7 @@ export type GrpcMethod = (call: GrpcCall, stream: Http2Stream, context: CallCont
 export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
   return (call, stream, context) => {
     let request: Uint8Array | undefined;
-    let pending: Abandonable | undefined;
+    let pendingCall: Abandonable | undefined;
     let parts: PartFetcher | undefined;
     call.read({
       buffersMessage: true,
@@ -24,7 +24,7 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
       endOfRequests: () => {
         if (request === undefined)
           return call.end(definiteFailure("unreadable-message", "grpc: no message was sent"));
-        pending = method(request, context, (outcome) => {
+        pendingCall = method(request, context, (outcome) => {
           if (outcome.kind === "failed") return call.end(outcome.failure);
           const { bytes, chunks, memoryHandle } = outcome;
           parts = outcome.parts;
@@ -41,7 +41,7 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
         });
       },
       cancel: () => {
-        pending?.abandon();
+        pendingCall?.abandon();
         parts?.close();
       },
     });
@@ -51,43 +51,42 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
 /** Passes on the parts of a response as they come from a member, as fast as the client reads. */
 function sendInParts(call: GrpcCall, stream: Http2Stream, header: Uint8Array, parts: PartFetcher): void {
   const headerCopy = new Uint8Array(header); // the header is valid only during the callback
-  let begun = false;
-  const next = (): void =>
+  let hasSentHeader = false;
+  const sendNextPart = (): void =>
     parts.next((part) => {
       if (!call.isOpen) return parts.close();
-      // grpc-go reports any end of a stream within a message as INTERNAL, and clients give up. After a lost
-      // connection they read again.
+      // If a read's response is lost midway, close the whole connection. grpc-go reports a stream that ends within a message as INTERNAL, which clients don't retry. They do retry a read after a lost connection.
       if (part.kind === "lost")
-        return begun && !parts.isOfWrite ? stream.closeConnection() : call.end(part.failure);
-      if (!begun) {
+        return hasSentHeader && !parts.isOfWrite ? stream.closeConnection() : call.end(part.failure);
+      if (!hasSentHeader) {
         const length = headerCopy.length + part.totalBytes;
         if (length > SEND_BYTES_MAX) {
           parts.close();
           if (!parts.isOfWrite) return call.end(definiteFailure("answer-too-large"));
-          // The text is grpc-go's. Only old cluster versions allow writes with such responses.
+          // The error text is the same as in grpc-go. Only old cluster versions allow a write whose response is this large.
           const text = `grpc: trying to send message larger than max (${length} vs. ${SEND_BYTES_MAX})`;
           return call.end(definiteFailure("message-too-large", text));
         }
-        begun = true;
+        hasSentHeader = true;
         call.begin();
         stream.write(createPrefix(length));
         stream.write(headerCopy);
       }
       const canSendMore = stream.write(part.content);
       if (part.isLast) call.end();
-      else if (canSendMore) next();
-      else stream.once("drain", next);
+      else if (canSendMore) sendNextPart();
+      else stream.once("drain", sendNextPart);
     });
-  next();
+  sendNextPart();
 }
 
 /** Serves a method that streams in one or both directions. */
-export function streamGrpcMethod(method: StreamMethod, chunks: ChunkPool): GrpcMethod {
+export function streamGrpcMethod(method: StreamMethod, chunkPool: ChunkPool): GrpcMethod {
   return (call, stream, context) => {
-    const drained = (): void => {
+    const onDrained = (): void => {
       if (call.isOpen) handler.drained();
     };
-    const writer = new MessageWriter(stream, { chunks, drained });
+    const writer = new MessageWriter(stream, { chunks: chunkPool, drained: onDrained });
     const sink: StreamSink = {
       send: (response, followingBytes) => {
         if (!call.isOpen) return true;

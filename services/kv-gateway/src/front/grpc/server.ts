@@ -38,9 +38,9 @@ import type { SlowReaders } from "../../middleware/limits/slow-readers";
 export interface GrpcServerOptions {
   /** The largest message that a client may send. */
   readonly messageBytesMax: number;
-  /** Default {@link KEEPALIVE}. */
+  /** The HTTP/2 keepalive settings. Default {@link KEEPALIVE}. */
   readonly keepalive?: KeepaliveOptions;
-  /** The most calls at once on one connection. 0: no limit. Default {@link STREAMS_MAX}. */
+  /** The maximum number of concurrent calls on one connection, or 0 for no limit. Default {@link STREAMS_MAX}. */
   readonly streamsMax?: number;
   /** True: the common name in a client's certificate is its user. Default: false. */
   readonly clientCertAuth?: boolean;
@@ -72,7 +72,7 @@ export interface GrpcServerDependencies {
   readonly isOriginAllowed?: (headers: IncomingHttpHeaders, isEncrypted: boolean) => boolean;
   /** Called when a client reaches a limit. */
   readonly limitReached?: LimitListener;
-  /** Is called with an unexpected exception, which ends its connection. See `FirstChecks`. */
+  /** Called with an unexpected exception, after which the affected connection is closed. See `FirstChecks`. */
   readonly onBug?: (error: unknown) => void;
   readonly incompleteRequests?: IncompleteRequests;
   readonly slowReaders?: SlowReaders;
@@ -88,18 +88,12 @@ interface RegisteredMethod {
 /** The flow-control windows: bytes that a client may send before the server reads them. */
 const STREAM_WINDOW_BYTES = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES = 4 * 1024 * 1024;
-/**
- * How many calls a client may reset, at once and per second. Attackers flood HTTP/2 servers with resets. But
- * clients with short deadlines also reset many calls when a leader is lost.
- */
+/** The rate limit for stream resets by a client. Attackers flood HTTP/2 servers with resets. The limit is high because clients with short deadlines also reset many calls when the leader is lost. */
 const RESET_RATE_LIMIT = { burst: 10_000, perSecond: 2000 };
 const STREAMS_MAX = 20_000;
 /** The highest stream limit that HTTP/2 can announce. */
 const STREAMS_UNLIMITED = 2 ** 32 - 1;
-/**
- * Added to the deadline of a method, so that the gRPC server notices a late call first and answers with
- * gRPC's own error.
- */
+/** This margin is added to the timeout that an API method gets. So the gRPC server's own deadline timer fires first, and the client gets gRPC's standard error. */
 const DEADLINE_MARGIN_MS = 1000;
 
 /**
@@ -109,16 +103,16 @@ const DEADLINE_MARGIN_MS = 1000;
 export class GrpcServer implements AsyncDisposable {
   readonly #methods = new Map<string, RegisteredMethod>();
   readonly #sessions = new Set<Http2Connection>();
-  readonly #chunks = new ChunkPool();
+  readonly #chunkPool = new ChunkPool();
 
   constructor(
     private readonly options: GrpcServerOptions,
     private readonly dependencies: GrpcServerDependencies,
   ) {
     const { methods } = dependencies;
-    for (const [name, method] of Object.entries(methods.unary)) this.#add(name, unaryGrpcMethod(method));
+    for (const [name, method] of Object.entries(methods.unary)) this.#registerMethod(name, unaryGrpcMethod(method));
     for (const [name, method] of Object.entries(methods.streams)) {
-      this.#add(name, streamGrpcMethod(method, this.#chunks));
+      this.#registerMethod(name, streamGrpcMethod(method, this.#chunkPool));
     }
   }
 
@@ -133,22 +127,22 @@ export class GrpcServer implements AsyncDisposable {
       streamsMax: (this.options.streamsMax ?? STREAMS_MAX) || STREAMS_UNLIMITED,
       headersMs: HEADERS_TIMEOUT_MS,
     };
-    const session = new Http2Connection(options, { socket, clock, chunks: this.#chunks });
+    const session = new Http2Connection(options, { socket, clock, chunks: this.#chunkPool });
     const certifiedName = this.options.clientCertAuth === true ? certifiedNameOf(socket) : undefined;
-    this.#begin(session, isEncrypted, certifiedName, formatAddress(socket as Duplex & RemoteEnd));
+    this.#serveSession(session, isEncrypted, certifiedName, formatAddress(socket as Duplex & RemoteEnd));
   }
 
   /** Takes no more calls, waits up to `graceMs` for running ones, then closes all connections. Idempotent. */
   async stop(graceMs: number): Promise<void> {
     const sessions = [...this.#sessions];
-    const closed = sessions.map(
+    const closePromises = sessions.map(
       (session) => new Promise<void>((resolve) => void session.once("close", resolve)),
     );
     for (const session of sessions) session.close();
     const graceTimer = startTimer(graceMs, () => {
       for (const session of sessions) session.destroy();
     });
-    await Promise.all(closed);
+    await Promise.all(closePromises);
     graceTimer.cancel();
   }
 
@@ -156,11 +150,11 @@ export class GrpcServer implements AsyncDisposable {
     await this.stop(0);
   }
 
-  #add(name: string, run: GrpcMethod): void {
+  #registerMethod(name: string, run: GrpcMethod): void {
     this.#methods.set(`/${name}`, { name, run, meter: this.dependencies.meters.forRpc(name) });
   }
 
-  #begin(
+  #serveSession(
     session: Http2Connection,
     isEncrypted: boolean,
     certifiedName: string | undefined,
@@ -175,14 +169,14 @@ export class GrpcServer implements AsyncDisposable {
     session.on("limit", (limit: Http2Limit) => this.dependencies.limitReached?.(limit));
     if (onBug !== undefined) session.on("bug", onBug);
     session.on("stream", (stream: Http2Stream, headers: IncomingHttpHeaders) => {
-      if (stream.closed) return; // the client has already reset it
-      const isRefused = headers.origin !== undefined && isOriginAllowed?.(headers, isEncrypted) === false;
-      if (isGrpc(headers) && !isRefused) this.#call(stream, headers, client, certifiedName);
+      if (stream.closed) return; // the client has already reset the stream
+      const isOriginRefused = headers.origin !== undefined && isOriginAllowed?.(headers, isEncrypted) === false;
+      if (isGrpc(headers) && !isOriginRefused) this.#serveCall(stream, headers, client, certifiedName);
       else nonGrpcHandler(stream, headers, isEncrypted, address);
     });
   }
 
-  #call(
+  #serveCall(
     stream: Http2Stream,
     headers: IncomingHttpHeaders,
     client: ClientOrigin,
@@ -190,7 +184,7 @@ export class GrpcServer implements AsyncDisposable {
   ): void {
     const path = String(headers[":path"]);
     const method = this.#methods.get(path);
-    if (method === undefined) return refuseCall(stream, this.#unimplemented(path));
+    if (method === undefined) return refuseCall(stream, this.#unimplementedFailure(path));
     const context = parseGrpcContext(headers);
     if (typeof context === "string")
       return refuseCall(stream, definiteFailure("unreadable-message", context));
@@ -222,19 +216,19 @@ export class GrpcServer implements AsyncDisposable {
   }
 
   /** Returns the failure for an unknown service or method, with grpc-go's texts. */
-  #unimplemented(path: string): RequestFailure {
+  #unimplementedFailure(path: string): RequestFailure {
     const [, service = "", method = ""] = path.split("/");
-    const isKnown = [...this.#methods.keys()].some((known) => known.startsWith(`/${service}/`));
-    const text = isKnown ? `unknown method ${method} for service ${service}` : `unknown service ${service}`;
+    const isKnownService = [...this.#methods.keys()].some((methodPath) => methodPath.startsWith(`/${service}/`));
+    const text = isKnownService ? `unknown method ${method} for service ${service}` : `unknown service ${service}`;
     return definiteFailure("unimplemented", text);
   }
 }
 
 /** Returns the common name in a client's certificate, if a CA that the gateway trusts has signed it. */
 function certifiedNameOf(socket: Duplex): string | undefined {
-  // `instanceof` would load TLS and all trusted certificates into a gateway without TLS.
-  const secure = socket as Partial<TLSSocket>;
-  const certificate = secure.authorized === true ? secure.getPeerX509Certificate?.() : undefined;
+  // Avoid `instanceof TLSSocket`: importing that class would load the TLS module and all trusted certificates, even in a gateway without TLS.
+  const tlsSocket = socket as Partial<TLSSocket>;
+  const certificate = tlsSocket.authorized === true ? tlsSocket.getPeerX509Certificate?.() : undefined;
   return (certificate && commonNameOf(certificate)) || undefined;
 }
 

@@ -25,7 +25,7 @@ import { NODE_TIMEOUT_MS } from "../../routing/node-queries";
 import { apiHandler, rpcRoutes } from "./rpc-routes";
 
 export interface HttpApiOptions {
-  /** The largest request once it is encoded. */
+  /** The maximum size of a request after its conversion from JSON to protobuf. */
   readonly messageBytesMax: number;
 
   /** Default: true. If false, only the metrics, health and version endpoints are served. */
@@ -44,7 +44,7 @@ export interface HttpApiDependencies {
   readonly methods: ApiMethods;
   readonly transport: Pick<Transport, "status">;
   readonly stopNotice: ShutdownState;
-  /** Further checks for `/readyz`, of the member that runs in this process. */
+  /** Additional `/readyz` checks for the member that runs in this process. */
   readonly memberChecks?: readonly HealthCheck[];
   readonly memberLiveness?: MemberLiveness;
   readonly watchCheck?: HealthCheck;
@@ -53,14 +53,11 @@ export interface HttpApiDependencies {
   readonly largeRequests?: LargeRequests;
 }
 
-/**
- * A JSON body may be larger than the largest gRPC message by this factor. Base64 needs 1.33, and the rest is
- * for field names. In a stream the limit holds for each JSON object.
- */
+/** A JSON body may exceed the maximum gRPC message size by this factor. Base64 accounts for a factor of 1.33, and the remainder is for field names. In a stream, the limit applies to each JSON object. */
 const BODY_BYTES_PER_MESSAGE_BYTE = 2;
 
 const WITNESS_UNUSABLE_WARNING = "NO RESERVE: the witness can't be used";
-/** The warnings that `/health` adds although the cluster is healthy, by the state of the witness. */
+/** The warning that `/health` adds for each state of the witness (the external tie-breaker) in which the cluster is healthy but has no fault tolerance left. */
 const WITNESS_WARNINGS: Readonly<Record<string, string | undefined>> = {
   claimed: "NO RESERVE: half of the voters serve alone, and new writes may be only on their disks",
   missing: WITNESS_UNUSABLE_WARNING,
@@ -74,11 +71,11 @@ export interface HttpApi {
   readonly fullHandler: HttpHandler;
   /** Serves only the metrics, health and version endpoints, for `--listen-metrics-urls`. */
   readonly monitoringHandler: HttpHandler;
-  /** All metrics, for the collector that the operator has configured. */
+  /** All metrics, including those with names of prefixes and users, for the metrics collector that the operator has configured. */
   readonly metrics: MetricSource;
   /** The checks of `/livez`. */
   readonly liveChecks: readonly HealthCheck[];
-  /** Ends all streams with the error of a server that stops. */
+  /** Ends all HTTP streams with the error "stopped", for a shutdown. */
   stop(): void;
 }
 
@@ -100,9 +97,9 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
       const member = gateway.directory.homeMember ?? gateway.tracker.leader?.member;
       if (member === undefined) return done([]);
       gateway.queries.status(member, NODE_TIMEOUT_MS, (status) => {
-        const active =
+        const activeAlarmNames =
           status === undefined ? [] : clusterWideAlarms(status).map(({ type }) => ALARM_NAMES[type]);
-        done(active, WITNESS_WARNINGS[status?.witness ?? ""]);
+        done(activeAlarmNames, WITNESS_WARNINGS[status?.witness ?? ""]);
       });
     },
   });
@@ -113,11 +110,11 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     dependencies.namedMetrics,
   );
   const namedMetrics = (): string => dependencies.namedMetrics?.text() ?? "";
-  // /metrics needs no login. So it must not reveal the names that roles hide.
+  // /metrics needs no login. So while authentication is on, it must not reveal the names of prefixes and users.
   const namedMetricsIfAuthOff = (): string =>
     gateway.users.access?.state.isEnabled === false ? namedMetrics() : "";
-  const pages = new Map([
-    ["/version", versionPage],
+  const monitoringRoutes = new Map([
+    ["/version", versionHandler],
     [
       "/metrics",
       metricsPage(metrics, options.metricsWithNames === true ? namedMetrics : namedMetricsIfAuthOff),
@@ -128,8 +125,8 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     ...probeRoutes("livez", checks.livez, registry),
     ...probeRoutes("readyz", [...checks.readyz, ...(dependencies.memberChecks ?? [])], registry),
   ]);
-  const clientPages = new Map([...pages, ["/metrics", metricsPage(metrics, namedMetricsIfAuthOff)]]);
-  const rpcs = rpcRoutes(methods, {
+  const clientPortGetRoutes = new Map([...monitoringRoutes, ["/metrics", metricsPage(metrics, namedMetricsIfAuthOff)]]);
+  const jsonRpcRoutes = rpcRoutes(methods, {
     failed,
     meters,
     bodyBytesMax: BODY_BYTES_PER_MESSAGE_BYTE * messageBytesMax,
@@ -140,11 +137,11 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
   });
   return {
     fullHandler:
-      options.servesJson === false ? createGetRouter(clientPages) : apiHandler(rpcs.handlers, clientPages),
-    monitoringHandler: createGetRouter(pages),
+      options.servesJson === false ? createGetRouter(clientPortGetRoutes) : apiHandler(jsonRpcRoutes.handlers, clientPortGetRoutes),
+    monitoringHandler: createGetRouter(monitoringRoutes),
     metrics: (done) => metrics.collect((text) => done(text + namedMetrics())),
     liveChecks: checks.livez,
-    stop: () => rpcs.stop(),
+    stop: () => jsonRpcRoutes.stop(),
   };
 }
 
@@ -161,7 +158,7 @@ export function metricsPage(
     metrics.collect((text) => sendResponse(response, 200, METRICS_CONTENT_TYPE, utf8(text + extraMetrics())));
 }
 
-const VERSIONS = utf8(
+const VERSION_RESPONSE_BODY = utf8(
   JSON.stringify({
     etcdserver: ETCD_COMPATIBLE_VERSION,
     etcdcluster: ETCD_CLUSTER_VERSION,
@@ -169,8 +166,5 @@ const VERSIONS = utf8(
   }),
 );
 
-/**
- * `/version`: the etcd versions that clients may assume. Each part must be a plain integer, because Patroni
- * parses them.
- */
-const versionPage: HttpHandler = (_request, response) => sendJson(response, 200, VERSIONS);
+/** Serves `/version` with the etcd versions that clients may assume. Each dot-separated part of a version must be a plain integer, because Patroni parses the parts as numbers. */
+const versionHandler: HttpHandler = (_request, response) => sendJson(response, 200, VERSION_RESPONSE_BODY);

@@ -11,8 +11,8 @@ export interface Http1ServerOptions {
   readonly headersMs?: number;
 }
 
-/** The client limits that Node's error codes stand for. Node has already responded with 431 or 408 then. */
-const LIMIT_OF_ERROR: ReadonlyMap<unknown, ClientLimit> = new Map([
+/** Maps Node's socket error codes to the client limit that was exceeded. When such an error occurs, Node has already responded with 431 or 408. */
+const LIMIT_BY_ERROR_CODE: ReadonlyMap<unknown, ClientLimit> = new Map([
   ["HPE_HEADER_OVERFLOW", "header-bytes"],
   ["ERR_HTTP_REQUEST_TIMEOUT", "header-time"],
 ]);
@@ -22,27 +22,24 @@ const LIMIT_OF_ERROR: ReadonlyMap<unknown, ClientLimit> = new Map([
  * first. If the server closed first, a request could already be on its way and would fail.
  */
 const KEEP_ALIVE_MS = 5 * 60_000;
-/**
- * How long a half-closed connection is kept while nothing is sent on it. Its client may still read the
- * response, or may be gone: the server can't tell.
- */
-const HALF_CLOSED_MS = 1000;
+/** How long a half-closed connection stays open while nothing is sent on it. The server can't tell whether the client is still waiting for the response or has disconnected. */
+const HALF_CLOSED_IDLE_MS = 1000;
 
 /** Serves HTTP/1. It does not listen: `ClientPort` hands it connections. */
 export class Http1Server implements AsyncDisposable {
   readonly #server: Server;
-  #running = 0;
-  #checkStopped: (() => void) | undefined;
+  #runningRequestCount = 0;
+  #finishStopIfIdle: (() => void) | undefined;
 
   constructor(
     { headersMs = HEADERS_TIMEOUT_MS }: Http1ServerOptions,
     private readonly handler: ConnectionHandler,
     private readonly limitReached: LimitListener = () => undefined,
   ) {
-    // `IncompleteRequests` limits the time for a body. That of a stream has no limit.
+    // Node's request timeout is turned off (`requestMs: 0`). `IncompleteRequests` limits the time for a unary request's body instead, and a streaming request's body has no time limit.
     const limits = { headersMs, requestMs: 0, keepAliveMs: KEEP_ALIVE_MS };
     this.#server = createHttp1Server(limits, (request, response) => this.#respond(request, response));
-    // Node checks for late headers only after "listening", and this server never listens.
+    // Node starts to enforce the header timeout only after the event "listening". This server never listens itself, so emit the event by hand.
     this.#server.emit("listening");
   }
 
@@ -51,7 +48,7 @@ export class Http1Server implements AsyncDisposable {
     this.#server.emit("connection", socket);
     socket.once("end", () => closeWhenIdle(socket));
     socket.once("close", () => {
-      const limit = LIMIT_OF_ERROR.get((socket.errored as NodeJS.ErrnoException | null)?.code);
+      const limit = LIMIT_BY_ERROR_CODE.get((socket.errored as NodeJS.ErrnoException | null)?.code);
       if (limit !== undefined) this.limitReached(limit);
     });
     socket.resume();
@@ -61,13 +58,13 @@ export class Http1Server implements AsyncDisposable {
   async stop(graceMs: number): Promise<void> {
     await new Promise<void>((resolve) => {
       const timer = startTimer(graceMs, resolve);
-      this.#checkStopped = () => {
-        if (this.#running > 0) return;
+      this.#finishStopIfIdle = () => {
+        if (this.#runningRequestCount > 0) return;
         timer.cancel();
         resolve();
       };
       this.#server.closeIdleConnections();
-      this.#checkStopped();
+      this.#finishStopIfIdle();
     });
     this.#server.closeAllConnections();
     this.#server.close();
@@ -78,14 +75,14 @@ export class Http1Server implements AsyncDisposable {
   }
 
   #respond(request: IncomingMessage, response: ServerResponse): void {
-    this.#running += 1;
+    this.#runningRequestCount += 1;
     response.on("close", () => {
-      this.#running -= 1;
-      this.#checkStopped?.();
+      this.#runningRequestCount -= 1;
+      this.#finishStopIfIdle?.();
     });
     // While the server stops, it closes each connection after the response. Otherwise new requests could keep
     // it running.
-    if (this.#checkStopped !== undefined) response.shouldKeepAlive = false;
+    if (this.#finishStopIfIdle !== undefined) response.shouldKeepAlive = false;
     this.handler(request, response, (request.socket as Partial<TLSSocket>).encrypted === true);
   }
 }
@@ -95,6 +92,6 @@ function closeWhenIdle(socket: Socket): void {
   const timer = setInterval(() => {
     if (socket.writableLength === 0 && socket.bytesWritten === sentBytes) socket.destroy();
     sentBytes = socket.bytesWritten;
-  }, HALF_CLOSED_MS);
+  }, HALF_CLOSED_IDLE_MS);
   socket.once("close", () => clearInterval(timer));
 }

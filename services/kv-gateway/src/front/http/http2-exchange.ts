@@ -3,7 +3,7 @@ import type { ConnectionHandler, HttpRequest, HttpResponse } from "@quorate/http
 import { ErrorCode, type Http2Stream } from "@quorate/grpc";
 import type { NonGrpcHandler } from "../grpc/server";
 
-/** Lets `handler` answer requests over HTTP/2. */
+/** Adapts an HTTP handler so that it can serve requests on HTTP/2 streams. */
 export function serveOverHttp2(handler: ConnectionHandler): NonGrpcHandler {
   return (stream, headers, isEncrypted, address) =>
     handler(new Http2Request(stream, headers, address), new Http2Response(stream), isEncrypted);
@@ -67,9 +67,9 @@ class Http2Response implements HttpResponse {
     return this.stream.write(typeof chunk === "string" ? Buffer.from(chunk) : chunk);
   }
 
-  end(last?: Uint8Array): void {
+  end(lastChunk?: Uint8Array): void {
     this.writableEnded = true;
-    this.stream.end(last);
+    this.stream.end(lastChunk);
   }
 
   on(event: "close" | "drain", listener: () => void): this {

@@ -14,21 +14,17 @@ export class JsonStreamError extends Error {
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
-const OPEN = [0x7b, 0x5b]; // { [
-const CLOSE = [0x7d, 0x5d]; // } ]
+const OPENING_BRACKETS = [0x7b, 0x5b]; // { [
+const CLOSING_BRACKETS = [0x7d, 0x5d]; // } ]
 const WHITESPACE = [0x20, 0x0a, 0x0d, 0x09];
 
-/**
- * Cuts a stream of bytes into JSON objects. Between them may be whitespace. The splitter looks only at
- * brackets and strings, and the JSON parser finds other faults. These bytes never occur inside a multi-byte
- * character, so a chunk may end anywhere.
- */
+/** Splits a byte stream into JSON objects, which may be separated by whitespace. The splitter looks only at brackets, quotes and backslashes, and leaves other syntax errors to the JSON parser. These bytes never occur inside a multi-byte UTF-8 character, so a chunk may end anywhere. */
 export class JsonSplitter {
-  #buffered: Uint8Array[] = [];
+  #bufferedChunks: Uint8Array[] = [];
   #bufferedBytes = 0;
-  #depth = 0;
+  #nestingDepth = 0;
   #inString = false;
-  #escaped = false;
+  #isAfterBackslash = false;
 
   constructor(private readonly bytesMax: number) {}
 
@@ -41,9 +37,9 @@ export class JsonSplitter {
     let start = 0;
     for (let index = 0; index < chunk.length; index += 1) {
       const byte = chunk[index]!;
-      if (this.#depth === 0) {
+      if (this.#nestingDepth === 0) {
         if (WHITESPACE.includes(byte)) continue;
-        if (byte !== OPEN[0]) {
+        if (byte !== OPENING_BRACKETS[0]) {
           throw new JsonStreamError(
             "malformed",
             `expected an object, given ${JSON.stringify(String.fromCharCode(byte))}`,
@@ -51,14 +47,14 @@ export class JsonSplitter {
         }
         start = index;
       }
-      this.#step(byte);
-      if (this.#depth === 0) {
+      this.#scanByte(byte);
+      if (this.#nestingDepth === 0) {
         texts.push(this.#finishObject(chunk.subarray(start, index + 1)));
         start = index + 1;
       }
     }
-    if (this.#depth > 0) this.#buffer(new Uint8Array(chunk.subarray(start)));
-    compactLastChunk(this.#buffered);
+    if (this.#nestingDepth > 0) this.#buffer(new Uint8Array(chunk.subarray(start)));
+    compactLastChunk(this.#bufferedChunks);
     return texts;
   }
 
@@ -69,17 +65,17 @@ export class JsonSplitter {
 
   /** @throws {JsonStreamError} The stream ended inside an object. */
   end(): void {
-    if (this.#depth > 0) throw new JsonStreamError("malformed", "unexpected end of JSON");
+    if (this.#nestingDepth > 0) throw new JsonStreamError("malformed", "unexpected end of JSON");
   }
 
-  #step(byte: number): void {
-    if (this.#escaped) this.#escaped = false;
+  #scanByte(byte: number): void {
+    if (this.#isAfterBackslash) this.#isAfterBackslash = false;
     else if (this.#inString) {
-      if (byte === BACKSLASH) this.#escaped = true;
+      if (byte === BACKSLASH) this.#isAfterBackslash = true;
       else if (byte === QUOTE) this.#inString = false;
     } else if (byte === QUOTE) this.#inString = true;
-    else if (OPEN.includes(byte)) this.#depth += 1;
-    else if (CLOSE.includes(byte)) this.#depth -= 1;
+    else if (OPENING_BRACKETS.includes(byte)) this.#nestingDepth += 1;
+    else if (CLOSING_BRACKETS.includes(byte)) this.#nestingDepth -= 1;
   }
 
   #buffer(part: Uint8Array): void {
@@ -90,13 +86,13 @@ export class JsonSplitter {
         `http: message larger than max (${this.bytesMax} bytes)`,
       );
     }
-    this.#buffered.push(part);
+    this.#bufferedChunks.push(part);
   }
 
-  #finishObject(last: Uint8Array): string {
-    this.#buffer(last);
-    const text = decodeUtf8(this.#buffered.length === 1 ? last : Buffer.concat(this.#buffered));
-    this.#buffered = [];
+  #finishObject(lastPart: Uint8Array): string {
+    this.#buffer(lastPart);
+    const text = decodeUtf8(this.#bufferedChunks.length === 1 ? lastPart : Buffer.concat(this.#bufferedChunks));
+    this.#bufferedChunks = [];
     this.#bufferedBytes = 0;
     return text;
   }

@@ -21,12 +21,12 @@ export interface RouteDependencies {
   readonly meters: CallMeters;
   /** The largest body, or the largest JSON object of a stream. */
   readonly bodyBytesMax: number;
-  /** The largest request once it is encoded. */
+  /** The maximum size of a request after its conversion from JSON to protobuf. */
   readonly messageBytesMax: number;
-  /** The most entries in all lists of a request. See `parseJson`. */
+  /** The maximum number of entries in all lists of a request. See `parseJson`. */
   readonly entriesMax?: number;
   readonly incompleteRequests: IncompleteRequests;
-  /** The admission queue for large bodies. Set if they must wait for memory. */
+  /** The queue in which large request bodies wait for memory. Unset if they needn't wait. */
   readonly largeRequests?: LargeRequests | undefined;
 }
 
@@ -36,7 +36,7 @@ export interface RouteDependencies {
  */
 const PREFER_STRICT = /(?:^|[,;])\s*handling\s*=\s*"?strict"?\s*(?:[,;]|$)/i;
 
-/** What a route sets for all its calls. */
+/** The options that a route applies to all of its calls. */
 export interface RouteOptions {
   /** True: each request is read as if it had `Prefer: handling=strict`. */
   readonly isStrict?: boolean | undefined;
@@ -80,24 +80,17 @@ export function clientAddressOf({ clientAddress, socket }: RequestHead): string 
  */
 export type BodyResult = Uint8Array | "too-large" | "too-late" | "too-many" | "gone";
 
-/**
- * A body that is too large is read and discarded, up to this many times the limit. So a client that reads
- * only after it has sent everything gets the error. The connection of a client that sends even more is
- * closed.
- */
+/** A body that is too large is still read and discarded, up to this multiple of the size limit. So even a client that reads only after sending its whole body gets the error response. If a client sends more than that, its connection is closed. */
 const DISCARD_FACTOR = 4;
 
-/**
- * Leaves a large body in its socket until the admission queue admits it, and keeps its slot until the
- * response is sent.
- */
+/** Makes a request with a large body wait, unread in its socket, until the queue for large requests grants it memory. The request keeps that memory until its response is sent. */
 export function awaitAdmission(
   request: HttpRequest,
   response: HttpResponse,
   { largeRequests, bodyBytesMax }: RouteDependencies,
   onSettled: (isAdmitted: boolean) => void,
 ): void {
-  // A paused stream of HTTP/2 would hold up its whole connection.
+  // An HTTP/2 request (which has no `socket`) never waits, because pausing its stream would block the whole connection.
   const bytes = request.socket === undefined ? 0 : Number(request.headers["content-length"]);
   if (largeRequests === undefined || !(bytes > INITIAL_WINDOW_BYTES && bytes <= bodyBytesMax))
     return onSettled(true);
@@ -105,7 +98,7 @@ export function awaitAdmission(
     onSettled(isAdmitted);
     request.resume();
   };
-  const large: LargeRequest = {
+  const largeRequest: LargeRequest = {
     get isIncomplete() {
       return !request.complete;
     },
@@ -113,8 +106,8 @@ export function awaitAdmission(
     giveUp: () => settle(false),
   };
   request.pause();
-  response.on("close", () => largeRequests.release(large));
-  largeRequests.enqueue(large, bytes, flowOfSender({ address: formatAddress(request.socket ?? {}) }));
+  response.on("close", () => largeRequests.release(largeRequest));
+  largeRequests.enqueue(largeRequest, bytes, flowOfSender({ address: formatAddress(request.socket ?? {}) }));
 }
 
 /**
@@ -129,35 +122,34 @@ export function readBody(
   done: (result: BodyResult) => void,
 ): void {
   const chunks: Buffer[] = [];
-  let bytes = 0;
-  let open = true;
+  let receivedBytes = 0;
+  let isReading = true;
   const finish = (result: BodyResult): void => {
-    if (!open) return;
-    open = false;
+    if (!isReading) return;
+    isReading = false;
     incompleteRequests.release(incompleteRequest);
     done(result);
     chunks.length = 0;
   };
   const incompleteRequest: IncompleteRequest = { host: hostOf(clientAddressOf(request)), giveUp: finish };
-  // Node's parser of HTTP/1 ends a body when it has this length. One of HTTP/2 stays open until its client
-  // ends it.
+  // Over HTTP/1, a body is complete when it reaches its Content-Length. Over HTTP/2 (no `socket`), the body stays open until the client ends the stream, so the header is ignored.
   const contentLength = request.socket === undefined ? NaN : Number(request.headers["content-length"]);
   request.on("data", (chunk: Buffer) => {
-    bytes += chunk.length;
-    if (bytes > bytesMax) chunks.length = 0;
-    else if (open) {
+    receivedBytes += chunk.length;
+    if (receivedBytes > bytesMax) chunks.length = 0;
+    else if (isReading) {
       compactLastChunk(chunks);
       chunks.push(chunk);
-      if (bytes !== contentLength) incompleteRequests.track(incompleteRequest, bytes);
+      if (receivedBytes !== contentLength) incompleteRequests.track(incompleteRequest, receivedBytes);
     }
-    if (bytes > DISCARD_FACTOR * bytesMax) request.destroy();
+    if (receivedBytes > DISCARD_FACTOR * bytesMax) request.destroy();
   });
-  request.on("end", () => finish(bytes > bytesMax ? "too-large" : joinChunks(chunks)));
+  request.on("end", () => finish(receivedBytes > bytesMax ? "too-large" : joinChunks(chunks)));
   request.on("close", () => finish("gone"));
-  // The time for the body begins with the end of the headers. Most bodies come with them, and need no timer.
+  // The body's timeout starts when the headers end. Wait one tick first: most bodies arrive together with their headers, and then need no timer.
   process.nextTick(() => {
-    if (open && bytes !== contentLength)
-      incompleteRequests.track(incompleteRequest, bytes > bytesMax ? 0 : bytes);
+    if (isReading && receivedBytes !== contentLength)
+      incompleteRequests.track(incompleteRequest, receivedBytes > bytesMax ? 0 : receivedBytes);
   });
 }
 

@@ -23,9 +23,9 @@ export function sendError(
   httpStatus = httpStatusOf(status),
 ): void {
   const { code, message, retryMs } = status;
-  const body = { error: message, code, message, details: [] };
-  const all = retryMs === undefined ? headers : { ...headers, "Retry-After": retryAfter(retryMs) };
-  sendJson(response, httpStatus, utf8(JSON.stringify(body)), all);
+  const errorBody = { error: message, code, message, details: [] };
+  const allHeaders = retryMs === undefined ? headers : { ...headers, "Retry-After": retryAfter(retryMs) };
+  sendJson(response, httpStatus, utf8(JSON.stringify(errorBody)), allHeaders);
 }
 
 /** Returns the value of a `Retry-After` header, which has whole seconds. */

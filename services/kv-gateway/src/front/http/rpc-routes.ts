@@ -8,28 +8,25 @@ import type { RouteDependencies } from "./request";
 import { streamRoute, type OpenStreams } from "./stream-route";
 import { unaryRoute } from "./unary-route";
 
-/** The handlers by path, and the streams that run in them. */
+/** The HTTP handlers of the JSON API by path, and a way to end the streams that they serve. */
 export interface RpcRoutes {
   readonly handlers: ReadonlyMap<string, HttpHandler>;
-  /** Ends all streams with the error of a server that stops. */
+  /** Ends all HTTP streams with the error "stopped", for a shutdown. */
   stop(): void;
 }
 
-/**
- * Makes a handler for every path in the proto files. A spec makes sure that each of their operations has a
- * method.
- */
+/** Creates a handler for every HTTP path that the proto files declare. A spec checks that every declared operation has an implementation. */
 export function rpcRoutes({ unary, streams }: ApiMethods, dependencies: RouteDependencies): RpcRoutes {
   const openStreams: OpenStreams = new Set();
   const createHandler = ({ name }: DeclaredRpc): HttpHandler => {
-    const call = unary[name];
-    if (call !== undefined) return unaryRoute(name, call, dependencies);
+    const unaryMethod = unary[name];
+    if (unaryMethod !== undefined) return unaryRoute(name, unaryMethod, dependencies);
     return streamRoute(name, streams[name]!, openStreams, dependencies);
   };
-  const served = declaredRpcs().filter(({ httpPaths }) => httpPaths.length > 0);
+  const httpRpcs = declaredRpcs().filter(({ httpPaths }) => httpPaths.length > 0);
   return {
     handlers: new Map(
-      served.flatMap((rpc) => {
+      httpRpcs.flatMap((rpc) => {
         const handler = findOperation(rpc.name)?.waitsForOthers
           ? abortOnHalfClose(createHandler(rpc))
           : createHandler(rpc);
@@ -56,22 +53,22 @@ function abortOnHalfClose(handler: HttpHandler): HttpHandler {
 /**
  * Serves etcd's JSON paths and the monitoring endpoints, over every version of HTTP.
  *
- * @param rpcs The JSON paths, for `POST`.
- * @param pages The monitoring endpoints by path, for `GET`.
+ * @param rpcHandlers The JSON paths, for `POST`.
+ * @param monitoringHandlers The monitoring endpoints by path, for `GET`.
  */
 export function apiHandler(
-  rpcs: ReadonlyMap<string, HttpHandler>,
-  pages: ReadonlyMap<string, HttpHandler>,
+  rpcHandlers: ReadonlyMap<string, HttpHandler>,
+  monitoringHandlers: ReadonlyMap<string, HttpHandler>,
 ): HttpHandler {
-  const servePage = createGetRouter(pages);
+  const serveMonitoring = createGetRouter(monitoringHandlers);
   return (request, response) => {
     const path = normalizePath(requestPath(request));
-    if (!path.startsWith("/v3/") || request.method === "OPTIONS") return servePage(request, response);
-    const rpc = rpcs.get(path);
-    if (rpc === undefined) {
+    if (!path.startsWith("/v3/") || request.method === "OPTIONS") return serveMonitoring(request, response);
+    const rpcHandler = rpcHandlers.get(path);
+    if (rpcHandler === undefined) {
       const status = { code: GrpcCode.NOT_FOUND, message: "Not Found" };
       sendError(response, status, {}, httpStatusOf(status));
-    } else if (request.method === "POST") rpc(request, response);
+    } else if (request.method === "POST") rpcHandler(request, response);
     else sendMethodNotAllowed(response);
   };
 }
@@ -81,7 +78,7 @@ function normalizePath(path: string): string {
   return path.startsWith("/v3beta/") ? `/v3/${path.slice("/v3beta/".length)}` : path;
 }
 
-/** Responds with 405, as etcd up to 3.5 does, but with the body of later versions, which respond with 501. */
+/** Responds with the status 405, as etcd 3.5 and earlier do. The body is the one that later etcd versions send with their status 501. */
 function sendMethodNotAllowed(response: HttpResponse): void {
   const status = { code: GrpcCode.UNIMPLEMENTED, message: "Method Not Allowed" };
   sendError(response, status, { Allow: "POST" }, 405);

@@ -22,9 +22,9 @@ import { JsonSplitter, JsonStreamError } from "./json-splitter";
 /** How long a client may still send after the stream ended, in milliseconds. */
 const LINGER_MS = 5000;
 
-const END = Symbol("end of the requests");
+const END_OF_REQUESTS = Symbol("end of the requests");
 
-/** The running streams. A server that stops ends them. */
+/** The open HTTP streams, which the server ends when it stops. */
 export type OpenStreams = Set<{ abort(failure: RequestFailure): void }>;
 
 /**
@@ -42,7 +42,7 @@ export function streamRoute(
   const schema = rpcSchemaOf(name);
   const meter = meters.forRpc(name);
   return (request, response) => {
-    const ended = (status: GrpcStatus): void => {
+    const onEnded = (status: GrpcStatus): void => {
       openStreams.delete(stream);
       if (status.code !== GrpcCode.OK) failed(name, status, false);
     };
@@ -50,7 +50,7 @@ export function streamRoute(
       schema,
       meter,
       bytesMax: bodyBytesMax,
-      ended,
+      ended: onEnded,
       incompleteRequests,
     });
     openStreams.add(stream);
@@ -74,15 +74,12 @@ class HttpStream implements StreamSink, IncompleteRequest {
   readonly host: string;
   readonly #splitter: JsonSplitter;
   readonly #startedAt: Instant;
-  /**
-   * One chunk may hold thousands of small objects. Those after a pause wait here, and so does the end of the
-   * requests.
-   */
-  readonly #unread = new Deque<string | typeof END>();
+  /** The JSON requests, and the end marker, that were received but not yet passed to the call. One chunk may hold thousands of small objects, and the call may pause the stream between two of them. */
+  readonly #pendingRequests = new Deque<string | typeof END_OF_REQUESTS>();
   #call: StreamCall | undefined;
-  #open = true;
+  #isOpen = true;
   #isPaused = false;
-  #json: CallContext["json"];
+  #jsonOptions: CallContext["json"];
 
   constructor(
     private readonly request: HttpRequest,
@@ -99,22 +96,22 @@ class HttpStream implements StreamSink, IncompleteRequest {
     response.on("close", () => this.#onDisconnect());
     const context = parseHttpContext(request);
     if (typeof context === "string") return this.end(definiteFailure("malformed", context));
-    this.#json = context.json;
+    this.#jsonOptions = context.json;
     const call = method(context, this);
-    if (!this.#open) return;
+    if (!this.#isOpen) return;
     this.#call = call;
     response.on("drain", () => {
-      if (this.#open) call.drained();
+      if (this.#isOpen) call.drained();
     });
     request.on("data", (chunk: Buffer) => this.#receive(chunk));
     request.on("end", () => {
-      this.#unread.push(END);
+      this.#pendingRequests.push(END_OF_REQUESTS);
       this.#receive();
     });
   }
 
   send(message: Uint8Array): boolean {
-    if (!this.#open) return true;
+    if (!this.#isOpen) return true;
     const line = { result: messageToJson(this.dependencies.schema.response, message) };
     if (!this.response.headersSent) beginStream(this.response, 200);
     return this.response.write(`${JSON.stringify(line)}\n`);
@@ -126,18 +123,18 @@ class HttpStream implements StreamSink, IncompleteRequest {
 
   pause(): void {
     this.#isPaused = true;
-    if (this.#open) this.request.pause();
+    if (this.#isOpen) this.request.pause();
   }
 
   resume(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
     this.#receive();
-    if (this.#open && !this.#isPaused) this.request.resume();
+    if (this.#isOpen && !this.#isPaused) this.request.resume();
   }
 
   end(failure?: RequestFailure): void {
-    if (!this.#open) return;
+    if (!this.#isOpen) return;
     const status = failure === undefined ? { code: GrpcCode.OK, message: "" } : toClientStatus(failure);
     this.#close(status);
     const { response } = this;
@@ -154,7 +151,7 @@ class HttpStream implements StreamSink, IncompleteRequest {
   }
 
   #onDisconnect(): void {
-    if (!this.#open) return;
+    if (!this.#isOpen) return;
     const call = this.#call;
     this.#close({ code: GrpcCode.CANCELLED, message: "context canceled" });
     call?.cancel();
@@ -162,21 +159,21 @@ class HttpStream implements StreamSink, IncompleteRequest {
 
   /** Passes the received objects to the call until the call pauses the stream. */
   #receive(chunk?: Buffer): void {
-    if (!this.#open) return;
-    const { request } = this.dependencies.schema;
+    if (!this.#isOpen) return;
+    const { request: requestType } = this.dependencies.schema;
     try {
-      if (chunk !== undefined) for (const text of this.#splitter.push(chunk)) this.#unread.push(text);
+      if (chunk !== undefined) for (const text of this.#splitter.push(chunk)) this.#pendingRequests.push(text);
       while (this.#call !== undefined && !this.#isPaused) {
-        const next = this.#unread.shift();
-        if (next === undefined) break;
-        if (next === END) {
+        const nextRequest = this.#pendingRequests.shift();
+        if (nextRequest === undefined) break;
+        if (nextRequest === END_OF_REQUESTS) {
           this.#splitter.end();
           this.#call.endOfRequests();
-        } else this.#call.receive(messageFromJson(request, parseJson(next), this.#json));
+        } else this.#call.receive(messageFromJson(requestType, parseJson(nextRequest), this.#jsonOptions));
       }
-      if (this.#open) this.#trackIncomplete();
+      if (this.#isOpen) this.#trackIncomplete();
     } catch (error) {
-      this.abort(toParseFailure(request, error));
+      this.abort(toParseFailure(requestType, error));
     }
   }
 
@@ -197,14 +194,14 @@ class HttpStream implements StreamSink, IncompleteRequest {
   }
 
   #close(status: GrpcStatus): void {
-    this.#open = false;
+    this.#isOpen = false;
     this.dependencies.incompleteRequests.release(this);
     this.#call = undefined;
     this.dependencies.meter.end(this.#startedAt, status.code);
     this.dependencies.ended(status);
   }
 
-  /** Discards what the client still sends after the end of the stream, but not for ever. */
+  /** Discards whatever the client still sends after the stream has ended. After `LINGER_MS` the request is destroyed. */
   #discardRest(): void {
     const { request } = this;
     if (request.complete) return;
@@ -220,19 +217,16 @@ function toParseFailure(type: string, error: unknown): RequestFailure {
   return definiteFailure("malformed", `Cannot read JSON of ${type}: ${messageOf(error)}`);
 }
 
-/**
- * Encodes a stream's error line with the fields of all etcd versions: 3.5 and earlier send the first four,
- * later versions the last ones.
- */
+/** Encodes a stream's error line with the fields of all etcd versions. etcd 3.5 and earlier send `grpc_code`, `http_code`, `message` and `http_status`. Later versions send `code`, `message` and `details`. */
 function errorLine(status: GrpcStatus): Uint8Array {
   const { code, message } = status;
   const httpCode = httpStatusOf(status);
-  // APISIX puts `http_status` into a string, and crashes without it. 499 has no standard name.
-  const http = {
+  // `http_status` must always be set, because APISIX concatenates it into a string and crashes if it is missing. The status 499 has no standard name, so it needs the fallback.
+  const httpFields = {
     http_code: httpCode,
     message,
     http_status: STATUS_CODES[httpCode] ?? "Client Closed Request",
   };
-  const error = { grpc_code: code, ...http, code, details: [] };
+  const error = { grpc_code: code, ...httpFields, code, details: [] };
   return utf8(`${JSON.stringify({ error })}\n`);
 }

@@ -24,23 +24,22 @@ import {
 } from "./request";
 
 /**
- * Serves one method by `POST` with JSON. The content type is ignored, because command-line tools send
- * different ones.
+ * Serves one unary method as a `POST` route with a JSON body. The `Content-Type` header is ignored, because command-line tools send various values.
  *
  * @param name The full name of the method, such as `etcdserverpb.KV/Range`
  */
 export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteDependencies): HttpHandler {
   const { failed, meters, bodyBytesMax, messageBytesMax, entriesMax, incompleteRequests } = dependencies;
   const messages = { ...rpcSchemaOf(name), entriesMax, acceptsChunks: true };
-  const call = metered(jsonMethod(withSizeLimit(method, messageBytesMax), messages), meters.forRpc(name));
-  const tooLarge = `http: request body larger than max (${bodyBytesMax} bytes)`;
+  const meteredMethod = metered(jsonMethod(withSizeLimit(method, messageBytesMax), messages), meters.forRpc(name));
+  const tooLargeMessage = `http: request body larger than max (${bodyBytesMax} bytes)`;
   const rejectTooLarge = metered(
-    (_request, _context, done) => fail(done, "message-too-large", tooLarge),
+    (_request, _context, done) => fail(done, "message-too-large", tooLargeMessage),
     meters.forRpc(name),
   );
-  const route: RouteOptions = { isStrict: findOperation(name)?.isStrict, responseBytesMax: Infinity };
+  const routeOptions: RouteOptions = { isStrict: findOperation(name)?.isStrict, responseBytesMax: Infinity };
   const serve: HttpHandler = (request, response) => {
-    const context = parseHttpContext(request, route);
+    const context = parseHttpContext(request, routeOptions);
     readBody(request, bodyBytesMax, incompleteRequests, (body) => {
       const done = (outcome: CallOutcome): void => sendOutcome(response, name, outcome, failed);
       if (body === "gone") return;
@@ -48,10 +47,10 @@ export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteD
       if (body === "too-many") return fail(done, "too-many-requests");
       if (typeof context === "string") return fail(done, "malformed", context);
       if (body === "too-large") return void rejectTooLarge(new Uint8Array(0), context, done);
-      const pending = call(body, context, done);
-      if (pending === undefined) return;
+      const pendingCall = meteredMethod(body, context, done);
+      if (pendingCall === undefined) return;
       response.on("close", () => {
-        if (!response.writableEnded) pending.abandon();
+        if (!response.writableEnded) pendingCall.abandon();
       });
     });
   };
@@ -67,12 +66,12 @@ function sendOutcome(
   response: HttpResponse,
   name: string,
   outcome: CallOutcome,
-  failed: FailureListener,
+  onFailure: FailureListener,
 ): void {
-  if (outcome.kind === "ok" && outcome.json !== undefined) return sendText(response, outcome.json);
+  if (outcome.kind === "ok" && outcome.json !== undefined) return sendChunkedJson(response, outcome.json);
   if (outcome.kind === "ok") return sendJson(response, 200, outcome.bytes);
   const status = toClientStatus(outcome.failure);
-  failed(name, status, outcome.failure.unknownOutcome, outcome.failure.traceparent);
+  onFailure(name, status, outcome.failure.unknownOutcome, outcome.failure.traceparent);
   sendError(response, status, {
     ...failureHeaders(toFailureIdentity(outcome.failure)),
     ...(outcome.failure.unknownOutcome && { "Quorate-Outcome": "unknown" }),
@@ -83,24 +82,21 @@ function sendOutcome(
  * Produces and sends a long JSON text as fast as the client reads it. Other work gets a turn of the event
  * loop after each chunk.
  */
-function sendText(response: HttpResponse, json: ChunkedJson): void {
+function sendChunkedJson(response: HttpResponse, json: ChunkedJson): void {
   response.on("close", () => json.close());
   beginStream(response, 200);
-  const next = (): void => {
+  const sendNextChunk = (): void => {
     if (response.destroyed) return;
     const chunk = json.next();
     if (chunk === "unreadable") response.destroy();
     else if (chunk === undefined) response.end();
-    else if (response.write(chunk)) setImmediate(next);
-    else response.once("drain", next);
+    else if (response.write(chunk)) setImmediate(sendNextChunk);
+    else response.once("drain", sendNextChunk);
   };
-  next();
+  sendNextChunk();
 }
 
-/**
- * Responds with 408 and closes the connection: the rest of the body may still come, so it can't take another
- * request.
- */
+/** Responds with 408 and closes the connection. The rest of the body may still arrive, so the connection can't be reused for another request. */
 function sendRequestTimeout(response: HttpResponse): void {
   const status = toClientStatus(
     definiteFailure("malformed", "http: the request body did not arrive in time"),

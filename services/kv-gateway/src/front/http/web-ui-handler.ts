@@ -6,23 +6,22 @@ import type { WebUiCode } from "./web-ui-code";
 const DECODER_PATH = "/web-ui-decoder.js";
 
 /**
- * Serves the web UI to browsers at `/`, and its second script. All other requests go to `fallback`, so
- * programs get etcd's 404 there.
+ * Serves the web UI to browsers at `/`, and the UI's decoder script. All other requests go to `fallback`, so a non-browser client gets a 404 at `/`, as in etcd.
  *
- * @param load Called at the first request of a browser, since most members never get one.
+ * @param loadWebUi Loads the UI's code. It is called at the first browser request, because most members never get such a request.
  */
-export function serveWebUi(load: () => WebUiCode | undefined, fallback: HttpHandler): HttpHandler {
-  let webUi: HttpHandler | undefined;
+export function serveWebUi(loadWebUi: () => WebUiCode | undefined, fallback: HttpHandler): HttpHandler {
+  let webUiHandler: HttpHandler | undefined;
   return (request, response) => {
     if (!isWebUiRequest(request)) return fallback(request, response);
     try {
-      const code = webUi === undefined ? load() : undefined;
-      webUi ??= code && createWebUiHandler(code);
+      const code = webUiHandler === undefined ? loadWebUi() : undefined;
+      webUiHandler ??= code && createWebUiHandler(code);
     } catch {
-      // A file that can't be read must not end the member.
+      // A failure to read the web UI's files must not crash the process.
       return sendResponse(response, 503, "text/plain", utf8("The code of the web UI can't be loaded.\n"));
     }
-    return (webUi ?? fallback)(request, response);
+    return (webUiHandler ?? fallback)(request, response);
   };
 }
 
@@ -37,9 +36,8 @@ function createWebUiHandler({ script, style, decoder }: WebUiCode): HttpHandler 
 <body><noscript>This page needs JavaScript.</noscript><script>${script}</script></body>
 </html>
 `);
-  // The browser runs only these two scripts, and refuses to make markup of any string. So a stored value
-  // can't become code.
-  const policy = [
+  // The Content Security Policy allows only the UI's two scripts, and forbids turning strings into HTML. So a value from the store can't be executed as code.
+  const contentSecurityPolicy = [
     "default-src 'none'",
     `script-src ${cspHash(script)} ${cspHash(decoder)}`,
     `style-src ${cspHash(style)}`,
@@ -51,7 +49,7 @@ function createWebUiHandler({ script, style, decoder }: WebUiCode): HttpHandler 
     "require-trusted-types-for 'script'",
   ];
   const headers = {
-    "Content-Security-Policy": policy.join("; "),
+    "Content-Security-Policy": contentSecurityPolicy.join("; "),
     "X-Content-Type-Options": "nosniff",
     "Cache-Control": "no-cache",
     Vary: "Accept",

@@ -28,27 +28,24 @@ export interface NatsMethod {
   readonly service: ApiService;
   readonly method: string;
   readonly call: ApiMethod;
-  /**
-   * The message names, for JSON. `undefined`: only protobuf is taken, because JSON would only wrap encoded
-   * bytes.
-   */
+  /** The names of the request and response messages, for converting from and to JSON. `undefined` if the method accepts only protobuf, because JSON would merely wrap encoded bytes. */
   readonly json: JsonMessages | undefined;
   /** The name in gRPC, if there is one. */
   readonly rpc?: string;
 }
 
 /** The name of the batch method. It exists only over NATS, so no proto file declares it as an operation. */
-const BATCH = "quorate.KV/Batch";
+const BATCH_METHOD_NAME = "quorate.KV/Batch";
 
 /**
- * Returns everything that is served over NATS.
+ * Returns all methods that are served over NATS.
  *
- * @param messageBytesMax The largest request, and the largest one in a batch.
- * @param audit As for `apiMethods`.
+ * @param messageBytesMax The maximum size of a request. It also applies to each request in a batch.
+ * @param audit Writes the calls to the audit log, if there is one.
  */
 export function natsMethods(
   gateway: Gateway,
-  login: Authenticator,
+  authenticator: Authenticator,
   messageBytesMax: number,
   audit?: RequestAudit,
 ): readonly NatsMethod[] {
@@ -58,20 +55,20 @@ export function natsMethods(
     const call = HANDLERS[name].natsCall ?? HANDLERS[name].call;
     if (subject === undefined || call === undefined) return [];
     const [service, method] = subject.split(".") as [ApiService, string];
-    const checked = checkedMethod(
+    const permissionCheckedMethod = checkedMethod(
       name,
       OPERATIONS[name].permission,
       rates.method(name, call(gateway)),
-      login,
+      authenticator,
       audit,
     );
-    const json = { ...rpcSchemaOf(name), entriesMax };
-    const limitedMethod = withSizeLimit(withFirstChecks(checked, json.request, gateway), messageBytesMax);
-    return [{ service, method, call: traces.method(name, limitedMethod), json, rpc: name }];
+    const jsonMessages = { ...rpcSchemaOf(name), entriesMax };
+    const limitedMethod = withSizeLimit(withFirstChecks(permissionCheckedMethod, jsonMessages.request, gateway), messageBytesMax);
+    return [{ service, method, call: traces.method(name, limitedMethod), json: jsonMessages, rpc: name }];
   });
   const createBatchedMethod = (kind: BatchCall["kind"]): ApiMethod => {
     const name = batchOperation(kind);
-    const method = guardedInBatch(OPERATIONS[name].permission, kv.methodOf(kind), login);
+    const method = guardedInBatch(OPERATIONS[name].permission, kv.methodOf(kind), authenticator);
     return traces.method(
       name,
       rates.method(name, withSizeLimit(audit?.method(name, method) ?? method, messageBytesMax)),
@@ -79,42 +76,35 @@ export function natsMethods(
   };
   const batchedMethods: Partial<Record<BatchCall["kind"], ApiMethod>> = {};
   const batch = checkedMethod(
-    BATCH,
+    BATCH_METHOD_NAME,
     "keys",
     batchMethod(
       (kind) => (batchedMethods[kind] ??= createBatchedMethod(kind)),
       new BatchMemory(gateway.responseBudget.bytesMax / 4, gateway.largeResponses),
     ),
-    login,
+    authenticator,
     audit,
   );
   const call = withFirstChecks(
     traces.batch(batch),
-    BATCH,
+    BATCH_METHOD_NAME,
     { entriesMax: BATCH_ENTRIES_FACTOR * entriesMax, onBug },
     BATCH_LISTS,
   );
   return [...methods, { service: "kv", method: "batch", call, json: undefined }];
 }
 
-/**
- * Checks one call of a batch for its own permission. The batch as a whole is only checked for "keys", by the
- * users that the gateway knows. If authentication was just turned on, the batch passes without a caller, so
- * its calls are checked for "keys" again.
- */
-function guardedInBatch(permission: Permission, method: ApiMethod, login: Authenticator): ApiMethod {
-  const guarded = guardedMethod(permission, method, login);
+/** Wraps one call of a batch with the check for its own permission. The batch as a whole is checked only for the permission "keys", against the gateway's cached users. If authentication was just turned on, the batch passes that check without a caller, so its calls are then checked for "keys" again. */
+function guardedInBatch(permission: Permission, method: ApiMethod, authenticator: Authenticator): ApiMethod {
+  const guarded = guardedMethod(permission, method, authenticator);
   if (permission !== "keys") return guarded;
   return (request, context, done) =>
     (context.caller === undefined ? guarded : method)(request, context, done);
 }
 
-/**
- * Returns what discovery announces of a service: the fields of each request, by the name of its message, and
- * of the messages in it. A newer client sends a new field only if all gateways know it.
- */
+/** Returns the metadata that NATS service discovery shows for a service: the field names of each request message and of its nested messages, by message name. A newer client sends a new field only if all gateways list it here. */
 export function requestFieldsOf(methods: readonly NatsMethod[]): Readonly<Record<string, string>> {
-  const requests = methods.flatMap(({ json }) => (json === undefined ? [] : [json.request]));
-  const fields = Object.entries(fieldsByMessage(requests));
+  const requestTypes = methods.flatMap(({ json }) => (json === undefined ? [] : [json.request]));
+  const fields = Object.entries(fieldsByMessage(requestTypes));
   return Object.fromEntries(fields.map(([message, names]) => [message, names.join(" ")]));
 }

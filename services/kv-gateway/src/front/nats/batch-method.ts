@@ -10,7 +10,7 @@ import { BatchResponseCollector, type BatchMemory, toFailedResponse } from "./ba
  * single call. The response to the message waits for all of them.
  */
 export function batchMethod(
-  methodOf: (kind: BatchCall["kind"]) => ApiMethod,
+  methodForKind: (kind: BatchCall["kind"]) => ApiMethod,
   memory: BatchMemory,
 ): ApiMethod {
   return (request, context, done) => {
@@ -23,7 +23,7 @@ export function batchMethod(
     if (calls.length === 0) return void done({ kind: "ok", bytes: encodeBatchResponse([]) });
     if (calls.length === 1) {
       const { kind, bytes } = calls[0]!;
-      return methodOf(kind)(bytes, withCallTrace(calls[0]!, context), (outcome) => {
+      return methodForKind(kind)(bytes, withCallTrace(calls[0]!, context), (outcome) => {
         if (
           outcome.kind === "ok" &&
           isBudgeted(outcome.memoryHandle) &&
@@ -38,11 +38,10 @@ export function batchMethod(
       });
     }
     const collector = new BatchResponseCollector(calls.length, context, memory, done);
-    // A physical compaction waits until earlier responses are read, so these must not stay unread until it
-    // completes.
+    // A physical compaction waits until earlier multi-part responses have been fetched. So in a batch with such a compaction, responses must not be left at their members until the batch completes.
     const batchContext = calls.some(isPhysicalCompaction) ? context : { ...context, batch: memory };
     calls.forEach((call, index) => {
-      methodOf(call.kind)(call.bytes, withCallTrace(call, batchContext), (outcome) =>
+      methodForKind(call.kind)(call.bytes, withCallTrace(call, batchContext), (outcome) =>
         collector.add(index, call.kind === "range", outcome),
       );
     });
@@ -54,6 +53,6 @@ function isPhysicalCompaction({ kind, bytes }: BatchCall): boolean {
   return kind === "compact" && tryDecode(decodeCompactRequest, bytes)?.physical === true;
 }
 
-function withCallTrace({ traceparent }: BatchCall, message: CallContext): CallContext {
-  return traceparent === undefined ? message : { ...message, traceparent };
+function withCallTrace({ traceparent }: BatchCall, batchContext: CallContext): CallContext {
+  return traceparent === undefined ? batchContext : { ...batchContext, traceparent };
 }

@@ -33,15 +33,12 @@ import {
 import type { ResponseMemoryHandle, CallOutcome } from "../../call/routed-call";
 import { flowOfCall } from "../../call/flows";
 
-/**
- * A batch starts to read no further response while this many bytes are being read. A member holds several
- * copies of a response during that time.
- */
-const READING_BYTES_MAX = 1024 * 1024;
+/** A batch starts to fetch no further response while it is fetching this many bytes. The limit exists because a member holds several copies of a response while it is fetched. */
+const FETCHING_BYTES_MAX = 1024 * 1024;
 
 /** The memory accounting that all batches of a gateway share. */
 export class BatchMemory {
-  /** The bytes of the responses that batches buffer until they are sent. Unread responses don't count. */
+  /** The total size of the responses that batches buffer in the gateway. Responses that are still at their members don't count. */
   bufferedBytes = 0;
 
   /**
@@ -60,36 +57,36 @@ export class BatchMemory {
 
 /** Collects the responses to the calls of one batch. */
 export class BatchResponseCollector {
-  /** The responses in the order of their calls. For an unread response, this has only the header. */
+  /** The responses in the order of their calls. For a response that is still at its member, only the header is stored here. */
   readonly #responses: BatchCallResult[];
   /** The responses that are still at their members, by the index of their calls. */
-  #unread: Map<number, PartFetcher> | undefined;
-  #pendingCalls: number;
+  #unfetchedResponses: Map<number, PartFetcher> | undefined;
+  #pendingCallCount: number;
   #bufferedBytes = 0;
   /** The memory handle of the response, if the batch has only one call. */
   #memoryHandle: ResponseMemoryHandle | undefined;
 
   constructor(
-    calls: number,
+    callCount: number,
     private readonly context: CallContext,
     private readonly memory: BatchMemory,
     private readonly done: ResponseCallback,
   ) {
-    this.#responses = new Array<BatchCallResult>(calls);
-    this.#pendingCalls = calls;
+    this.#responses = new Array<BatchCallResult>(callCount);
+    this.#pendingCallCount = callCount;
   }
 
   add(index: number, isRange: boolean, outcome: CallOutcome): void {
     this.#responses[index] =
-      outcome.kind === "ok" ? this.#buffer(index, isRange, outcome) : toFailedResponse(outcome.failure);
-    this.#pendingCalls -= 1;
-    if (this.#pendingCalls > 0) return;
-    if (this.#unread !== undefined || this.#bufferedBytes >= PACED_BYTES_MIN) return this.#respondLarge();
+      outcome.kind === "ok" ? this.#bufferResponse(index, isRange, outcome) : toFailedResponse(outcome.failure);
+    this.#pendingCallCount -= 1;
+    if (this.#pendingCallCount > 0) return;
+    if (this.#unfetchedResponses !== undefined || this.#bufferedBytes >= PACED_BYTES_MIN) return this.#respondLarge();
     this.memory.bufferedBytes -= this.#bufferedBytes;
     this.done({ kind: "ok", bytes: encodeBatchResponse(this.#responses) });
   }
 
-  #buffer(
+  #bufferResponse(
     index: number,
     isRange: boolean,
     { bytes, parts, memoryHandle }: CallOutcome & { kind: "ok" },
@@ -98,13 +95,12 @@ export class BatchResponseCollector {
       parts.close();
       return toFailedResponse(definiteFailure("answer-too-large"));
     }
-    if (parts !== undefined) (this.#unread ??= new Map()).set(index, parts);
+    if (parts !== undefined) (this.#unfetchedResponses ??= new Map()).set(index, parts);
     else if (isRange && this.#bufferedBytes >= this.memory.bufferedBytesMax)
       return toFailedResponse(definiteFailure("too-many-requests"));
     this.#bufferedBytes += bytes.length;
     this.memory.bufferedBytes += bytes.length;
-    // Without a memory handle, the bytes are valid only during this callback. A small response may be a view
-    // of much more memory.
+    // Copy the bytes in two cases. Without a memory handle they are valid only during this callback. And a small response may be a view that would keep a much larger buffer alive.
     if (memoryHandle === undefined || bytes.length < PACED_BYTES_MIN)
       return { ok: true, bytes: new Uint8Array(bytes) };
     if (this.#responses.length === 1) {
@@ -115,61 +111,61 @@ export class BatchResponseCollector {
   }
 
   #respondLarge(): void {
-    const unread = [...(this.#unread?.values() ?? [])];
-    const chunks = this.#chunks();
+    const unfetchedResponses = [...(this.#unfetchedResponses?.values() ?? [])];
+    const chunks = this.#toChunks();
     const length = chunks.reduce((sum, chunk) => sum + lengthOf(chunk), 0);
     const { delivery } = this.memory;
     const flow = flowOfCall(this.context);
-    const isOfWrite = unread.some((parts) => parts.isOfWrite);
+    const isOfWrite = unfetchedResponses.some((parts) => parts.isOfWrite);
     if (length > MESSAGE_BYTES_MAX) {
-      const acquireSlot: AcquireSlot = (admitted) => delivery.acquireStreamingSlot(flow, isOfWrite, admitted);
+      const acquireSlot: AcquireSlot = (onAcquired) => delivery.acquireStreamingSlot(flow, isOfWrite, onAcquired);
       const stream = new BatchResponseStream(chunks, length, acquireSlot, () => this.#release());
       return this.done({ kind: "ok", bytes: EMPTY_BYTES, stream });
     }
-    if (unread.length === 0) return this.#respondInOneMessage(undefined);
-    const bytes = unread.reduce((sum, { totalBytes }) => sum + totalBytes, 0);
+    if (unfetchedResponses.length === 0) return this.#respondInOneMessage(undefined);
+    const bytes = unfetchedResponses.reduce((sum, { totalBytes }) => sum + totalBytes, 0);
     delivery.reserveForJoining(flow, isOfWrite, bytes, (reservation) =>
-      this.#readAll(() => this.#respondInOneMessage(reservation)),
+      this.#fetchRemainingResponses(() => this.#respondInOneMessage(reservation)),
     );
   }
 
-  #chunks(): Chunk[] {
+  #toChunks(): Chunk[] {
     return this.#responses.flatMap((response, index): Chunk[] => {
       if (!response.ok) return [encodeBatchResponse([response])];
-      const parts = this.#unread?.get(index);
+      const parts = this.#unfetchedResponses?.get(index);
       const head = encodeBatchEntryHead(response.bytes.length + (parts?.totalBytes ?? 0));
       return parts === undefined ? [head, response.bytes] : [head, response.bytes, parts];
     });
   }
 
-  /** Reads the unread responses into memory, a few at a time. A lost response fails only its own call. */
-  #readAll(done: () => void): void {
-    const waiting = [...this.#unread!];
-    this.#unread = undefined;
-    let reading = 0;
-    let readingBytes = 0;
-    const readMore = (): void => {
-      while (waiting.length > 0 && reading < CONCURRENT_JOINS_MAX && readingBytes < READING_BYTES_MAX) {
-        const [index, parts] = waiting.shift()!;
+  /** Fetches the responses that are still at their members, a few at a time. If a response is lost, only its own call fails. */
+  #fetchRemainingResponses(done: () => void): void {
+    const queuedFetches = [...this.#unfetchedResponses!];
+    this.#unfetchedResponses = undefined;
+    let runningFetchCount = 0;
+    let fetchingBytes = 0;
+    const startFetches = (): void => {
+      while (queuedFetches.length > 0 && runningFetchCount < CONCURRENT_JOINS_MAX && fetchingBytes < FETCHING_BYTES_MAX) {
+        const [index, parts] = queuedFetches.shift()!;
         const { bytes: header } = this.#responses[index] as BatchCallResult & { ok: true };
-        reading += 1;
-        readingBytes += parts.totalBytes;
+        runningFetchCount += 1;
+        fetchingBytes += parts.totalBytes;
         const onJoined = (result: Uint8Array | RequestFailure): void => {
           this.#responses[index] =
             result instanceof Uint8Array ? { ok: true, bytes: result } : toFailedResponse(result);
-          reading -= 1;
-          readingBytes -= parts.totalBytes;
-          if (reading === 0 && waiting.length === 0) done();
-          else readMore();
+          runningFetchCount -= 1;
+          fetchingBytes -= parts.totalBytes;
+          if (runningFetchCount === 0 && queuedFetches.length === 0) done();
+          else startFetches();
         };
-        parts.next((first) => joinParts(header, first, parts, onJoined));
+        parts.next((firstPart) => joinParts(header, firstPart, parts, onJoined));
       }
     };
-    readMore();
+    startFetches();
   }
 
   #respondInOneMessage(reservation: Pick<MemoryReservation, "release"> | undefined): void {
-    const chunks = new JoinedBytes(this.#chunks() as Uint8Array[]);
+    const chunks = new JoinedBytes(this.#toChunks() as Uint8Array[]);
     const release = (): void => {
       this.#release();
       reservation?.release();
@@ -185,14 +181,11 @@ export class BatchResponseCollector {
 }
 
 type Chunk = Uint8Array | PartFetcher;
-type AcquireSlot = (admitted: (slot: Pick<MemoryReservation, "release">) => void) => void;
+type AcquireSlot = (onAcquired: (slot: Pick<MemoryReservation, "release">) => void) => void;
 
-/**
- * Reads a response chunk by chunk. It acquires its streaming slot only at the first request, because a client
- * that has given up sends none.
- */
+/** Provides a batch's response chunk by chunk. The streaming slot is acquired only when the client requests the first chunk, so a client that has given up never takes a slot. */
 class BatchResponseStream implements AnswerStream {
-  #index = 0;
+  #nextChunkIndex = 0;
   #slot: Pick<MemoryReservation, "release"> | undefined;
   #isClosed = false;
 
@@ -211,14 +204,14 @@ class BatchResponseStream implements AnswerStream {
         if (this.#isClosed) slot.release();
         this.next(done);
       });
-    const chunk = this.chunks[this.#index]!;
+    const chunk = this.chunks[this.#nextChunkIndex]!;
     if (chunk instanceof Uint8Array) {
-      this.chunks[this.#index++] = EMPTY_BYTES;
+      this.chunks[this.#nextChunkIndex++] = EMPTY_BYTES;
       return done(chunk);
     }
     chunk.next((part) => {
       if (part.kind === "lost") return this.close();
-      if (part.isLast) this.#index += 1;
+      if (part.isLast) this.#nextChunkIndex += 1;
       done(part.content);
     });
   }

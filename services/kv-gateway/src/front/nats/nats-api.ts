@@ -41,12 +41,12 @@ import { jsonMethod } from "../../call/json-method";
 import { type NatsMethod, requestFieldsOf } from "./api-methods";
 import { rangeTooLargeFailure, responseTooLargeFailure } from "./response-too-large";
 
-/** The sender of a request, as far as its response needs it. */
+/** What the gateway must know about the sender of a NATS request in order to respond. */
 export interface NatsCaller {
   readonly reply: string;
-  /** False: a plain NATS client, which takes a response in one message only. */
+  /** True if the client accepts a response in several messages. False for a plain NATS client, which needs a single message. */
   readonly takesParts: boolean;
-  /** Counts the request as failed, for service discovery. Everybody can read the `reason`. */
+  /** Counts the request as failed in the NATS service statistics. `reason` is visible to all NATS clients. */
   readonly countError: (reason: string) => void;
 }
 
@@ -55,19 +55,16 @@ type OkOutcome = Extract<CallOutcome, { readonly kind: "ok" }>;
 /** The broker spreads calls over the gateways in this queue group. */
 const QUEUE_GROUP = SERVICE_QUEUE.gateway;
 
-/** The services that gateways answer. `watch` belongs to the watch-fanout. */
+/** The API services that gateways serve. The service `watch` is served by the watch fan-out instead. */
 const SERVICES: readonly ApiService[] = ["kv", "cluster", "maintenance", "lease", "auth", "lock", "election"];
 
-/**
- * The services for which a client may stick to one gateway. The calls of the others are always load-balanced:
- * each gateway has limits of its own for locks, elections and logins.
- */
+/** The services for which a client may send all its calls to one gateway. Calls of the other services are always load-balanced, because each gateway has its own limits for locks, elections and logins. */
 const STICKY_SERVICES: readonly ApiService[] = ["kv", "lease"];
 
 /** The services with methods that a member can serve without a quorum. */
 const SERVICES_WITH_LOCAL_READS: readonly ApiService[] = ["kv", "cluster", "maintenance"];
 
-/** The parser options and response headers for each JSON encoding. Mistakes that etcd ignores are refused. */
+/** The parser options and response headers for each JSON encoding. Parsing is strict: it refuses mistakes that etcd would ignore. */
 const JSON_ENCODINGS = {
   json: { options: { strict: true }, headers: { "Content-Type": "application/json" } },
   "text-json": { options: { strict: true, text: true }, headers: { "Content-Type": "text/json" } },
@@ -78,26 +75,23 @@ type JsonEncoding = (typeof JSON_ENCODINGS)[keyof typeof JSON_ENCODINGS];
 /** Decides which clients come to this gateway. See `ServiceEndpoint` and `InstanceOptions`. */
 export type ClientAffinity = Pick<ServiceEndpoint, "takesOwnClients" | "takesOwnReads"> &
   Partial<Pick<InstanceOptions, "state" | "sawRequestOfGroup">> & {
-    /** The epoch that the writes of the client library must have, if it is known. */
+    /** Returns the current write epoch, if it is known. The client library must send this epoch with its writes. */
     readonly epoch?: () => string | undefined;
   };
 
-type Handler = (message: InboundMessage, caller: NatsCaller) => void;
+type NatsRequestHandler = (message: InboundMessage, caller: NatsCaller) => void;
 
 /**
- * Serves the API on NATS subjects, in protobuf or JSON, as a NATS micro-service that the broker's service
- * discovery shows.
+ * Serves the API on NATS subjects, in protobuf or JSON, as a NATS micro-service that appears in service discovery.
  *
- * Each service has one subscription to `<service>.*`. One subscription for each method and one for unknown
- * methods would not work: the broker picks any matching subscription of the queue group, so unknown methods
- * would get half of all calls.
+ * Each service has a single subscription to `<service>.*`. A subscription per method plus a wildcard for unknown methods would not work: the broker picks any matching subscription of the queue group, so the wildcard would get half of all calls.
  */
 export class NatsApi {
-  #handle: ServiceHandle | undefined;
+  #serviceHandle: ServiceHandle | undefined;
 
   constructor(
     private readonly transport: Transport,
-    /** What discovery shows with the service, such as the cluster's name. */
+    /** The metadata that NATS service discovery shows for this service, such as the cluster's name. */
     private readonly metadata: Readonly<Record<string, string>>,
     private readonly subjects: Subjects,
     private readonly methods: readonly NatsMethod[],
@@ -106,12 +100,9 @@ export class NatsApi {
     private readonly affinity: ClientAffinity = {},
   ) {}
 
-  /**
-   * Resolves when the broker has the subscriptions, or the connection is lost. The transport then subscribes
-   * again once it is back.
-   */
+  /** Subscribes to the API's subjects. Resolves when the broker has confirmed the subscriptions, or when the connection is lost. In that case the transport subscribes again after it reconnects. */
   async start(): Promise<void> {
-    this.#handle = await this.transport.serve({
+    this.#serviceHandle = await this.transport.serve({
       name: SERVICE_NAME.gateway,
       version: QUORATE_VERSION,
       description: "The key-value API of a Quorate cluster: etcd's requests over NATS, in protobuf or JSON.",
@@ -134,8 +125,8 @@ export class NatsApi {
 
   /** Stops accepting calls. Running calls still get their responses. Idempotent. */
   async stop(): Promise<void> {
-    const handle = this.#handle;
-    this.#handle = undefined;
+    const handle = this.#serviceHandle;
+    this.#serviceHandle = undefined;
     await handle?.stop();
   }
 
@@ -145,22 +136,21 @@ export class NatsApi {
     return {
       subjects: methods.map(({ method }) => this.subjects.api(service, method)),
       state: () => {
-        const current = state();
-        return current === "ready" && !STICKY_SERVICES.includes(service) ? "spread" : current;
+        const currentState = state();
+        return currentState === "ready" && !STICKY_SERVICES.includes(service) ? "spread" : currentState;
       },
       sawRequestOfGroup,
     };
   }
 
   #createDispatcher(service: ApiService): ServiceEndpoint["handler"] {
-    const handlers = new Map<string, Handler>();
+    const handlers = new Map<string, NatsRequestHandler>();
     for (const method of this.methods) {
       if (method.service === service) handlers.set(method.method, this.#createHandler(method));
     }
     return (message, countError) => {
       const { reply } = message;
-      // Without a reply subject the caller could not tell a failed call from a lost one, so it is not carried
-      // out.
+      // A request without a reply subject is not executed, because its caller could not tell a failed call from a lost call.
       if (reply === undefined) return;
       const caller = { reply, takesParts: takesParts(message), countError };
       const method = message.subject.slice(message.subject.lastIndexOf(".") + 1);
@@ -174,26 +164,26 @@ export class NatsApi {
     };
   }
 
-  #createHandler({ service, method, call, json }: NatsMethod): Handler {
+  #createHandler({ service, method, call, json }: NatsMethod): NatsRequestHandler {
     const name = `${service}.${method}`;
-    const asJson = json === undefined ? undefined : jsonMethod(call, json);
+    const jsonCall = json === undefined ? undefined : jsonMethod(call, json);
     return (message, caller) => {
       const contentType = contentTypeOf(message.headers);
-      if (contentType === "protobuf") return this.#run(name, call, message, caller, undefined);
-      if (contentType !== undefined && asJson !== undefined)
-        return this.#run(name, asJson, message, caller, JSON_ENCODINGS[contentType]);
-      const supported = asJson === undefined ? "application/protobuf" : CONTENT_TYPE_NAMES;
-      const text = `${name} takes ${supported}, not ${headerOf(message.headers, "content-type") ?? "this"}`;
+      if (contentType === "protobuf") return this.#runCall(name, call, message, caller, undefined);
+      if (contentType !== undefined && jsonCall !== undefined)
+        return this.#runCall(name, jsonCall, message, caller, JSON_ENCODINGS[contentType]);
+      const supportedContentTypes = jsonCall === undefined ? "application/protobuf" : CONTENT_TYPE_NAMES;
+      const text = `${name} takes ${supportedContentTypes}, not ${headerOf(message.headers, "content-type") ?? "this"}`;
       this.#fail(name, caller, definiteFailure("unsupported-content-type", text));
     };
   }
 
-  #run(
+  #runCall(
     name: string,
     call: ApiMethod,
     message: InboundMessage,
     caller: NatsCaller,
-    json: JsonEncoding | undefined,
+    jsonEncoding: JsonEncoding | undefined,
   ): void {
     const traceparent = headerOf(message.headers, "traceparent");
     const requireLeader = headerOf(message.headers, "hasleader") === "true";
@@ -202,18 +192,17 @@ export class NatsApi {
     if (timeoutMs === undefined) {
       return this.#fail(name, caller, definiteFailure("malformed", invalidTimeoutText(timeout)));
     }
-    const stampText = headerOf(message.headers, "quorate-write");
-    const stamp = stampText === undefined ? undefined : parseWriteSequence(stampText);
-    if (stampText !== undefined && stamp === undefined)
+    const writeSequenceHeader = headerOf(message.headers, "quorate-write");
+    const writeSequence = writeSequenceHeader === undefined ? undefined : parseWriteSequence(writeSequenceHeader);
+    if (writeSequenceHeader !== undefined && writeSequence === undefined)
       return this.#fail(
         name,
         caller,
         definiteFailure("malformed", `the header ${WRITE_SEQUENCE_HEADER} is invalid`),
       );
-    // Each client's first write gets this response. So it counts as no call, and is neither audited nor
-    // limited.
-    const epoch = stamp && this.affinity.epoch?.();
-    if (epoch !== undefined && epoch !== stamp!.epoch) return this.#refuse(caller, staleWrite(epoch));
+    // Refuse a write with an outdated epoch, and tell the client the current epoch. Every client's first write is refused like this, so the refusal is not counted, audited or rate-limited.
+    const epoch = writeSequence && this.affinity.epoch?.();
+    if (epoch !== undefined && epoch !== writeSequence!.epoch) return this.#refuse(caller, staleWrite(epoch));
     const token = parseAuthorization(headerOf(message.headers, "authorization"));
     const service = parseServiceHeader(headerOf(message.headers, "quorate-service"));
     const { wholeBytesMax } = this.transport;
@@ -221,16 +210,15 @@ export class NatsApi {
       timeoutMs,
       requireLeader,
       client: { protocol: "nats", address: callerFromReplySubject(caller.reply), service },
-      json: json?.options,
-      stamp,
+      json: jsonEncoding?.options,
+      stamp: writeSequence,
       token,
       traceparent,
       responseBytesMax: caller.takesParts ? undefined : wholeBytesMax,
     };
-    // The payload is valid only in this handler, but the call keeps its bytes until the batch is made. The
-    // payload may be a Buffer, and `slice` would not copy that.
+    // Copy the payload: it is valid only in this handler, but the call keeps its bytes until they are sent to a member. `slice` would not copy if the payload is a Buffer.
     call(new Uint8Array(message.payload), context, (outcome) =>
-      this.#respond(name, caller, json?.headers, outcome),
+      this.#respond(name, caller, jsonEncoding?.headers, outcome),
     );
   }
 
@@ -284,7 +272,7 @@ export class NatsApi {
     const headers = {
       ...serviceErrorHeaders({
         code: status.code,
-        message: headerText(status.message),
+        message: toHeaderValue(status.message),
         unknownOutcome: failure.unknownOutcome,
         ...toFailureIdentity(failure),
       }),
@@ -294,15 +282,12 @@ export class NatsApi {
   }
 }
 
-/** Makes a text fit for a header by removing line breaks. The text may quote a client's request. */
-function headerText(text: string): string {
+/** Removes line breaks from a text so that it is valid in a NATS header. The text may quote a client's request, and so contain any character. */
+function toHeaderValue(text: string): string {
   return text.replace(/[\r\n]+/g, " ").toWellFormed();
 }
 
-/**
- * The encoding of a request and of its response. In "text-json" bytes are text, in "json" they are base64 as
- * in etcd.
- */
+/** The encoding of a request and its response. In "text-json", bytes fields are plain text. In "json" they are base64, as in etcd. */
 export type ContentType = "protobuf" | "json" | "text-json";
 
 const CONTENT_TYPES: ReadonlyMap<string, ContentType> = new Map([
@@ -315,7 +300,7 @@ const CONTENT_TYPES: ReadonlyMap<string, ContentType> = new Map([
 /** The supported types, for error texts. */
 const CONTENT_TYPE_NAMES = [...CONTENT_TYPES.keys()].join(", ");
 
-/** Returns the type in the headers. The default is protobuf; `undefined`: the type is not supported. */
+/** Returns the content type that the headers name, protobuf if they name none, or `undefined` if the type is not supported. */
 function contentTypeOf(headers: Headers | undefined): ContentType | undefined {
   const value = headerOf(headers, "content-type");
   if (value === undefined) return "protobuf";

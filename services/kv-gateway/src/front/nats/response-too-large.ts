@@ -2,7 +2,7 @@ import { OPERATIONS, operationForSubject } from "@quorate/protocol";
 import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 
 /** Advice on how to get a smaller response, for the methods where that is possible. */
-const ADVICE: Readonly<Record<string, string>> = {
+const ADVICE_BY_METHOD: Readonly<Record<string, string>> = {
   "kv.range": "use limit, and go on with the next key",
   "kv.txn": "use limit in its ranges, and leave out prev_kv",
   "kv.batch": "use limit in its ranges, and leave out prev_kv",
@@ -22,36 +22,36 @@ export function responseTooLargeFailure(
   bytes: number,
   bytesMax: number | undefined,
 ): RequestFailure {
-  const size = `its answer has ${bytes} bytes, and the broker carries ${bytesMax ?? "fewer"} in one message (max_payload)`;
-  if (isRead(name)) return refusal(name, size);
-  // Plain clients know "unknown" as the sign that a write may have happened. The text says more.
+  const sizeExplanation = `its answer has ${bytes} bytes, and the broker carries ${bytesMax ?? "fewer"} in one message (max_payload)`;
+  if (isReadOnlyMethod(name)) return readTooLargeFailure(name, sizeExplanation);
+  // The write has taken effect. It is reported as an unknown outcome, because plain NATS clients know that as the sign of a write that may have happened. The detail text gives the exact result.
   return {
     code: "message-too-large",
     unknownOutcome: true,
-    detail: `quorate: ${name} was carried out, but ${size}: ${formatAdvice(name)}`,
+    detail: `quorate: ${name} was carried out, but ${sizeExplanation}: ${formatAdvice(name)}`,
   };
 }
 
 /** Returns the failure of a range that was given up because its response grew beyond `bytesMax`. */
 export function rangeTooLargeFailure(bytesMax: number): RequestFailure {
-  const size = `its answer has more than the ${bytesMax} bytes that the broker carries in one message (max_payload)`;
-  return refusal("kv.range", size);
+  const sizeExplanation = `its answer has more than the ${bytesMax} bytes that the broker carries in one message (max_payload)`;
+  return readTooLargeFailure("kv.range", sizeExplanation);
 }
 
 /** True if no request to this subject changes anything, so that a failure is always definite. */
-function isRead(subject: string): boolean {
+function isReadOnlyMethod(subject: string): boolean {
   const name = operationForSubject(subject);
   return name !== undefined && OPERATIONS[name].audit === "read";
 }
 
-function refusal(name: string, size: string): RequestFailure {
+function readTooLargeFailure(name: string, sizeExplanation: string): RequestFailure {
   return definiteFailure(
     "message-too-large",
-    `quorate: cannot answer ${name}: ${size}: ${formatAdvice(name)}`,
+    `quorate: cannot answer ${name}: ${sizeExplanation}: ${formatAdvice(name)}`,
   );
 }
 
 function formatAdvice(name: string): string {
-  const advice = ADVICE[name];
+  const advice = ADVICE_BY_METHOD[name];
   return advice === undefined ? GENERAL_ADVICE : `${advice}, or ${GENERAL_ADVICE}`;
 }

@@ -7,10 +7,10 @@ export interface AuditedKey {
   readonly key: string;
   /** The end of a range, as in etcd: `%00` means all keys from `key` on. Absent: only `key`. */
   readonly end?: string;
-  /** Set if `key` is longer than `KEY_BYTES_MAX`: its length and hash. The text is its beginning. */
+  /** The length and hash of a key that is longer than `KEY_BYTES_MAX`. The field `key` then has only the key's beginning. */
   readonly keyBytes?: number;
   readonly keySha256?: string;
-  /** Set if `end` is longer than `KEY_BYTES_MAX`: its length and hash. */
+  /** The length and hash of a range end that is longer than `KEY_BYTES_MAX`. */
   readonly endBytes?: number;
   readonly endSha256?: string;
   /** The lease that a put attaches the key to, in hexadecimal. */
@@ -28,12 +28,12 @@ export interface AuditedKey {
  */
 export type AuditOutcome = "ok" | "denied" | "failed" | "unknown";
 
-/** What a request is about, without values, passwords and tokens. */
+/** The keys, lease and other parameters of a request, as the audit log records them. Values, passwords and tokens are never included. */
 export interface AuditedRequest {
   readonly keys?: readonly AuditedKey[];
-  /** In hexadecimal. */
+  /** The id of the request's lease, in hexadecimal. */
   readonly lease?: string;
-  /** Names of users, roles and members, and the numbers of a request. */
+  /** Further parameters of the request, such as numbers and the names of users, roles and members. */
   readonly details?: Readonly<Record<string, string>>;
 }
 
@@ -43,27 +43,27 @@ export interface AuditEntry extends AuditedRequest {
   readonly time: string;
   /** The name of the gateway or member that wrote the entry. */
   readonly gateway: string;
-  /** The sequence number of the entry since the gateway's start, so that a missing one is noticed. */
+  /** The sequence number of the entry since the gateway's start. A gap shows that an entry is missing. */
   readonly n: number;
-  /** Absent without users, and for a caller who could not be identified. */
+  /** The authenticated user. Absent if authentication is off, or if the caller could not be identified. */
   readonly user?: string;
   readonly protocol?: "grpc" | "http" | "nats";
   /** IP address and port. Over NATS it is the caller's inbox, because the broker doesn't reveal addresses. */
   readonly address?: string;
-  /** The name that a NATS client gives itself. Nobody has checked it. */
+  /** The service name that a NATS client reports for itself. It is not authenticated. */
   readonly service?: string | undefined;
   /** The name of the method in etcd's API, such as `DeleteRange`, or one of {@link SystemOperation}. */
   readonly operation: string;
-  /** The request that this one is a part of, such as `Unlock`. */
+  /** The outer operation, such as `Unlock`, on whose behalf the gateway made this request. */
   readonly within?: string;
-  /** A request with many keys has several entries: 2 for the second one, and so on. */
+  /** A request with many keys is split over several entries. This is 2 for the second entry, 3 for the third, and so on. */
   readonly part?: number;
   /** The revision of the store after the request. */
   readonly revision?: number;
   readonly outcome: AuditOutcome;
   /** Why the request failed: the code of `FailureCode`. */
   readonly error?: string;
-  /** True if a bug kept the request from being described. Keys, details and revision are missing. */
+  /** True if the gateway could not describe the request because of a bug. The entry then has no keys, details or revision. */
   readonly incomplete?: true;
   /** The id of the W3C trace. */
   readonly trace?: string;

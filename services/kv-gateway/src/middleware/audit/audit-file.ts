@@ -5,11 +5,11 @@ import type { Clock, Timer } from "@quorate/base";
 import type { Logger } from "@quorate/telemetry";
 
 export interface AuditFileOptions {
-  /** The file that is written. Earlier ones are called `path.1`, `path.2` and so on, the newest first. */
+  /** The path of the current audit file. Rotated files are named `path.1` (the newest), `path.2` and so on. */
   readonly path: string;
   /** The file is rotated before it would grow beyond this size, in bytes. */
   readonly fileBytesMax: number;
-  /** How many files are kept, with the current one. */
+  /** The maximum number of files to keep, including the current file. */
   readonly filesMax: number;
 }
 
@@ -17,37 +17,34 @@ export interface AuditFileOptions {
 export const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
 /** How long the file waits after a failed write before it tries again. */
 const RETRY_MS = 1000;
-/** How often, at most, a write first checks that the file wasn't deleted, renamed or truncated. */
+/** The minimum interval between two checks of whether the audit file was deleted, renamed or truncated. A write runs the check when it is due. */
 const FILE_CHECK_INTERVAL_MS = 1000;
 const LINE_FEED = 0x0a;
 
-// The last lines are written at the exit of the process, which needs a plain descriptor.
+// The callback API is used instead of `FileHandle`, because the last lines are written synchronously at process exit, which needs a plain file descriptor.
 const openAsync = promisify(open);
 const closeAsync = promisify(close);
 const fstatAsync = promisify(fstat);
 const writeAsync = promisify(write);
 
-/**
- * A file of lines that is rotated when it is full. All lines of one turn of the event loop are written
- * together, without waiting for the disk. Lines that can't be written wait until they can.
- */
+/** An append-only file of lines that is rotated when it is full. All lines of one turn of the event loop are written together, without an fsync. If a write fails, the lines stay in memory and the write is retried. */
 export class AuditFile {
   #descriptor: number;
-  #size: number;
+  #fileBytes: number;
   #pendingLines: string[] = [];
   /** Bytes of the lines that wait, and of those that are being written. */
   #backlogBytes = 0;
-  /** The bytes that are being written, or were when a write failed. */
-  #chunk: Buffer | undefined;
-  #written = 0;
-  #writing = Promise.resolve();
-  #isScheduled = false;
+  /** The bytes that are currently being written, or that wait for a retry after a failed write. */
+  #currentChunk: Buffer | undefined;
+  #writtenChunkBytes = 0;
+  #currentWrite = Promise.resolve();
+  #isWriteScheduled = false;
   #hasDroppedLines = false;
-  #retry: Timer | undefined;
-  #checkedAt = -Infinity;
-  /** True while the chunk waits for a check. */
-  #isChecking = false;
-  #failure: string | undefined;
+  #retryTimer: Timer | undefined;
+  #fileCheckedAt = -Infinity;
+  /** True while the current chunk waits for the check that the file wasn't deleted, renamed or truncated. */
+  #isCheckingFile = false;
+  #lastWriteError: string | undefined;
   #onIdle: (() => void) | undefined;
 
   /** @throws {NodeJS.ErrnoException} The file can't be opened. */
@@ -61,20 +58,20 @@ export class AuditFile {
     // eslint-disable-next-line quorate/no-blocking-calls -- at the start
     this.#descriptor = openSync(options.path, "a+", 0o600);
     // eslint-disable-next-line quorate/no-blocking-calls -- at the start
-    this.#size = fstatSync(this.#descriptor).size;
+    this.#fileBytes = fstatSync(this.#descriptor).size;
     if (this.#endsWithinLine()) this.#pendingLines.push("");
     process.on("exit", this.#onExit);
   }
 
-  /** True if the last write failed, or if so much waits that the disk can't keep up. */
+  /** True if the last write failed, or if the backlog is so large that the disk can't keep up. */
   get isBehind(): boolean {
-    return this.#failure !== undefined || this.#backlogBytes > BACKLOG_BYTES_MAX / 2;
+    return this.#lastWriteError !== undefined || this.#backlogBytes > BACKLOG_BYTES_MAX / 2;
   }
 
   /**
    * Adds a line, which is written at the end of this turn of the event loop.
    *
-   * @returns False if too much waits already. The line is lost.
+   * @returns False if the backlog is full. The line is then lost.
    */
   append(line: string): boolean {
     const bytes = Buffer.byteLength(line) + 1;
@@ -84,7 +81,7 @@ export class AuditFile {
     }
     this.#backlogBytes += bytes;
     this.#pendingLines.push(line);
-    this.#schedule();
+    this.#scheduleWrite();
     return true;
   }
 
@@ -94,30 +91,27 @@ export class AuditFile {
    * @returns The number of lines that were not written.
    */
   async close(): Promise<number> {
-    await this.#writing; // it may be another try after a failure
-    if (this.#failure === undefined && (this.#chunk !== undefined || this.#pendingLines.length > 0)) {
+    await this.#currentWrite; // the running write may be a retry after a failure
+    if (this.#lastWriteError === undefined && (this.#currentChunk !== undefined || this.#pendingLines.length > 0)) {
       const idle = new Promise<void>((resolve) => (this.#onIdle = resolve));
-      this.#schedule();
+      this.#scheduleWrite();
       await idle;
     }
-    this.#retry?.cancel();
+    this.#retryTimer?.cancel();
     process.off("exit", this.#onExit);
     await closeAsync(this.#descriptor);
     const unwrittenLines =
-      this.#chunk?.subarray(this.#written).filter((byte) => byte === LINE_FEED).length ?? 0;
+      this.#currentChunk?.subarray(this.#writtenChunkBytes).filter((byte) => byte === LINE_FEED).length ?? 0;
     return unwrittenLines + this.#pendingLines.length;
   }
 
-  /**
-   * Writes the pending lines synchronously at exit. An unexpected error ends the process at once, but its
-   * last entries matter most.
-   */
+  /** Writes the pending lines synchronously when the process exits. An unexpected error ends the process at once, and the entries just before such an error matter most. */
   readonly #onExit = (): void => {
-    // A chunk of which a part is written ends within a line.
-    if (this.#chunk !== undefined && this.#written > 0) return;
+    // If a chunk is partly written, the file may end in the middle of a line. Appending more lines would then corrupt them.
+    if (this.#currentChunk !== undefined && this.#writtenChunkBytes > 0) return;
     try {
       // eslint-disable-next-line quorate/no-blocking-calls -- the process ends
-      if (this.#isChecking) writeSync(this.#descriptor, this.#chunk!);
+      if (this.#isCheckingFile) writeSync(this.#descriptor, this.#currentChunk!);
       // eslint-disable-next-line quorate/no-blocking-calls -- the process ends
       if (this.#pendingLines.length > 0) writeSync(this.#descriptor, encodeLines(this.#pendingLines));
     } catch {
@@ -125,25 +119,25 @@ export class AuditFile {
     }
   };
 
-  #schedule(): void {
-    if (this.#isScheduled || this.#chunk !== undefined) return;
-    this.#isScheduled = true;
+  #scheduleWrite(): void {
+    if (this.#isWriteScheduled || this.#currentChunk !== undefined) return;
+    this.#isWriteScheduled = true;
     setImmediate(() => {
-      this.#isScheduled = false;
+      this.#isWriteScheduled = false;
       this.#writeNextChunk();
     });
   }
 
   #writeNextChunk(): void {
-    if (this.#chunk !== undefined) return;
+    if (this.#currentChunk !== undefined) return;
     if (this.#pendingLines.length === 0) {
       this.#onIdle?.();
       return;
     }
-    this.#chunk = encodeLines(this.#pendingLines);
+    this.#currentChunk = encodeLines(this.#pendingLines);
     this.#pendingLines = [];
-    this.#written = 0;
-    this.#writing = this.#write(this.#chunk);
+    this.#writtenChunkBytes = 0;
+    this.#currentWrite = this.#write(this.#currentChunk);
   }
 
   /**
@@ -156,42 +150,42 @@ export class AuditFile {
       if (
         isRetry ||
         this.#needsRotation(chunk) ||
-        this.clock.now() - this.#checkedAt >= FILE_CHECK_INTERVAL_MS
+        this.clock.now() - this.#fileCheckedAt >= FILE_CHECK_INTERVAL_MS
       ) {
-        this.#checkedAt = this.clock.now();
-        this.#isChecking = true;
-        await this.#checkFile(chunk).finally(() => (this.#isChecking = false));
+        this.#fileCheckedAt = this.clock.now();
+        this.#isCheckingFile = true;
+        await this.#checkFile(chunk).finally(() => (this.#isCheckingFile = false));
       }
       if (this.#needsRotation(chunk)) await this.#rotate();
-      // A full disk takes the first part of a chunk, and refuses the rest in the next call.
-      while (this.#written < chunk.length) {
-        const remainingBytes = chunk.length - this.#written;
+      // A write may be partial: a full disk accepts the first part of a chunk, and fails only the next call.
+      while (this.#writtenChunkBytes < chunk.length) {
+        const remainingBytes = chunk.length - this.#writtenChunkBytes;
         const { bytesWritten } = await writeAsync(
           this.#descriptor,
           chunk,
-          this.#written,
+          this.#writtenChunkBytes,
           remainingBytes,
           null,
         );
-        this.#size += bytesWritten;
-        this.#written += bytesWritten;
+        this.#fileBytes += bytesWritten;
+        this.#writtenChunkBytes += bytesWritten;
       }
     } catch (error) {
-      return this.#failed(error as Error);
+      return this.#onWriteFailed(error as Error);
     }
-    this.#succeeded(chunk);
+    this.#onWriteSucceeded(chunk);
   }
 
   #needsRotation(chunk: Buffer): boolean {
-    return this.#written === 0 && this.#size > 0 && this.#size + chunk.length > this.options.fileBytesMax;
+    return this.#writtenChunkBytes === 0 && this.#fileBytes > 0 && this.#fileBytes + chunk.length > this.options.fileBytesMax;
   }
 
-  #succeeded(chunk: Buffer): void {
-    this.#chunk = undefined;
+  #onWriteSucceeded(chunk: Buffer): void {
+    this.#currentChunk = undefined;
     this.#backlogBytes = Math.max(0, this.#backlogBytes - chunk.length);
     const { path } = this.options;
-    if (this.#failure !== undefined) this.logger.info("the audit log is written again", { path });
-    this.#failure = undefined;
+    if (this.#lastWriteError !== undefined) this.logger.info("the audit log is written again", { path });
+    this.#lastWriteError = undefined;
     if (this.#hasDroppedLines) {
       this.#hasDroppedLines = false;
       this.onRecovered();
@@ -199,17 +193,17 @@ export class AuditFile {
     this.#writeNextChunk();
   }
 
-  #failed(error: Error): void {
+  #onWriteFailed(error: Error): void {
     const { path } = this.options;
-    if (this.#failure !== error.message)
+    if (this.#lastWriteError !== error.message)
       this.logger.error("can't write the audit log: its entries wait in memory", {
         path,
         reason: error.message,
       });
-    this.#failure = error.message;
+    this.#lastWriteError = error.message;
     if (this.#onIdle !== undefined) return this.#onIdle();
-    this.#retry = this.clock.setTimer(RETRY_MS, () => {
-      this.#writing = this.#write(this.#chunk!, true);
+    this.#retryTimer = this.clock.setTimer(RETRY_MS, () => {
+      this.#currentWrite = this.#write(this.#currentChunk!, true);
     });
   }
 
@@ -219,42 +213,42 @@ export class AuditFile {
    */
   async #checkFile(chunk: Buffer): Promise<void> {
     const { path } = this.options;
-    const current = await stat(path).catch(ignoreNotFound);
+    const statsAtPath = await stat(path).catch(ignoreNotFound);
     const { ino, dev, size } = await fstatAsync(this.#descriptor);
-    if (current?.ino !== ino || current.dev !== dev) {
-      await this.#open();
+    if (statsAtPath?.ino !== ino || statsAtPath.dev !== dev) {
+      await this.#reopen();
       this.logger.warn("the audit log was deleted or renamed: writing to a new file", { path });
-    } else if (current.isFile() && size < this.#size) {
-      this.#size = size;
+    } else if (statsAtPath.isFile() && size < this.#fileBytes) {
+      this.#fileBytes = size;
       this.logger.warn("the audit log was truncated: earlier entries are missing from it", { path });
     } else return;
-    if (this.#written > 0) this.#written = chunk.lastIndexOf(LINE_FEED, this.#written - 1) + 1;
+    if (this.#writtenChunkBytes > 0) this.#writtenChunkBytes = chunk.lastIndexOf(LINE_FEED, this.#writtenChunkBytes - 1) + 1;
   }
 
   /** Rotates the files: deletes the oldest, shifts the numbers of the others, and opens a new one. */
   async #rotate(): Promise<void> {
     const { path, filesMax } = this.options;
-    const rotatedPath = (age: number): string => (age === 0 ? path : `${path}.${age}`);
+    const rotatedPath = (fileNumber: number): string => (fileNumber === 0 ? path : `${path}.${fileNumber}`);
     await rm(rotatedPath(filesMax - 1), { force: true });
-    for (let age = filesMax - 2; age >= 0; age -= 1)
-      await rename(rotatedPath(age), rotatedPath(age + 1)).catch(ignoreNotFound);
-    await this.#open();
+    for (let fileNumber = filesMax - 2; fileNumber >= 0; fileNumber -= 1)
+      await rename(rotatedPath(fileNumber), rotatedPath(fileNumber + 1)).catch(ignoreNotFound);
+    await this.#reopen();
   }
 
-  async #open(): Promise<void> {
-    const former = this.#descriptor;
+  async #reopen(): Promise<void> {
+    const oldDescriptor = this.#descriptor;
     this.#descriptor = await openAsync(this.options.path, "a+", 0o600);
-    this.#size = (await fstatAsync(this.#descriptor)).size;
-    await closeAsync(former);
+    this.#fileBytes = (await fstatAsync(this.#descriptor)).size;
+    await closeAsync(oldDescriptor);
   }
 
-  /** True if the process ended while it wrote a line. */
+  /** True if the file ends in the middle of a line, because an earlier process ended during a write. */
   #endsWithinLine(): boolean {
-    if (this.#size === 0) return false;
-    const last = Buffer.alloc(1);
+    if (this.#fileBytes === 0) return false;
+    const lastByte = Buffer.alloc(1);
     // eslint-disable-next-line quorate/no-blocking-calls -- at the start
-    readSync(this.#descriptor, last, 0, 1, this.#size - 1);
-    return last[0] !== LINE_FEED;
+    readSync(this.#descriptor, lastByte, 0, 1, this.#fileBytes - 1);
+    return lastByte[0] !== LINE_FEED;
   }
 }
 

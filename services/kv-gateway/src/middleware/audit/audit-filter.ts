@@ -4,37 +4,34 @@ import type { AuditedKey, AuditOutcome } from "./audit-entry";
 import { isSelected, selectPrefix, type KeySelection } from "./key-selection";
 
 export interface AuditFilterOptions {
-  /** Kinds of requests, `denied` for all that were refused, and names of operations. */
+  /** The requests to record. Each item is a kind of request, the name of an operation, or `denied` for all refused requests. */
   readonly requests: readonly string[];
   /** Users whose requests are left out. */
   readonly exceptUsers: readonly string[];
-  /**
-   * Only requests for keys with these prefixes, formatted by `keyText`. Requests without keys are not
-   * affected. Empty: all.
-   */
+  /** If not empty, a request with keys is recorded only if it touches one of these prefixes (formatted by `keyText`). Requests without keys are not affected. */
   readonly prefixes: readonly string[];
 }
 
-/** Decides which requests get an entry. */
+/** Decides which requests are recorded in the audit log. */
 export class AuditFilter {
-  readonly #requests: ReadonlySet<string>;
-  readonly #exceptUsers: ReadonlySet<string>;
+  readonly #auditedRequests: ReadonlySet<string>;
+  readonly #excludedUsers: ReadonlySet<string>;
   readonly #prefixes: readonly KeySelection[];
 
   constructor({ requests, exceptUsers, prefixes }: AuditFilterOptions) {
-    this.#requests = new Set(requests);
-    this.#exceptUsers = new Set(exceptUsers);
+    this.#auditedRequests = new Set(requests);
+    this.#excludedUsers = new Set(exceptUsers);
     this.#prefixes = prefixes.map((prefix) => selectPrefix(parseKeyText(prefix)));
   }
 
   wants(operation: string, kind: AuditKind, outcome: AuditOutcome, user: string | undefined): boolean {
-    if (user !== undefined && this.#exceptUsers.has(user)) return false;
-    if (outcome === "denied" && this.#requests.has("denied")) return true;
+    if (user !== undefined && this.#excludedUsers.has(user)) return false;
+    if (outcome === "denied" && this.#auditedRequests.has("denied")) return true;
     return this.wantsOperation(operation, kind);
   }
 
   wantsOperation(operation: string, kind: AuditKind): boolean {
-    return this.#requests.has(kind) || this.#requests.has(operation);
+    return this.#auditedRequests.has(kind) || this.#auditedRequests.has(operation);
   }
 
   wantsKeys(keys: readonly AuditedKey[] | undefined): boolean {

@@ -8,11 +8,10 @@ import { ListenError, listenOn } from "@quorate/http-server";
 const SOCKET_PATH_BYTES_MAX = 100;
 
 /**
- * Keeps other processes from writing the same audit log. The lock is a socket on which this process listens,
- * so it ends with the process, however that ends.
+ * Keeps other processes from writing the same audit log. The lock is a unix socket on which this process listens, so the lock is released whenever the process ends, even in a crash.
  *
  * @param path The absolute path of the audit log.
- * @throws {AuditLogError} Another process writes it.
+ * @throws {AuditLogError} Another process is writing the audit log.
  */
 export async function lockAuditLog(path: string): Promise<Server> {
   const server = createServer((socket) => socket.destroy()).unref();

@@ -12,22 +12,19 @@ export interface AuditLogOptions extends AuditFileOptions {
 /** The fields of an entry that the caller provides. The log adds the rest. */
 export type NewEntry = Omit<AuditEntry, "time" | "gateway" | "n" | "part">;
 
-/** The approximate size of a key's other fields in an entry. */
-const KEY_FIELDS_BYTES = 80;
-/**
- * The limit for the keys of one entry, in bytes. A request with more has several entries, so that no key is
- * left out and no entry is larger than 64 KiB.
- */
-const ENTRY_KEY_BYTES_MAX = 32 * 1024 + KEY_FIELDS_BYTES;
-/** A request with fewer keys fits into one entry, whatever they are. */
-const ALWAYS_FITTING_KEYS = 5;
+/** The approximate number of bytes that one key adds to an audit entry besides the key's own text. */
+const KEY_OVERHEAD_BYTES = 80;
+/** The maximum total size of the keys in one audit entry. A request with more keys is split over several entries, so that no key is left out and no entry exceeds 64 KiB. */
+const ENTRY_KEY_BYTES_MAX = 32 * 1024 + KEY_OVERHEAD_BYTES;
+/** A request with fewer keys than this always fits into one audit entry, however long its keys are. */
+const SPLIT_KEY_COUNT_MIN = 5;
 
-/** Writes entries to the file, and counts those that get lost. */
+/** Writes audit entries to the audit file, and counts the entries that are lost. */
 export class AuditLog {
   readonly #file: AuditFile;
-  #number = 0;
-  /** Entries that were lost since the last `EntriesLost`. */
-  #lost = 0;
+  #lastSequenceNumber = 0;
+  /** The number of entries that were lost since the last `EntriesLost` entry was written. */
+  #unreportedLostCount = 0;
   /** The totals since the start, for metrics. */
   readonly counters = { entries: 0, lost: 0 };
 
@@ -38,7 +35,7 @@ export class AuditLog {
     /** Wall-clock time in milliseconds. */
     private readonly wallClock: () => number,
     private readonly logger: Pick<Logger, "info" | "warn" | "error">,
-    /** Also publishes each line to subscribers. */
+    /** If set, each line is also passed to this function, which publishes it to subscribers. */
     private readonly publish?: (line: string) => void,
   ) {
     const onRecovered = (): void => this.#reportLost();
@@ -64,10 +61,10 @@ export class AuditLog {
 
   #appendInParts(entry: NewEntry): void {
     const { keys } = entry;
-    if (keys === undefined || keys.length < ALWAYS_FITTING_KEYS) return this.#append(entry);
+    if (keys === undefined || keys.length < SPLIT_KEY_COUNT_MIN) return this.#append(entry);
     let part = 1;
-    for (const slice of slicesBySize(keys, sizeOf, ENTRY_KEY_BYTES_MAX)) {
-      this.#append(part === 1 ? { ...entry, keys: slice } : { ...entry, keys: slice, part });
+    for (const keysOfPart of slicesBySize(keys, estimateKeyBytes, ENTRY_KEY_BYTES_MAX)) {
+      this.#append(part === 1 ? { ...entry, keys: keysOfPart } : { ...entry, keys: keysOfPart, part });
       part += 1;
     }
   }
@@ -89,32 +86,32 @@ export class AuditLog {
   }
 
   #append(entry: Omit<AuditEntry, "time" | "gateway" | "n">): void {
-    this.#number += 1;
+    this.#lastSequenceNumber += 1;
     this.counters.entries += 1;
     const time = new Date(this.wallClock()).toISOString();
-    const line = JSON.stringify({ time, gateway: this.options.gateway, n: this.#number, ...entry });
+    const line = JSON.stringify({ time, gateway: this.options.gateway, n: this.#lastSequenceNumber, ...entry });
     guardTelemetry("auditing", () => this.publish?.(line));
     if (this.#file.append(line)) return;
-    if (this.#lost === 0)
+    if (this.#unreportedLostCount === 0)
       this.logger.error(
         "the audit log is losing entries, because too many wait for the disk: check whether the disk is full or slow",
         {
           path: this.options.path,
         },
       );
-    this.#lost += 1;
+    this.#unreportedLostCount += 1;
     this.counters.lost += 1;
   }
 
   #reportLost(): void {
-    const lost = this.#lost;
-    this.#lost = 0;
-    this.logger.error("entries of the audit log were lost", { entries: lost });
-    this.#recordSystemEntry("EntriesLost", { entries: String(lost) });
+    const lostCount = this.#unreportedLostCount;
+    this.#unreportedLostCount = 0;
+    this.logger.error("entries of the audit log were lost", { entries: lostCount });
+    this.#recordSystemEntry("EntriesLost", { entries: String(lostCount) });
   }
 }
 
 /** Estimates the size of a key in an entry. */
-function sizeOf({ key, end }: AuditedKey): number {
-  return Buffer.byteLength(key) + Buffer.byteLength(end ?? "") + KEY_FIELDS_BYTES;
+function estimateKeyBytes({ key, end }: AuditedKey): number {
+  return Buffer.byteLength(key) + Buffer.byteLength(end ?? "") + KEY_OVERHEAD_BYTES;
 }

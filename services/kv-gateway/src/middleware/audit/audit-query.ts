@@ -9,10 +9,7 @@ export interface AuditQuery {
   /** A key prefix, in the same format. */
   readonly prefix?: string;
   readonly user?: string;
-  /**
-   * The name of an operation, such as `DeleteRange`, or what it did with a key, such as `delete`. Case
-   * doesn't count.
-   */
+  /** The name of an operation, such as `DeleteRange`, or an action on a key, such as `delete`. The match is case-insensitive. */
   readonly operation?: string;
   /** True: only refused requests. */
   readonly denied?: boolean;
@@ -20,7 +17,7 @@ export interface AuditQuery {
   readonly since?: string;
   /** Only the entries that granted or ended these leases, in hexadecimal. */
   readonly leases?: readonly string[];
-  /** The largest number of entries. The newest ones are chosen. */
+  /** The maximum number of entries to return. If more entries match, the newest are returned. */
   readonly limit: number;
 }
 
@@ -30,9 +27,9 @@ const LEASE_OPERATIONS: ReadonlySet<string> = new Set(["LeaseGrant", "LeaseRevok
 /** Returns a predicate for the entries that match the query. */
 export function entryMatcher(query: AuditQuery): (entry: AuditEntry) => boolean {
   const { key, prefix, user, denied, since } = query;
-  const selections: KeySelection[] = [];
-  if (key !== undefined) selections.push(selectKey(parseKeyText(key)));
-  if (prefix !== undefined) selections.push(selectPrefix(parseKeyText(prefix)));
+  const keySelections: KeySelection[] = [];
+  if (key !== undefined) keySelections.push(selectKey(parseKeyText(key)));
+  if (prefix !== undefined) keySelections.push(selectPrefix(parseKeyText(prefix)));
   const operation = query.operation?.toLowerCase();
   const leases = query.leases && new Set(query.leases);
   return (entry) => {
@@ -42,9 +39,9 @@ export function entryMatcher(query: AuditQuery): (entry: AuditEntry) => boolean 
     if (leases !== undefined && !(LEASE_OPERATIONS.has(entry.operation) && leases.has(entry.lease ?? "")))
       return false;
     const matchingKeys = (entry.keys ?? []).filter((key) =>
-      selections.every((selection) => isSelected(key, selection)),
+      keySelections.every((selection) => isSelected(key, selection)),
     );
-    if (selections.length > 0 && matchingKeys.length === 0) return false;
+    if (keySelections.length > 0 && matchingKeys.length === 0) return false;
     return (
       operation === undefined ||
       entry.operation.toLowerCase() === operation ||
@@ -53,20 +50,20 @@ export function entryMatcher(query: AuditQuery): (entry: AuditEntry) => boolean 
   };
 }
 
-/** Returns a fast prefilter on raw lines, without false negatives. Most lines then need not be parsed. */
+/** Returns a fast test on the raw lines of the audit log, so that most lines need not be parsed. The test may accept a line that doesn't match the query, but never rejects a line that does. */
 export function linePrefilter({ key, prefix, since, leases }: AuditQuery): (line: string) => boolean {
-  const text = key === undefined || prefix !== undefined ? undefined : JSON.stringify(key);
+  const keyAsJson = key === undefined || prefix !== undefined ? undefined : JSON.stringify(key);
   const leaseIds = leases && new Set(leases);
   return (line) => {
-    if (since !== undefined && line.startsWith(TIME_FIELD) && line.slice(TIME_FIELD.length) < since)
+    if (since !== undefined && line.startsWith(TIME_FIELD_PREFIX) && line.slice(TIME_FIELD_PREFIX.length) < since)
       return false;
     if (leaseIds !== undefined)
-      return line.match(LEASE_FIELDS)?.some((lease) => leaseIds.has(lease)) === true;
+      return line.match(LEASE_ID_PATTERN)?.some((lease) => leaseIds.has(lease)) === true;
     return (
-      text === undefined || line.includes(text) || line.includes('"end":') || line.includes('"keySha256":')
+      keyAsJson === undefined || line.includes(keyAsJson) || line.includes('"end":') || line.includes('"keySha256":')
     );
   };
 }
 
-const LEASE_FIELDS = /(?<="lease":")[^"]*/g;
-const TIME_FIELD = '{"time":"';
+const LEASE_ID_PATTERN = /(?<="lease":")[^"]*/g;
+const TIME_FIELD_PREFIX = '{"time":"';

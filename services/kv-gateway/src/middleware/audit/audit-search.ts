@@ -6,7 +6,7 @@ import { entryMatcher, linePrefilter, type AuditQuery } from "./audit-query";
 
 /** The largest result of a search, in characters. */
 const RESULT_CHARACTERS_MAX = 16 * 1024 * 1024;
-const CHUNK_BYTES = 1024 * 1024;
+const READ_CHUNK_BYTES = 1024 * 1024;
 const LINE_FEED = 0x0a;
 
 export interface AuditSearchResult {
@@ -19,7 +19,7 @@ export interface AuditSearchResult {
 }
 
 /**
- * Searches an audit log with all its earlier files. It reads them in one go, which can take seconds.
+ * Searches an audit log, including its rotated files. The files are read synchronously, which can take seconds.
  *
  * @param path The current file.
  * @throws {NodeJS.ErrnoException} There is no such file, or it can't be read.
@@ -58,13 +58,13 @@ export function parseAuditEntry(line: string): AuditEntry | undefined {
   }
 }
 
-/** Opens all files before one is read, newest first: the gateway may rename them meanwhile. */
+/** Opens the audit log and its rotated files, newest first. All are opened before any is read, because the gateway may rotate them during the search. */
 function openAllFiles(path: string): number[] {
   const files = [openSync(path, "r")];
   const seenInodes = new Set([fstatSync(files[0]!).ino]);
-  for (let age = 1; ; age += 1) {
+  for (let fileNumber = 1; ; fileNumber += 1) {
     try {
-      const file = openSync(`${path}.${age}`, "r");
+      const file = openSync(`${path}.${fileNumber}`, "r");
       const { ino } = fstatSync(file);
       if (seenInodes.has(ino)) closeSync(file);
       else files.push(file);
@@ -78,38 +78,38 @@ function openAllFiles(path: string): number[] {
 }
 
 function forEachLine(file: number, visit: (line: string) => void): void {
-  const chunk = Buffer.alloc(CHUNK_BYTES);
+  const chunk = Buffer.alloc(READ_CHUNK_BYTES);
   let partialLine: Buffer[] = [];
-  for (let read = readSync(file, chunk); read > 0; read = readSync(file, chunk)) {
-    let from = 0;
-    for (let to = chunk.indexOf(LINE_FEED); to !== -1 && to < read; to = chunk.indexOf(LINE_FEED, from)) {
-      const end = chunk.toString("utf8", from, to);
+  for (let bytesRead = readSync(file, chunk); bytesRead > 0; bytesRead = readSync(file, chunk)) {
+    let lineStart = 0;
+    for (let lineEnd = chunk.indexOf(LINE_FEED); lineEnd !== -1 && lineEnd < bytesRead; lineEnd = chunk.indexOf(LINE_FEED, lineStart)) {
+      const lineText = chunk.toString("utf8", lineStart, lineEnd);
       visit(
         partialLine.length === 0
-          ? end
-          : Buffer.concat([...partialLine, chunk.subarray(from, to)]).toString("utf8"),
+          ? lineText
+          : Buffer.concat([...partialLine, chunk.subarray(lineStart, lineEnd)]).toString("utf8"),
       );
       partialLine = [];
-      from = to + 1;
+      lineStart = lineEnd + 1;
     }
-    if (from < read) partialLine.push(Buffer.from(chunk.subarray(from, read)));
+    if (lineStart < bytesRead) partialLine.push(Buffer.from(chunk.subarray(lineStart, bytesRead)));
   }
   if (partialLine.length > 0) visit(Buffer.concat(partialLine).toString("utf8"));
 }
 
-/** Keeps the last lines within both limits. */
+/** Keeps the most recently added lines, up to `limit` lines and `RESULT_CHARACTERS_MAX` characters. */
 class NewestLines {
   readonly lines = new Deque<string>();
-  #characters = 0;
+  #characterCount = 0;
   isCut = false;
 
   constructor(private readonly limit: number) {}
 
   add(line: string): void {
     this.lines.push(line);
-    this.#characters += line.length;
-    while (this.lines.size > this.limit || this.#characters > RESULT_CHARACTERS_MAX) {
-      this.#characters -= this.lines.shift()!.length;
+    this.#characterCount += line.length;
+    while (this.lines.size > this.limit || this.#characterCount > RESULT_CHARACTERS_MAX) {
+      this.#characterCount -= this.lines.shift()!.length;
       this.isCut = true;
     }
   }

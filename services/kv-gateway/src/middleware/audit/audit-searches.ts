@@ -11,14 +11,14 @@ export interface AuditSearchTask {
 /** The result of a search, or a string that says why it has failed. */
 export type AuditSearchOutcome = AuditSearchResult | string;
 
-/** The limit for searches that wait for the thread. */
-const WAITING_MAX = 16;
+/** The maximum number of searches that wait for the search thread. */
+const WAITING_SEARCHES_MAX = 16;
 
 /** Searches the audit log in a thread of its own, one search after another. */
 export class AuditSearches {
   #worker: Worker | undefined;
   /** The callbacks of the waiting searches, oldest first: the thread responds in this order. */
-  readonly #waiting: ((response: AuditSearchOutcome) => void)[] = [];
+  readonly #waitingCallbacks: ((response: AuditSearchOutcome) => void)[] = [];
 
   /** @param path The current file of the audit log. */
   constructor(
@@ -27,15 +27,15 @@ export class AuditSearches {
   ) {}
 
   run(query: AuditQuery, done: (response: AuditSearchOutcome) => void): void {
-    if (this.#waiting.length >= WAITING_MAX) return done("too many searches wait");
+    if (this.#waitingCallbacks.length >= WAITING_SEARCHES_MAX) return done("too many searches wait");
     try {
-      this.#worker ??= this.#start();
+      this.#worker ??= this.#startWorker();
       this.#worker.postMessage({ path: this.path, query } satisfies AuditSearchTask);
     } catch (error) {
-      // The system may refuse another thread, and a query may be nested too deeply to be copied.
+      // Starting the thread can fail at a system limit, and `postMessage` throws if the query is nested too deeply to be cloned.
       return done(messageOf(error));
     }
-    this.#waiting.push(done);
+    this.#waitingCallbacks.push(done);
   }
 
   close(): void {
@@ -43,11 +43,11 @@ export class AuditSearches {
     this.#failAll("the gateway stops");
   }
 
-  #start(): Worker {
+  #startWorker(): Worker {
     const worker = this.startThread();
     worker.on("message", (response: AuditSearchOutcome) => {
-      // A late response of a thread that has failed belongs to no waiting search.
-      if (worker === this.#worker) this.#waiting.shift()?.(response);
+      // Ignore a late response from a thread that has failed, because its searches were already failed.
+      if (worker === this.#worker) this.#waitingCallbacks.shift()?.(response);
     });
     worker.on("error", (error) => this.#failAll(messageOf(error)));
     return worker;
@@ -56,6 +56,6 @@ export class AuditSearches {
   /** Fails all waiting searches. The next search starts another thread. */
   #failAll(reason: string): void {
     this.#worker = undefined;
-    for (const done of this.#waiting.splice(0)) done(reason);
+    for (const done of this.#waitingCallbacks.splice(0)) done(reason);
   }
 }

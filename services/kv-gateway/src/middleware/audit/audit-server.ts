@@ -6,11 +6,9 @@ import type { AuditQuery } from "./audit-query";
 import type { AuditSearches } from "./audit-searches";
 import { slicesBySize } from "./slices";
 
-/** What a gateway sends to somebody who searches the audit logs. `from` tells the gateways apart. */
+/** A message that a gateway sends in reply to a search of the audit logs. `from` is the random id of the sending gateway. */
 export type AuditMessage =
-  /**
-   * Sent at once. `member`: the home member, in hexadecimal. `members`: all members that the gateway knows.
-   */
+  /** Sent as soon as the search starts. `member` is the hexadecimal id of the gateway's home member (the member whose id it reports). `members` lists all members that the gateway knows. */
   | {
       readonly kind: "searching";
       readonly from: string;
@@ -19,7 +17,7 @@ export type AuditMessage =
       readonly members: readonly string[];
     }
   | { readonly kind: "lines"; readonly from: string; readonly lines: readonly string[] }
-  /** `sent`: the number of lines, so that a lost message is noticed. */
+  /** Sent last. `sent` is the total number of lines that were sent, so that the receiver can detect a lost message. */
   | { readonly kind: "done"; readonly from: string; readonly sent: number; readonly isCut: boolean }
   | { readonly kind: "failed"; readonly from: string; readonly reason: string };
 
@@ -27,14 +25,14 @@ export interface AuditServerOptions {
   /** A random id of this gateway. */
   readonly id: string;
   readonly gateway: string;
-  /** Returns the id of the home member in hexadecimal. */
+  /** Returns the hexadecimal id of the gateway's home member (the member whose id and status the gateway reports). */
   readonly homeMember: () => string | undefined;
 }
 
-/** The limit for the lines of one message, in characters. A single line may be longer. */
-const MESSAGE_CHARACTERS = 128 * 1024;
+/** The maximum total length of the audit lines in one message, in characters. A longer line is sent alone. */
+const MESSAGE_CHARACTERS_MAX = 128 * 1024;
 
-/** Serves searches of the audit log. The broker lets only administrators send them. */
+/** Serves requests to search the audit log. The NATS broker's permissions allow only administrators to send such requests. */
 export class AuditServer {
   readonly #subscription: Subscription;
 
@@ -67,8 +65,8 @@ export class AuditServer {
     this.searches.run(query, (response) => {
       if (typeof response === "string") return send({ kind: "failed", from, reason: response });
       const { lines, isCut } = response;
-      for (const slice of slicesBySize(lines, (line) => line.length, MESSAGE_CHARACTERS))
-        send({ kind: "lines", from, lines: slice });
+      for (const linesOfMessage of slicesBySize(lines, (line) => line.length, MESSAGE_CHARACTERS_MAX))
+        send({ kind: "lines", from, lines: linesOfMessage });
       send({ kind: "done", from, sent: lines.length, isCut });
     });
   }

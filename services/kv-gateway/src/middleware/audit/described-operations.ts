@@ -47,7 +47,7 @@ import {
 import type { AuditedKey, AuditedRequest, KeyAction } from "./audit-entry";
 import { formatAuditedKey } from "./key-text";
 
-/** How an operation appears in the audit log. Only what is named here can get into an entry. */
+/** Defines how an operation is recorded in the audit log. An audit entry contains only the request fields that `describe` extracts. */
 export interface DescribedOperation {
   readonly kind: AuditKind | ((request: Uint8Array) => AuditKind);
   /**
@@ -59,34 +59,31 @@ export interface DescribedOperation {
   readonly describe?: (request: Uint8Array, response: Uint8Array | undefined) => AuditedRequest;
   /** True if the response begins with etcd's header, which has the revision. */
   readonly hasHeader?: boolean;
-  /**
-   * True: the parts of the request have entries of their own. It gets one itself only if it fails before
-   * them.
-   */
+  /** True if each part of the request, such as each call of a batch, gets its own audit entry. The request as a whole then gets an entry only if it fails before any part is recorded. */
   readonly hasPartEntries?: true;
   /**
-   * How a stream is recorded. Without this field, it gets its entry when it ends.
+   * How a stream is recorded. By default it gets one audit entry when it ends.
    *
-   * - `requests`: the requests of the stream have entries of their own, as if it were {@link hasPartEntries}
-   * - `endlessly`: the stream goes on until its caller leaves, so it has succeeded with its first response
+   * - `requests`: each request of the stream gets its own entry, as with {@link hasPartEntries}
+   * - `endlessly`: the stream runs until its caller disconnects, so it is recorded as successful at its first response
    */
   readonly streams?: "requests" | "endlessly";
 }
 
-/** Longest name of a user, role or member in an entry, in characters. */
+/** The maximum length of a user, role or member name in an audit entry, in characters. */
 const NAME_CHARACTERS_MAX = 256;
 
 interface Decoder<T> {
   decode(bytes: Uint8Array): T;
 }
 
-/** Builds a description whose `details` come from the decoded request. */
+/** Builds a description whose `toDetails` come from the decoded request. */
 function describeByDetails<T>(
   type: Decoder<T>,
-  details: (request: T) => Readonly<Record<string, string>>,
+  toDetails: (request: T) => Readonly<Record<string, string>>,
 ): Pick<DescribedOperation, "describe"> {
   return {
-    describe: (bytes) => ({ details: truncateValues(details(decodeMessage("request", type, bytes))) }),
+    describe: (bytes) => ({ details: truncateValues(toDetails(decodeMessage("request", type, bytes))) }),
   };
 }
 
@@ -100,14 +97,11 @@ function truncateValues(details: Readonly<Record<string, string>>): Record<strin
 }
 
 const formatId = (id: WireInt64): string => hexId(unsignedId(id));
-/** Formats the name of a lock or an election like a key, because it is a part of their keys. */
+/** Formats the name of a lock or an election in the same way as a key, because the name is the prefix of its keys. */
 const formatName = (name: Uint8Array): string => keyText(name.subarray(0, NAME_CHARACTERS_MAX));
 
-/**
- * What the rows of `OPERATIONS` can't say: keys, details that come from the response, and kinds that depend
- * on the request.
- */
-const OVERRIDES: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
+/** The audit rules that the `OPERATIONS` table can't express: extracting keys, reading details from the response, and choosing the audit kind from the request. */
+const AUDIT_OVERRIDES: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
   "etcdserverpb.KV/Range": {
     describe: (bytes) => ({ keys: [auditedKey("read", decodeRangeRequest(bytes))] }),
   },
@@ -115,7 +109,7 @@ const OVERRIDES: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
     describe: (bytes) => ({ keys: [auditedKey("read", decodeRangeRequest(bytes))] }),
   },
   "etcdserverpb.KV/Put": {
-    describe: (bytes) => ({ keys: [putKey(decodePutRequest(bytes))] }),
+    describe: (bytes) => ({ keys: [toAuditedPutKey(decodePutRequest(bytes))] }),
   },
   "etcdserverpb.KV/DeleteRange": {
     describe: (bytes, response) => {
@@ -227,7 +221,7 @@ const OVERRIDES: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
     },
   },
 
-  // The keys of locks and elections are in the entries of the transactions that the gateway runs for them.
+  // No keys are recorded for locks and elections here. Their keys appear in the audit entries of the transactions that the gateway runs for them.
   "v3electionpb.Election/Proclaim": describeByDetails(v3electionpb.ProclaimRequest, leaderDetails),
   "v3electionpb.Election/Observe": { streams: "endlessly" },
   "v3electionpb.Election/Resign": describeByDetails(v3electionpb.ResignRequest, leaderDetails),
@@ -239,40 +233,40 @@ export const DESCRIBED_OPERATIONS: Readonly<Record<string, DescribedOperation>> 
     operationNames().flatMap((name) => {
       const { audit: kind, logs } = OPERATIONS[name];
       if (kind === "none") return [];
-      const logged =
+      const detailsDescription =
         logs &&
         describeByDetails(messageClassOf(rpcSchemaOf(name).request), (request) =>
-          loggedFields(logs, request),
+          extractLoggedFields(logs, request),
         );
       const hasHeader = beginsWithHeader(rpcSchemaOf(name).response);
-      return [[name, { kind, hasHeader, ...logged, ...OVERRIDES[name] }]];
+      return [[name, { kind, hasHeader, ...detailsDescription, ...AUDIT_OVERRIDES[name] }]];
     }),
   ),
-  /** Only over NATS. */
+  /** The batch call exists only over NATS, so it is not in `OPERATIONS`. */
   "quorate.KV/Batch": {
     kind: "write",
     hasPartEntries: true,
     describe: (bytes) => ({
-      keys: decodeBatchRequest(bytes).flatMap(({ kind, bytes: call }) => {
-        return DESCRIBED_OPERATIONS[batchOperation(kind)]!.describe!(call, undefined).keys ?? [];
+      keys: decodeBatchRequest(bytes).flatMap(({ kind, bytes: callBytes }) => {
+        return DESCRIBED_OPERATIONS[batchOperation(kind)]!.describe!(callBytes, undefined).keys ?? [];
       }),
     }),
   },
 };
 
-function loggedFields(
-  logs: NonNullable<Operation["logs"]>,
+function extractLoggedFields(
+  fieldByDetailName: NonNullable<Operation["logs"]>,
   request: Readonly<Record<string, unknown>>,
 ): Record<string, string> {
   return Object.fromEntries(
-    Object.entries(logs).map(([detail, field]) => [detail, fieldText(request[field])]),
+    Object.entries(fieldByDetailName).map(([detail, field]) => [detail, fieldText(request[field])]),
   );
 }
 
 function fieldText(value: unknown): string {
   if (value instanceof Uint8Array) return formatName(value);
   if (Array.isArray(value)) return value.join();
-  // Only a field of 64 bits is an object, and those are ids.
+  // The only fields that decode to an object are 64-bit integers, and all such logged fields are ids.
   return typeof value === "object"
     ? formatId(value as WireInt64)
     : String(value as string | number | boolean);
@@ -287,7 +281,7 @@ function leaderDetails({
 }
 
 /**
- * Describes a key or range for an entry.
+ * Converts a key or a key range to the form in which an audit entry records it.
  *
  * @param range The keys as in etcd's requests.
  */
@@ -307,7 +301,7 @@ export function auditedKey(action: KeyAction, { key, rangeEnd }: KeyRange): Audi
   };
 }
 
-function putKey({ key, lease, ignoreLease }: PutRequest): AuditedKey {
+function toAuditedPutKey({ key, lease, ignoreLease }: PutRequest): AuditedKey {
   const put = auditedKey("put", { key, rangeEnd: undefined });
   if (ignoreLease) return { ...put, keepsLease: true };
   return lease === NO_LEASE ? put : { ...put, lease: hexId(lease) };
@@ -323,7 +317,7 @@ function quotaDetails(request: quorate.api.v1.QuotaSetRequest.$Properties): Reco
   };
 }
 
-/** Returns the compared keys and those of the branch that ran. Without a result, those of both branches. */
+/** Returns the keys that a transaction compares, and the keys of the branch that ran. If the result is unknown, the keys of both branches are returned. */
 function txnKeys({ compare, success, failure }: TxnRequest, result: TxnResult | undefined): AuditedKey[] {
   const keys = compare.map((comparison) => auditedKey("compare", comparison));
   const branch =
@@ -342,7 +336,7 @@ function operationKeys(
     case "range":
       return [auditedKey("read", operation.request)];
     case "put":
-      return [putKey(operation.request)];
+      return [toAuditedPutKey(operation.request)];
     case "delete-range": {
       const key = auditedKey("delete", operation.request);
       const deleteResponse = response?.responseDeleteRange;

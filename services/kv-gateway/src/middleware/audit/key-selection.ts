@@ -6,14 +6,14 @@ import type { AuditedKey } from "./audit-entry";
 /** The range of keys that a filter selects. The bounds are binary strings, which sort like their bytes. */
 export interface KeySelection {
   readonly start: string;
-  /** The first key after the selection; `undefined`: it has no end. */
+  /** The exclusive end of the selection, or `undefined` if it has no upper bound. */
   readonly end: string | undefined;
-  /** Set for a single key: its hash, with which it is found although an entry holds only its beginning. */
+  /** The key's SHA-256 hash, set if a single key is selected. It matches a long key, of which an audit entry stores only the beginning and the hash. */
   readonly sha256?: string;
 }
 
-/** In etcd, this end of a range stands for "all keys from the first one on". */
-const NO_END = "\0";
+/** etcd's special `range_end`, which means that the range has no upper bound. */
+const UNBOUNDED_RANGE_END = "\0";
 
 export function selectKey(key: Uint8Array): KeySelection {
   const start = binaryString(key);
@@ -25,28 +25,25 @@ export function selectPrefix(prefix: Uint8Array): KeySelection {
   return { start, end: prefixEnd(start) };
 }
 
-/** True if the request named one of the selected keys, or a range with one of them. */
+/** True if the audited key is in the selection, or the audited range overlaps the selection. */
 export function isSelected(audited: AuditedKey, { start, end, sha256 }: KeySelection): boolean {
-  const from = binaryString(parseKeyText(audited.key));
+  const auditedStart = binaryString(parseKeyText(audited.key));
   if (audited.end === undefined && audited.keySha256 !== undefined && sha256 !== undefined)
     return audited.keySha256 === sha256;
-  const to = endOf(audited, from);
-  return (end === undefined || from < end) && (to === undefined || start < to);
+  const auditedEnd = auditedRangeEnd(audited, auditedStart);
+  return (end === undefined || auditedStart < end) && (auditedEnd === undefined || start < auditedEnd);
 }
 
-/**
- * Returns the exclusive end of an entry's range. A truncated key or end stands for all keys with that prefix,
- * so a selection may include an entry too many, but misses none.
- */
-function endOf({ end, keySha256, endSha256 }: AuditedKey, from: string): string | undefined {
-  if (end === undefined) return keySha256 === undefined ? `${from}\0` : prefixEnd(from);
-  const to = binaryString(parseKeyText(end));
-  if (to === NO_END) return undefined;
-  return endSha256 === undefined ? to : prefixEnd(to);
+/** Returns the exclusive end of the key range in an audit entry. A truncated key or range end is treated as a prefix. So a search may match an entry by mistake, but never misses an entry. */
+function auditedRangeEnd({ end, keySha256, endSha256 }: AuditedKey, rangeStart: string): string | undefined {
+  if (end === undefined) return keySha256 === undefined ? `${rangeStart}\0` : prefixEnd(rangeStart);
+  const rangeEnd = binaryString(parseKeyText(end));
+  if (rangeEnd === UNBOUNDED_RANGE_END) return undefined;
+  return endSha256 === undefined ? rangeEnd : prefixEnd(rangeEnd);
 }
 
-/** Returns the first binary string after all that begin with `prefix`; `undefined` if there is none. */
+/** Returns the smallest binary string that is greater than all strings with this prefix, or `undefined` if there is none. */
 function prefixEnd(prefix: string): string | undefined {
-  const after = afterPrefix(binaryStringToBytes(prefix));
-  return after && binaryString(after);
+  const endBytes = afterPrefix(binaryStringToBytes(prefix));
+  return endBytes && binaryString(endBytes);
 }

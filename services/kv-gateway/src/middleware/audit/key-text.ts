@@ -1,10 +1,10 @@
 import { createHash } from "node:crypto";
 import { keyText } from "@quorate/inspection";
 
-/** How many bytes of a key an entry holds. A longer key is truncated, and its length and hash are added. */
+/** The maximum number of bytes of a key in an audit entry. A longer key is truncated, and its length and hash are added. */
 export const KEY_BYTES_MAX = 1024;
 
-/** A key, or the end of a range, in an entry. */
+/** A key or a range end, as it is written in an audit entry. */
 export interface KeyText {
   /** The key, formatted by {@link keyText}. */
   readonly text: string;

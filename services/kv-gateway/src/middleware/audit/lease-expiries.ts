@@ -4,24 +4,19 @@ import type { NodeQueries } from "../../routing/node-queries";
 import type { AuditLog } from "./audit-log";
 
 /** How often the gateway polls for expired leases, in milliseconds. */
-const INTERVAL_MS = 1000;
+const POLL_INTERVAL_MS = 1000;
 
-/**
- * Records the leases that expired in the audit log. No request ends them, so a gateway must poll a member.
- */
+/** Writes an audit entry for each lease that expires. An expiry doesn't pass through a gateway as a request, so the gateway polls a member for expired leases. */
 export class LeaseExpiries {
   #timer: Timer | undefined;
-  /**
-   * The log index up to which expired leases are recorded. All members have the same log, so any of them can
-   * be polled next.
-   */
-  #recordedUpTo = 0;
+  /** The Raft log index up to which lease expiries have been recorded. All members have the same log, so the next poll can go to any member. */
+  #lastRecordedIndex = 0;
   #isClosed = false;
 
   constructor(
     private readonly log: Pick<AuditLog, "record">,
     private readonly queries: Pick<NodeQueries, "expiredLeases">,
-    /** Returns the member to poll: the home member, or else the leader. */
+    /** Returns the member to poll: the gateway's home member (the member whose id it reports), or else the leader. */
     private readonly member: () => MemberId | undefined,
     private readonly clock: Clock,
   ) {
@@ -34,19 +29,19 @@ export class LeaseExpiries {
   }
 
   #scheduleNext(): void {
-    if (!this.#isClosed) this.#timer = this.clock.setTimer(INTERVAL_MS, () => this.#poll());
+    if (!this.#isClosed) this.#timer = this.clock.setTimer(POLL_INTERVAL_MS, () => this.#poll());
   }
 
   #poll(): void {
     const memberId = this.member();
     if (memberId === undefined) return this.#scheduleNext();
-    this.queries.expiredLeases(memberId, this.#recordedUpTo, INTERVAL_MS, (expired) => {
+    this.queries.expiredLeases(memberId, this.#lastRecordedIndex, POLL_INTERVAL_MS, (expired) => {
       if (this.#isClosed) return;
-      if (expired !== undefined && this.#recordedUpTo > 0 && expired.forgottenUpTo > this.#recordedUpTo)
+      if (expired !== undefined && this.#lastRecordedIndex > 0 && expired.forgottenUpTo > this.#lastRecordedIndex)
         this.log.record({ operation: "LeaseExpired", outcome: "unknown", error: "member-has-forgotten" });
       for (const { id, revision, index } of expired?.leases ?? []) {
         this.log.record({ operation: "LeaseExpired", lease: hexId(id), revision, outcome: "ok" });
-        this.#recordedUpTo = index;
+        this.#lastRecordedIndex = index;
       }
       this.#scheduleNext();
     });

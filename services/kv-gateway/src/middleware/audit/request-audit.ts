@@ -16,7 +16,7 @@ import type { AuditLog } from "./audit-log";
 import { auditedKey, DESCRIBED_OPERATIONS, type DescribedOperation } from "./described-operations";
 
 /** The failures of authentication and authorization. */
-const DENIALS: ReadonlySet<FailureCode> = new Set([
+const DENIAL_CODES: ReadonlySet<FailureCode> = new Set([
   "permission-denied",
   "invalid-auth-token",
   "user-name-empty",
@@ -32,7 +32,7 @@ export interface RequestAuditDependencies {
 /** Puts an entry into the audit log for each request that passes the filter, whatever its protocol. */
 export class RequestAudit {
   constructor(
-    /** Whether requests are refused while their entries can't be written. */
+    /** Whether requests are refused while the audit log can't write its entries. */
     private readonly refusesWhenBehind: boolean,
     private readonly dependencies: RequestAuditDependencies,
   ) {}
@@ -49,54 +49,53 @@ export class RequestAudit {
       if (this.#mustRefuse(operation, request))
         return void done({ kind: "failed", failure: definiteFailure("audit-log-behind") });
       const call = new AuditedCall(operation, context, this.dependencies);
-      const pending = method(request, { ...context, observer: call }, (outcome) => {
+      const pendingCall = method(request, { ...context, observer: call }, (outcome) => {
         call.onOutcome(request, outcome);
         done(outcome);
       });
-      return pending && abandonable(pending, () => call.onCallerLeft(request));
+      return pendingCall && withAbandonListener(pendingCall, () => call.onCallerLeft(request));
     };
   }
 
   stream(name: string, method: StreamMethod): StreamMethod {
     const operation = findOperation(name);
     if (operation === undefined) return method;
-    const streamed =
+    const streamOperation =
       operation.streams === "requests" ? { ...operation, hasPartEntries: true as const } : operation;
     return (context, sink) => {
-      if (this.#mustRefuse(operation, NO_REQUEST)) {
+      if (this.#mustRefuse(operation, EMPTY_REQUEST)) {
         sink.end(definiteFailure("audit-log-behind"));
         return ENDED_STREAM_CALL;
       }
-      const call = new AuditedCall(streamed, context, this.dependencies);
+      const call = new AuditedCall(streamOperation, context, this.dependencies);
       let firstRequest: Uint8Array | undefined;
-      const audited: StreamSink = {
+      const auditedSink: StreamSink = {
         send: (response, followingBytes) => {
-          if (operation.streams === "endlessly") call.onStreamResponse(firstRequest ?? NO_REQUEST);
+          if (operation.streams === "endlessly") call.onStreamResponse(firstRequest ?? EMPTY_REQUEST);
           return sink.send(response, followingBytes);
         },
         sendShared: (shared) => sink.sendShared(shared),
         pause: () => sink.pause(),
         resume: () => sink.resume(),
         end: (failure) => {
-          call.ended(firstRequest ?? NO_REQUEST, failure);
+          call.ended(firstRequest ?? EMPTY_REQUEST, failure);
           sink.end(failure);
         },
       };
-      const stream = method({ ...context, observer: call }, audited);
+      const stream = method({ ...context, observer: call }, auditedSink);
       return {
         receive: (request) => {
           firstRequest ??= request;
           if (!this.#mustRefuse(operation, request) || !addsWatcher(operation, request))
             return stream.receive(request);
-          // Clients give up a watcher that is refused by itself, but they open a stream again after
-          // UNAVAILABLE.
+          // End the whole stream instead of refusing only this watcher. Clients don't retry a refused watcher, but they reopen a stream that ends with UNAVAILABLE.
           stream.cancel();
           sink.end(definiteFailure("audit-log-behind"));
         },
         endOfRequests: () => stream.endOfRequests(),
         drained: () => stream.drained(),
         cancel: () => {
-          call.onCallerLeft(firstRequest ?? NO_REQUEST);
+          call.onCallerLeft(firstRequest ?? EMPTY_REQUEST);
           stream.cancel();
         },
       } satisfies StreamCall;
@@ -117,7 +116,7 @@ export class RequestAudit {
   }
 }
 
-const NO_REQUEST = new Uint8Array(0);
+const EMPTY_REQUEST = new Uint8Array(0);
 
 interface NamedOperation extends DescribedOperation {
   /** The method name without its service, such as `DeleteRange`. */
@@ -136,11 +135,11 @@ function addsWatcher({ streams, describe }: DescribedOperation, request: Uint8Ar
   );
 }
 
-function abandonable(pending: Abandonable, onAbandon: () => void): Abandonable {
+function withAbandonListener(pendingCall: Abandonable, onAbandon: () => void): Abandonable {
   return {
     abandon: () => {
       onAbandon();
-      pending.abandon();
+      pendingCall.abandon();
     },
   };
 }
@@ -150,7 +149,7 @@ function abandonable(pending: Abandonable, onAbandon: () => void): Abandonable {
  */
 class AuditedCall implements CallObserver {
   #user: string | undefined;
-  #hasParts = false;
+  #hasRecordedParts = false;
   #hasSentResponse = false;
   #isFinished = false;
 
@@ -164,7 +163,7 @@ class AuditedCall implements CallObserver {
     return this.#user ?? this.#parent?.user;
   }
 
-  /** The request that this one is a part of. */
+  /** The enclosing audited call, such as a batch or a lock call, if this call is part of one. */
   get #parent(): AuditedCall | undefined {
     const { observer } = this.context;
     return observer instanceof AuditedCall ? observer : undefined;
@@ -175,10 +174,10 @@ class AuditedCall implements CallObserver {
   }
 
   watchChecked(range: KeyRange, refusal: FailureCode | undefined): void {
-    this.#hasParts = true;
+    this.#hasRecordedParts = true;
     const result: AuditResult =
       refusal === undefined ? { outcome: "ok" } : { outcome: "denied", error: refusal };
-    this.#record(() => ({ keys: [auditedKey("watch", range)] }), "read", result);
+    this.#recordIfWanted(() => ({ keys: [auditedKey("watch", range)] }), "read", result);
   }
 
   onOutcome(request: Uint8Array, outcome: CallOutcome): void {
@@ -186,34 +185,31 @@ class AuditedCall implements CallObserver {
     if (this.#isFinished || this.operation.hasPartEntries === true) return;
     this.#isFinished = true;
     const { bytes, parts } = outcome;
-    this.#finish(request, { outcome: "ok" }, bytes, parts === undefined);
+    this.#recordOutcome(request, { outcome: "ok" }, bytes, parts === undefined);
   }
 
-  /**
-   * Called when an endless stream sends a response. After the first one, only the loss of its permission gets
-   * a further entry.
-   */
+  /** Called when a stream that runs until its caller disconnects sends a response. The first response records the stream as successful. After that, the stream gets another entry only if its permission is revoked. */
   onStreamResponse(request: Uint8Array): void {
     if (this.#isFinished || this.#hasSentResponse) return;
-    this.#finish(request, { outcome: "ok" });
+    this.#recordOutcome(request, { outcome: "ok" });
     this.#hasSentResponse = true;
   }
 
   ended(request: Uint8Array, failure: RequestFailure | undefined): void {
     if (
       this.#isFinished ||
-      (this.operation.hasPartEntries === true && (failure === undefined || this.#hasParts))
+      (this.operation.hasPartEntries === true && (failure === undefined || this.#hasRecordedParts))
     )
       return;
     this.#isFinished = true;
-    this.#finish(request, failure === undefined ? { outcome: "ok" } : toAuditResult(failure));
+    this.#recordOutcome(request, failure === undefined ? { outcome: "ok" } : toAuditResult(failure));
   }
 
   /** Called when the caller stops waiting. Its request may have been carried out. */
   onCallerLeft(request: Uint8Array): void {
     if (this.#isFinished || this.operation.hasPartEntries === true) return;
     this.#isFinished = true;
-    this.#finish(request, { outcome: "unknown", error: "caller-left" });
+    this.#recordOutcome(request, { outcome: "unknown", error: "caller-left" });
   }
 
   /**
@@ -221,10 +217,10 @@ class AuditedCall implements CallObserver {
    *
    * @param isComplete False if only the header of the response has arrived.
    */
-  #finish(request: Uint8Array, result: AuditResult, response?: Uint8Array, isComplete = true): void {
+  #recordOutcome(request: Uint8Array, result: AuditResult, response?: Uint8Array, isComplete = true): void {
     if (this.#hasSentResponse && result.outcome !== "denied") return;
     const { kind, describe } = this.operation;
-    this.#record(
+    this.#recordIfWanted(
       () => describe?.(request, isComplete ? response : undefined) ?? {},
       typeof kind === "string" ? kind : () => kind(request),
       result,
@@ -232,7 +228,7 @@ class AuditedCall implements CallObserver {
     );
   }
 
-  #record(
+  #recordIfWanted(
     describe: () => AuditedRequest,
     kind: AuditKind | (() => AuditKind),
     result: AuditResult,
@@ -241,7 +237,7 @@ class AuditedCall implements CallObserver {
     const { operation, user } = this;
     const { filter } = this.dependencies;
     const parent = this.#parent;
-    if (parent !== undefined) parent.#hasParts = true;
+    if (parent !== undefined) parent.#hasRecordedParts = true;
     try {
       if (!filter.wants(operation.name, typeof kind === "string" ? kind : kind(), result.outcome, user))
         return;
@@ -254,7 +250,7 @@ class AuditedCall implements CallObserver {
       // A request that can't be decoded can't be described, and it had no effect.
       if (error instanceof DecodeError && result.outcome !== "ok") return;
       telemetryFailed("auditing", error);
-      // Whether the filter wants it may be unknown. An entry too many does less harm than a missing one.
+      // After an unexpected error it may be unknown whether the filter selects this request. Record it anyway, because an extra entry does less harm than a missing entry.
       guardTelemetry("auditing", () => this.#write({ incomplete: true }, 0, result));
     }
   }
@@ -290,7 +286,7 @@ interface AuditResult {
 
 function toAuditResult({ code, unknownOutcome }: RequestFailure): AuditResult {
   if (unknownOutcome) return { outcome: "unknown", error: code };
-  return { outcome: DENIALS.has(code) ? "denied" : "failed", error: code };
+  return { outcome: DENIAL_CODES.has(code) ? "denied" : "failed", error: code };
 }
 
 function kindOf({ kind }: DescribedOperation, request: Uint8Array): AuditKind | undefined {

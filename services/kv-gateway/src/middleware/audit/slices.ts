@@ -1,19 +1,19 @@
-/** Splits a list into slices of at most `sizeMax` each. An item that is larger has a slice of its own. */
+/** Splits a list into consecutive slices, each with a total size of at most `sizeMax`. An item that is larger than that gets a slice of its own. */
 export function* slicesBySize<T>(
   items: readonly T[],
   sizeOf: (item: T) => number,
   sizeMax: number,
 ): Generator<readonly T[]> {
-  let from = 0;
-  let size = 0;
+  let sliceStart = 0;
+  let sliceSize = 0;
   for (const [index, item] of items.entries()) {
     const itemSize = sizeOf(item);
-    if (index > from && size + itemSize > sizeMax) {
-      yield items.slice(from, index);
-      from = index;
-      size = 0;
+    if (index > sliceStart && sliceSize + itemSize > sizeMax) {
+      yield items.slice(sliceStart, index);
+      sliceStart = index;
+      sliceSize = 0;
     }
-    size += itemSize;
+    sliceSize += itemSize;
   }
-  if (from < items.length) yield items.slice(from);
+  if (sliceStart < items.length) yield items.slice(sliceStart);
 }

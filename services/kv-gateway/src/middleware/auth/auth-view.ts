@@ -18,20 +18,17 @@ export type AuthCallback = (result: AuthSnapshot | RequestFailure) => void;
 export type AccessCallback = (result: Pick<AuthSnapshot, "access"> | RequestFailure) => void;
 
 /** A caller that waits for newer users and roles. */
-interface Waiter {
-  /** The version that satisfies the waiter. `undefined`: only a linearizable read does. */
+interface AuthStateWaiter {
+  /** The auth version that is new enough for this waiter. If `undefined`, only a linearizable read ends the wait. */
   readonly version: number | undefined;
   readonly done: () => void;
 }
 
-/**
- * How long a request that must work without a quorum waits for one. It is short so that the web UI shows a
- * lost member within two seconds.
- */
-const RECENT_TIMEOUT_MS = 250;
-/** How long a watch in a cluster without users waits for a quorum. */
+/** How long a request that must also work without a quorum waits for a linearizable read of the users and roles. The timeout is short so that the web UI can show a lost member within two seconds. */
+const OPTIONAL_QUORUM_TIMEOUT_MS = 250;
+/** If the cluster has no users, a new watch waits only this long for a linearizable read of the auth state, and then starts without it. */
 const NO_USERS_TIMEOUT_MS = 1000;
-/** How long a login for a health token waits for a quorum. */
+/** How long a login waits for a quorum before it falls back to the cached users. The fallback can only issue a health token, which has few permissions. */
 const LOGIN_TIMEOUT_MS = 1000;
 const RETRY_MS = 100;
 /**
@@ -39,25 +36,19 @@ const RETRY_MS = 100;
  */
 const REFRESH_MS = 2000;
 
-/**
- * This gateway's cache of the users and roles. Callers choose how fresh they must be. No method treats an
- * unknown state as "authentication is off".
- */
+/** This gateway's cache of the users and roles. Each caller chooses how fresh the cached state must be. If the state is unknown, no method assumes that authentication is off. */
 export class AuthView {
   #encodedState: Uint8Array = EMPTY_BYTES;
   #access: AccessControl | undefined;
-  readonly #listeners = new Set<() => void>();
-  readonly #waiters = new Set<Waiter>();
+  readonly #changeListeners = new Set<() => void>();
+  readonly #waiters = new Set<AuthStateWaiter>();
   #isReading = false;
-  #timer: Timer | undefined;
-  #retry: Timer | undefined;
+  #refreshTimer: Timer | undefined;
+  #retryTimer: Timer | undefined;
   #isClosed = false;
   /** The cluster's id; 0 until a member has responded. */
   clusterId = 0n;
-  /**
-   * Is called with the quota digest of each response, once the cluster version supports quotas. So following
-   * them needs no reads of its own.
-   */
+  /** Called with the digest of the quotas, which members include in each auth response once the cluster version supports quotas. So the gateway notices quota changes without polling separately. */
   onQuotaDigest: ((digest: number) => void) | undefined;
 
   constructor(
@@ -70,7 +61,7 @@ export class AuthView {
     private readonly queries: Pick<NodeQueries, "status" | "readBarrier">,
   ) {}
 
-  /** Begins to follow changes. */
+  /** Starts to refresh the users and roles periodically. */
   start(): void {
     this.#refreshLater(0);
   }
@@ -85,30 +76,23 @@ export class AuthView {
    * Returns a function that unsubscribes.
    */
   onChange(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => this.#listeners.delete(listener);
+    this.#changeListeners.add(listener);
+    return () => this.#changeListeners.delete(listener);
   }
 
-  /**
-   * Provides the last known users and roles, or else those of any member. That is enough for requests that
-   * members check again.
-   */
+  /** Provides the cached users and roles, or reads them from any member if none are cached. A stale state is good enough for requests whose permissions the members check again. */
   known(done: AccessCallback): void {
     if (this.#access !== undefined) return done({ access: this.#access });
     this.#read("serializable", this.requestTimeoutMs, done, { isRevisionHidden: true });
   }
 
-  /**
-   * Provides the users and roles that the home member has applied, or else the leader. This needs no round of
-   * heartbeats. For checking a login it is as good as {@link recent}, because a change that affects logins
-   * waits for {@link whenAllApplied}.
-   */
+  /** Provides the users and roles as the gateway's home member (the member whose id it reports) has applied them, or as the leader has if there is no home member. This needs no ReadIndex round. For checking a login it is as good as {@link recent}, because a change that affects logins is acknowledged only after {@link whenAllApplied}. */
   applied(done: AccessCallback): void {
     const member = this.directory.homeMember ?? this.tracker.leader?.member;
     if (member === undefined) return this.known(done);
-    // A learner has no read index, so no change waits for it.
+    // A learner can't serve a ReadIndex, so `whenAllApplied` doesn't wait for it, and its applied state may be stale.
     if (this.directory.isLearner(member)) return this.recent(done);
-    this.queries.status(member, RECENT_TIMEOUT_MS, (status) => {
+    this.queries.status(member, OPTIONAL_QUORUM_TIMEOUT_MS, (status) => {
       const access = this.#access;
       if (access !== undefined && authVersionOf(access.state) === status?.authVersion) done({ access });
       else this.recent(done);
@@ -124,18 +108,18 @@ export class AuthView {
     let pendingCount = members.length;
     if (pendingCount === 0) return done();
     for (const member of members)
-      this.queries.readBarrier(member, RECENT_TIMEOUT_MS, () => {
+      this.queries.readBarrier(member, OPTIONAL_QUORUM_TIMEOUT_MS, () => {
         pendingCount -= 1;
         if (pendingCount === 0) done();
       });
   }
 
-  /** Like {@link current} if a quorum responds soon, otherwise like {@link known}. */
+  /** Provides the users and roles from a linearizable read if a quorum responds quickly, and otherwise the cached state. */
   recent(done: AccessCallback): void {
     if (this.tracker.leader === undefined) return this.known(done);
     this.#read(
       "linearizable",
-      RECENT_TIMEOUT_MS,
+      OPTIONAL_QUORUM_TIMEOUT_MS,
       (result) => ("code" in result ? this.known(done) : done(result)),
       {
         isRevisionHidden: true,
@@ -143,12 +127,12 @@ export class AuthView {
     );
   }
 
-  /** Reads the users and roles, with everything that the cluster has acknowledged before this call. */
+  /** Reads the users and roles linearizably, so that the result includes every change that was acknowledged before this call. */
   current(done: AuthCallback): void {
     this.#read("linearizable", this.requestTimeoutMs, done);
   }
 
-  /** Like {@link recent}, for a login: it waits longer, and reports whether a quorum has responded. */
+  /** Provides the users and roles for a login. Like {@link recent}, it falls back to the cached state, but it waits longer and reports whether a quorum has responded. */
   currentOrKnown(done: (result: AuthSnapshot | RequestFailure, isCurrent: boolean) => void): void {
     const fallBackToKnown = (): void =>
       this.known((result) => done("code" in result ? result : { ...result, header: {} }, false));
@@ -160,9 +144,9 @@ export class AuthView {
   }
 
   /**
-   * Reads the users and roles at any member.
+   * Reads the users and roles from any member, with a serializable read.
    *
-   * @param isRevisionHidden True if no client gets the header.
+   * @param isRevisionHidden True if the response's header is not sent to a client.
    */
   readAtAnyMember(done: AuthCallback, isRevisionHidden = false): void {
     this.#read("serializable", this.requestTimeoutMs, done, { isRevisionHidden });
@@ -176,11 +160,10 @@ export class AuthView {
   }
 
   /**
-   * Calls `done` when {@link access} is as fresh as after {@link current}, however long that takes. All who
-   * wait share one read. As in etcd, a cluster without users needs no quorum for it.
+   * Calls `done` once the cached users and roles ({@link access}) include all acknowledged changes. There is no timeout, and all waiting callers share one linearizable read. As in etcd, a cluster without users needs no quorum for this.
    *
-   * @param version A version that is fresh enough, too.
-   * @returns A function that ends the wait.
+   * @param version If set, the wait also ends as soon as the cache has this auth version.
+   * @returns A function that cancels the wait.
    */
   whenCurrent(version: number | undefined, done: () => void): () => void {
     const waiter = { version, done };
@@ -195,15 +178,15 @@ export class AuthView {
 
   close(): void {
     this.#isClosed = true;
-    this.#timer?.cancel();
-    this.#retry?.cancel();
+    this.#refreshTimer?.cancel();
+    this.#retryTimer?.cancel();
   }
 
   get #hasNoUsers(): boolean {
     return this.#access?.state.users.size === 0 && !this.#access.state.isEnabled;
   }
 
-  #needsNoQuorum({ version }: Waiter): boolean {
+  #needsNoQuorum({ version }: AuthStateWaiter): boolean {
     return version === undefined && this.#hasNoUsers;
   }
 
@@ -218,24 +201,24 @@ export class AuthView {
     const onResult: AuthCallback = (result) => {
       if (this.#isClosed) return;
       const hasFailed = "code" in result;
-      this.#release(
+      this.#resumeWaiters(
         hasFailed ? coveredWaiters.filter((waiter) => this.#needsNoQuorum(waiter)) : coveredWaiters,
       );
-      if (hasFailed) this.#retry = this.clock.setTimer(RETRY_MS, readAgain);
+      if (hasFailed) this.#retryTimer = this.clock.setTimer(RETRY_MS, readAgain);
       else readAgain();
     };
     const timeoutMs = this.#hasNoUsers ? NO_USERS_TIMEOUT_MS : this.requestTimeoutMs;
     this.#read("linearizable", timeoutMs, onResult, { isRevisionHidden: true });
   }
 
-  #release(waiters: readonly Waiter[]): void {
+  #resumeWaiters(waiters: readonly AuthStateWaiter[]): void {
     for (const waiter of waiters) if (this.#waiters.delete(waiter)) waiter.done();
   }
 
   #refreshLater(delayMs: number): void {
     if (this.#isClosed) return;
 
-    this.#timer = this.clock.setTimer(delayMs, () =>
+    this.#refreshTimer = this.clock.setTimer(delayMs, () =>
       this.#read("serializable", this.requestTimeoutMs, () => this.#refreshLater(REFRESH_MS), {
         isRevisionHidden: true,
       }),
@@ -249,7 +232,7 @@ export class AuthView {
     { isRevisionHidden = false } = {},
   ): void {
     const startedAt = this.clock.now();
-    const before = this.#access;
+    const accessBeforeRead = this.#access;
     const call: ReadCall = new RoutedCall({
       kind: "auth",
       isRevisionHidden,
@@ -265,22 +248,21 @@ export class AuthView {
         try {
           const {
             header,
-            state: row,
+            state: encodedState,
             quotaDigest,
           } = decodeMessage("AuthState", quorate.internal.v1.AuthState, outcome.bytes);
           this.clusterId = unsignedId(header?.clusterId ?? 0);
           if (quotaDigest != null) this.onQuotaDigest?.(toSafeCounter(quotaDigest, "quota_digest"));
-          const cached = equalBytes(row, this.#encodedState) ? this.#access : undefined;
-          received = { access: cached ?? new AccessControl(decodeAuth(row)), row, header: header ?? {} };
+          const cachedAccess = equalBytes(encodedState, this.#encodedState) ? this.#access : undefined;
+          received = { access: cachedAccess ?? new AccessControl(decodeAuth(encodedState)), row: encodedState, header: header ?? {} };
         } catch (error) {
           return done(
             definiteFailure("internal", `cannot read the users of the cluster: ${messageOf(error)}`),
           );
         }
-        // Older users come from a member that lags, or from a restored cluster. Only a linearizable read
-        // tells which.
+        // An auth state that is older than the cached state comes from a lagging member or from a restored cluster. Only a linearizable read can tell which.
         const isOlder = this.knows(authVersionOf(received.access.state) + 1);
-        if (!isOlder || (reader === "linearizable" && before === this.#access))
+        if (!isOlder || (reader === "linearizable" && accessBeforeRead === this.#access))
           this.#update(received.access, received.row);
         else if (reader === "serializable") this.recent(() => undefined);
         done({ access: this.#access!, header: received.header });
@@ -293,10 +275,10 @@ export class AuthView {
     if (access === this.#access) return;
     this.#encodedState = new Uint8Array(encodedState);
     this.#access = access;
-    // Forbidden watches end before their events are released.
-    for (const listener of [...this.#listeners]) listener();
+    // Notify the listeners before resuming the waiters, so that watches which are now forbidden are cancelled before their waiting events are delivered.
+    for (const listener of [...this.#changeListeners]) listener();
     const hasNoLeader = this.tracker.leader === undefined;
-    this.#release(
+    this.#resumeWaiters(
       [...this.#waiters].filter(
         (waiter) => this.knows(waiter.version) || (hasNoLeader && this.#needsNoQuorum(waiter)),
       ),

@@ -8,7 +8,7 @@ import type { AuthView } from "./auth-view";
 import { userOfHealthToken } from "./health-token";
 import { requiredFreshness, type Freshness, type AuthenticatedCaller } from "./permissions";
 
-/** Finds out who sent a request. */
+/** Authenticates the sender of a request by its token or client certificate. */
 export class Authenticator {
   constructor(
     private readonly view: AuthView,
@@ -17,17 +17,14 @@ export class Authenticator {
     private readonly wallClock: () => number,
   ) {}
 
-  /**
-   * Whether the gateway must authenticate the caller. It needn't if the caller has no credentials, and the
-   * members will refuse the request if authentication is on.
-   */
+  /** Whether the gateway must authenticate the caller. It can skip this for a caller without credentials if authentication seems to be off and the members check the permission anyway. */
   isNeeded(permission: Permission, { token, certifiedName }: CallContext): boolean {
     if (token !== undefined || certifiedName !== undefined || requiredFreshness(permission) !== "known")
       return true;
     return this.view.access?.state.isEnabled === true;
   }
 
-  /** True if the caller has a valid health token. */
+  /** True if the caller has a valid health token: a restricted token that a login can get while the cluster has no leader. */
   hasHealthToken({ token, observer, trace }: CallContext): boolean {
     const state = this.view.access?.state;
     if (token === undefined || state === undefined) return false;
@@ -46,30 +43,27 @@ export class Authenticator {
     );
   }
 
-  /**
-   * Identifies the caller, by users and roles of the requested freshness. With "known" it completes at once,
-   * except after a start or a change.
-   */
+  /** Identifies the caller, using users and roles of the requested freshness. With the freshness "known" (the cached state) it completes synchronously, unless nothing is cached yet or the cached state rejects the credentials. */
   identify(
     context: CallContext,
     freshness: Freshness,
     done: (result: AuthenticatedCaller | RequestFailure) => void,
   ): void {
-    const waits = freshness === "current" || this.view.access === undefined;
-    if (waits && context.requireLeader && this.tracker.isLeaderMissing)
+    const mustReadFromMember = freshness === "current" || this.view.access === undefined;
+    if (mustReadFromMember && context.requireLeader && this.tracker.isLeaderMissing)
       return done(definiteFailure("no-leader"));
     this.view[freshness]((result) => {
       if ("code" in result) return done(result);
       const { access } = result;
       const caller = access.state.isEnabled ? this.#callerOf(access, context) : undefined;
       if (typeof caller !== "string") done({ access, caller });
-      // Only the newest users and roles can prove that a token is invalid.
+      // The cached users may be outdated, so check a rejected token again with a linearizable read.
       else if (freshness !== "current") this.identify(context, "current", done);
       else done(definiteFailure(caller));
     });
   }
 
-  /** The ranges that the caller may watch, now and after each change of users and roles. */
+  /** Returns the permission checks for the caller's watches. The checks always use the latest known users and roles. */
   watchableRanges(context: CallContext): WatchableRanges {
     const { observer } = context;
     const rights = new WatchRights((access) => {
@@ -82,16 +76,16 @@ export class Authenticator {
       whenCurrent: (version, done) => this.view.whenCurrent(version, done),
       user: () => this.view.access && rights.currentUser(this.view.access),
       checkNewWatch: (range) => {
-        const code =
+        const refusalCode =
           this.view.access === undefined ? "no-leader" : rights.checkNewWatch(this.view.access, [range]);
-        observer?.watchChecked(range, code);
-        return code;
+        observer?.watchChecked(range, refusalCode);
+        return refusalCode;
       },
       checkOpenWatch: (range) => {
-        const code =
+        const refusalCode =
           this.view.access === undefined ? "no-leader" : rights.checkOpenWatch(this.view.access, [range]);
-        if (code !== undefined) observer?.watchChecked(range, code);
-        return code;
+        if (refusalCode !== undefined) observer?.watchChecked(range, refusalCode);
+        return refusalCode;
       },
       onChange: (listener) => this.view.onChange(listener),
     };

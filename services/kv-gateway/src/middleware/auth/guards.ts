@@ -12,8 +12,8 @@ import {
   type AuthenticatedCaller,
 } from "./permissions";
 
-/** A member's errors that may only mean that this gateway doesn't know the newest users and roles. */
-const MAY_BE_OUTDATED: ReadonlySet<RequestFailure["code"]> = new Set([
+/** The errors from a member that may only mean that this gateway's cached users and roles are outdated. */
+const STALE_AUTH_ERROR_CODES: ReadonlySet<RequestFailure["code"]> = new Set([
   "user-name-empty",
   "invalid-auth-token",
 ]);
@@ -22,11 +22,11 @@ const MAY_BE_OUTDATED: ReadonlySet<RequestFailure["code"]> = new Set([
  * Wraps a method so that it admits only callers with `permission`, and passes their identity on to the
  * members.
  */
-export function guardedMethod(permission: Permission, method: ApiMethod, login: Authenticator): ApiMethod {
+export function guardedMethod(permission: Permission, method: ApiMethod, authenticator: Authenticator): ApiMethod {
   if (permission === "anyone") return method;
   return (request, context, done) => {
-    if (!login.isNeeded(permission, context)) return method(request, context, done);
-    const call = new GuardedCall(permission, method, { login, request, context, done });
+    if (!authenticator.isNeeded(permission, context)) return method(request, context, done);
+    const call = new GuardedCall(permission, method, { login: authenticator, request, context, done });
     call.start();
     return call;
   };
@@ -39,14 +39,11 @@ interface GuardedRequest {
   readonly done: ResponseCallback;
 }
 
-/** One call whose caller must be checked, which may take a request to a member. */
+/** A call that runs only after its caller's permission has been checked. The check may need to read the users and roles from a member. */
 class GuardedCall implements Abandonable {
-  #call: Abandonable | undefined;
+  #innerCall: Abandonable | undefined;
   #isAbandoned = false;
-  /**
-   * The freshness of the last check. With "current", the users and roles come from a linearizable read, so a
-   * refusal is final.
-   */
+  /** How fresh the users and roles were in the last permission check. With "current" they came from a linearizable read, so a refusal is final. */
   #freshness: Freshness = "known";
 
   constructor(
@@ -57,34 +54,34 @@ class GuardedCall implements Abandonable {
 
   start(): void {
     const { login, context } = this.fields;
-    if (this.#needsNoLeader && login.hasHealthToken(context)) {
+    if (this.#mustWorkWithoutLeader && login.hasHealthToken(context)) {
       if (this.permission === "last-known-root" && !login.isHealthTokenOfRoot(context))
         return this.fields.done({ kind: "failed", failure: definiteFailure("permission-denied") });
-      // Without a caller, the method reveals nothing that is only for root.
-      this.#call = this.method(this.fields.request, context, this.fields.done);
+      // The context has no `caller`, so the method omits all information that only root may see.
+      this.#innerCall = this.method(this.fields.request, context, this.fields.done);
       return;
     }
-    this.#check(requiredFreshness(this.permission));
+    this.#authenticate(requiredFreshness(this.permission));
   }
 
   abandon(): void {
     this.#isAbandoned = true;
-    this.#call?.abandon();
+    this.#innerCall?.abandon();
   }
 
-  get #needsNoLeader(): boolean {
+  get #mustWorkWithoutLeader(): boolean {
     return (
       this.permission === "health" || this.permission === "status" || this.permission === "last-known-root"
     );
   }
 
-  #check(freshness: Freshness): void {
+  #authenticate(freshness: Freshness): void {
     this.#freshness = freshness;
     const { login, context } = this.fields;
-    login.identify(context, freshness, (result) => this.#run(result));
+    login.identify(context, freshness, (result) => this.#runIfPermitted(result));
   }
 
-  #run(result: AuthenticatedCaller | RequestFailure): void {
+  #runIfPermitted(result: AuthenticatedCaller | RequestFailure): void {
     if (this.#isAbandoned) return;
     const { request, context, done } = this.fields;
     const refuse = (failure: RequestFailure): void =>
@@ -101,27 +98,26 @@ class GuardedCall implements Abandonable {
       refusal = definiteFailure("malformed", error.message);
     }
     if (refusal !== undefined) {
-      // The member may lag behind a change that admits the caller.
-      if (this.#freshness === "applied") return this.#check("recent");
-      // Checks that need no leader have tried a quorum already. Without one, the refusal must not wait for
-      // it.
-      const isFinal = this.#freshness === "current" || this.#needsNoLeader;
-      return isFinal ? refuse(refusal) : this.#check("current");
+      // The member whose applied state was used may not have applied a recent grant yet. So check again with a fresher state.
+      if (this.#freshness === "applied") return this.#authenticate("recent");
+      // A call that must work without a leader has already tried a linearizable read. Its refusal is final, because another read would block while there is no quorum.
+      const isFinal = this.#freshness === "current" || this.#mustWorkWithoutLeader;
+      return isFinal ? refuse(refusal) : this.#authenticate("current");
     }
     const { caller } = result;
     const callerContext = caller === undefined ? context : { ...context, caller };
-    this.#call = this.method(request, callerContext, (outcome) => this.#onOutcome(outcome));
+    this.#innerCall = this.method(request, callerContext, (outcome) => this.#onOutcome(outcome));
   }
 
   #onOutcome(outcome: CallOutcome): void {
-    const isOutdated =
-      this.#freshness !== "current" && outcome.kind === "failed" && MAY_BE_OUTDATED.has(outcome.failure.code);
-    if (isOutdated) this.#check("current");
+    const mayAuthStateBeStale =
+      this.#freshness !== "current" && outcome.kind === "failed" && STALE_AUTH_ERROR_CODES.has(outcome.failure.code);
+    if (mayAuthStateBeStale) this.#authenticate("current");
     else this.fields.done(outcome);
   }
 }
 
-const NO_REQUEST = new Uint8Array(0);
+const EMPTY_REQUEST = new Uint8Array(0);
 
 /**
  * Wraps a stream method so that it admits only callers with `permission`, and passes their identity on to the
@@ -130,23 +126,23 @@ const NO_REQUEST = new Uint8Array(0);
 export function guardedStream(
   permission: Permission,
   method: StreamMethod,
-  login: Authenticator,
+  authenticator: Authenticator,
 ): StreamMethod {
   if (permission === "anyone") return method;
   return (originalContext, sink) => {
-    const context = { ...originalContext, watchable: login.watchableRanges(originalContext) };
-    // As in etcd, every caller may open a stream of watches. Each watch gets its own refusal.
-    if (permission === "watch" || !login.isNeeded(permission, context)) return method(context, sink);
-    const stream = new GuardedStream(permission, method, login, context, sink);
+    const context = { ...originalContext, watchable: authenticator.watchableRanges(originalContext) };
+    // As in etcd, any caller may open a watch stream. Permissions are checked for each watcher instead.
+    if (permission === "watch" || !authenticator.isNeeded(permission, context)) return method(context, sink);
+    const stream = new GuardedStream(permission, method, authenticator, context, sink);
     stream.start();
     return stream;
   };
 }
 
-/** A stream that waits until its caller is known. Requests that come before that are buffered. */
+/** A stream that starts only after its caller is authenticated and permitted. Requests that arrive earlier are buffered. */
 class GuardedStream implements StreamCall {
-  #stream: StreamCall | undefined;
-  #waiting: ((stream: StreamCall) => void)[] = [];
+  #innerStream: StreamCall | undefined;
+  #bufferedTasks: ((stream: StreamCall) => void)[] = [];
   #isEnded = false;
 
   constructor(
@@ -158,10 +154,10 @@ class GuardedStream implements StreamCall {
   ) {}
 
   start(): void {
-    // A stream can't be repeated like a call when a member has newer users than this gateway.
+    // Use at least the freshness "recent". Unlike a unary call, a stream can't be retried if a member turns out to have newer users than this gateway.
     const isCurrent = requiredFreshness(this.permission) === "current";
     this.login.identify(this.context, isCurrent ? "current" : "recent", (result) =>
-      this.#open(result, isCurrent),
+      this.#startIfPermitted(result, isCurrent),
     );
   }
 
@@ -174,42 +170,42 @@ class GuardedStream implements StreamCall {
   }
 
   drained(): void {
-    this.#stream?.drained();
+    this.#innerStream?.drained();
   }
 
   cancel(): void {
     this.#isEnded = true;
-    this.#stream?.cancel();
+    this.#innerStream?.cancel();
   }
 
   #forward(task: (stream: StreamCall) => void): void {
     if (this.#isEnded) return;
-    if (this.#stream === undefined) this.#waiting.push(task);
-    else task(this.#stream);
+    if (this.#innerStream === undefined) this.#bufferedTasks.push(task);
+    else task(this.#innerStream);
   }
 
-  #open(result: AuthenticatedCaller | RequestFailure, isCurrent: boolean): void {
+  #startIfPermitted(result: AuthenticatedCaller | RequestFailure, isCurrent: boolean): void {
     if (this.#isEnded) return;
     if ("code" in result) return this.#refuse(result);
     this.context.observer?.identified(result.caller?.user ?? "");
     this.context.trace?.identified(result.caller?.user ?? "");
-    const refusal = checkPermission(this.permission, NO_REQUEST, result);
+    const refusal = checkPermission(this.permission, EMPTY_REQUEST, result);
     if (refusal !== undefined) {
       if (isCurrent) return this.#refuse(definiteFailure(refusal.code));
-      return this.login.identify(this.context, "current", (current) => this.#open(current, true));
+      return this.login.identify(this.context, "current", (currentResult) => this.#startIfPermitted(currentResult, true));
     }
     const { caller } = result;
-    this.#begin(caller === undefined ? this.context : { ...this.context, caller });
+    this.#startInnerStream(caller === undefined ? this.context : { ...this.context, caller });
   }
 
-  #begin(context: CallContext): void {
-    this.#stream = this.method(context, this.sink);
-    for (const task of this.#waiting.splice(0)) task(this.#stream);
+  #startInnerStream(context: CallContext): void {
+    this.#innerStream = this.method(context, this.sink);
+    for (const task of this.#bufferedTasks.splice(0)) task(this.#innerStream);
   }
 
   #refuse(failure: RequestFailure): void {
     this.#isEnded = true;
-    this.#waiting = [];
+    this.#bufferedTasks = [];
     this.sink.end(failureFor(this.permission, failure));
   }
 }

@@ -5,22 +5,22 @@ import { FairQueue } from "@quorate/fair";
 
 export interface PasswordTask {
   readonly password: string;
-  /** Compare the password with this hash. `undefined`: make a hash. */
+  /** The hash to compare the password with. If absent, the task computes a new hash of the password. */
   readonly hash?: string;
   readonly cost: number;
 }
 
 export interface PasswordsOptions {
   readonly startThread: () => Worker;
-  /** bcrypt's cost of new hashes: one more doubles the time. */
+  /** The bcrypt cost factor for new hashes. Each increment doubles the hashing time. */
   readonly cost: number;
 }
 
-/** The capacity of the queue of passwords, in slots. Hashing a password takes about 0.1 seconds. */
-const WAITING_MAX = 10_000;
-/** The slots that one client may use. */
-const CLIENT_WAITING_MAX = 2000;
-/** A waiting request stays in memory, so a large one uses one more slot for each of these many bytes. */
+/** The capacity of the queue of password tasks. A task normally takes one slot, and runs for about 0.1 seconds. */
+const QUEUE_SLOTS_MAX = 10_000;
+/** The maximum number of queue slots that one client may use. */
+const CLIENT_QUEUE_SLOTS_MAX = 2000;
+/** A queued request stays in memory, so a large request takes one additional queue slot per this many bytes. */
 const SLOT_BYTES = 8 * 1024;
 const THREADS_MAX = 4;
 /** bcrypt ignores all bytes after this length. */
@@ -33,7 +33,7 @@ export interface PasswordComparison {
   readonly password: string;
   readonly hash: string;
   readonly requestBytes: number;
-  /** Called when a thread is free. False: the comparison is dropped without a response. */
+  /** Called just before the comparison starts. If it returns false, the comparison is dropped and its callback is never called. */
   readonly shouldProceed: () => boolean;
 }
 
@@ -49,10 +49,10 @@ interface WaitingTask {
  */
 export class PasswordHasher {
   readonly #threadsMax = Math.min(THREADS_MAX, Math.max(1, Math.floor(availableParallelism() / 2)));
-  readonly #waiting = new FairQueue<WaitingTask>();
-  readonly #idle: Worker[] = [];
+  readonly #taskQueue = new FairQueue<WaitingTask>();
+  readonly #idleWorkers: Worker[] = [];
   /** The running tasks, by their threads. */
-  readonly #running = new Map<Worker, WaitingTask>();
+  readonly #runningTasks = new Map<Worker, WaitingTask>();
 
   constructor(private readonly options: PasswordsOptions) {}
 
@@ -79,7 +79,7 @@ export class PasswordHasher {
     { client, password, hash, requestBytes, shouldProceed }: PasswordComparison,
     done: (isMatch: boolean) => void,
   ): boolean {
-    // A longer text would take longer, and its end doesn't matter.
+    // Truncate the password: bcrypt ignores everything after `PASSWORD_BYTES_MAX` bytes, and a longer text would only take more time.
     const task = { password: password.slice(0, PASSWORD_BYTES_MAX + 1), hash, cost: this.options.cost };
     const slots = 1 + Math.floor(requestBytes / SLOT_BYTES);
     return this.#enqueue(client, { task, shouldProceed, done: (result) => done(result === true) }, slots);
@@ -87,42 +87,42 @@ export class PasswordHasher {
 
   /** Fails all waiting and running tasks, and stops the threads. */
   close(): void {
-    for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift())
-      next.done(undefined);
-    for (const worker of this.#idle.splice(0)) void worker.terminate();
-    for (const worker of [...this.#running.keys()]) {
+    for (let waitingTask = this.#taskQueue.shift(); waitingTask !== undefined; waitingTask = this.#taskQueue.shift())
+      waitingTask.done(undefined);
+    for (const worker of this.#idleWorkers.splice(0)) void worker.terminate();
+    for (const worker of [...this.#runningTasks.keys()]) {
       void worker.terminate();
       this.#onThreadExit(worker);
     }
   }
 
-  #enqueue(client: string, waiting: WaitingTask, slots = 1): boolean {
-    const queue = this.#waiting;
-    if (queue.waitingCost() + slots > WAITING_MAX) return false;
-    if (queue.waitingCost([client]) + slots > CLIENT_WAITING_MAX) return false;
-    queue.push([client], waiting, slots);
+  #enqueue(client: string, waitingTask: WaitingTask, slots = 1): boolean {
+    const queue = this.#taskQueue;
+    if (queue.waitingCost() + slots > QUEUE_SLOTS_MAX) return false;
+    if (queue.waitingCost([client]) + slots > CLIENT_QUEUE_SLOTS_MAX) return false;
+    queue.push([client], waitingTask, slots);
     this.#runNext();
     return true;
   }
 
   #runNext(): void {
-    while (this.#running.size < this.#threadsMax) {
-      const next = this.#waiting.shift();
-      if (next === undefined) return;
-      if (next.shouldProceed?.() === false) continue;
-      const worker = this.#idle.pop() ?? this.#start();
-      this.#running.set(worker, next);
-      worker.postMessage(next.task);
+    while (this.#runningTasks.size < this.#threadsMax) {
+      const waitingTask = this.#taskQueue.shift();
+      if (waitingTask === undefined) return;
+      if (waitingTask.shouldProceed?.() === false) continue;
+      const worker = this.#idleWorkers.pop() ?? this.#startWorker();
+      this.#runningTasks.set(worker, waitingTask);
+      worker.postMessage(waitingTask.task);
     }
   }
 
-  #start(): Worker {
+  #startWorker(): Worker {
     const worker = this.options.startThread();
     worker.on("message", (result: string | boolean) => {
-      const task = this.#running.get(worker);
-      this.#running.delete(worker);
-      this.#idle.push(worker);
-      // A wrong password must be counted before the next comparison starts.
+      const task = this.#runningTasks.get(worker);
+      this.#runningTasks.delete(worker);
+      this.#idleWorkers.push(worker);
+      // Report the result first, so that a wrong password counts towards the login rate limit before the next comparison starts.
       task?.done(result);
       this.#runNext();
     });
@@ -135,25 +135,22 @@ export class PasswordHasher {
 
   /** Fails the task of a thread that has exited. The next task starts another thread. */
   #onThreadExit(worker: Worker): void {
-    const task = this.#running.get(worker);
-    this.#running.delete(worker);
+    const task = this.#runningTasks.get(worker);
+    this.#runningTasks.delete(worker);
     task?.done(undefined);
   }
 }
 
 /** The length of a hash's prefix with the algorithm and the cost, such as `$2b$10$`. */
-const PREFIX_CHARACTERS = 7;
+const HASH_PREFIX_CHARACTERS = 7;
 /** A salt and a hash that match no password. */
 const DUMMY_HASH = "N9qo8uLOickgx2ZMRZoMyeIjZAgcfl7p92ldGxad68LJZdL17lhWy";
 
-/**
- * Returns a hash with which the password of an unknown user is compared, so that the time of the response
- * doesn't tell who exists. It costs as much as that of some user, always the same one for a name.
- */
+/** Returns a dummy hash to compare an unknown user's password with, so that the response time doesn't reveal which users exist. The dummy has the bcrypt cost of a real user's hash. That user is picked by `name`, so the same name always takes the same time. */
 export function dummyHashFor(name: string, users: Iterable<User>): string {
-  const prefixes = Array.from(users, ({ passwordHash }) => passwordHash.slice(0, PREFIX_CHARACTERS)).filter(
+  const prefixes = Array.from(users, ({ passwordHash }) => passwordHash.slice(0, HASH_PREFIX_CHARACTERS)).filter(
     Boolean,
   );
-  const number = Array.from(name).reduce((sum, character) => sum + character.codePointAt(0)!, 0);
-  return `${prefixes[number % prefixes.length] ?? "$2b$10$"}${DUMMY_HASH}`;
+  const nameChecksum = Array.from(name).reduce((sum, character) => sum + character.codePointAt(0)!, 0);
+  return `${prefixes[nameChecksum % prefixes.length] ?? "$2b$10$"}${DUMMY_HASH}`;
 }

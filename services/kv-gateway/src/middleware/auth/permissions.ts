@@ -2,29 +2,29 @@ import { ROOT, type AccessControl, type AuthError, type Caller } from "@quorate/
 import { decodeAlarmQuery, decodeMessage, etcdserverpb, type Permission } from "@quorate/protocol";
 import type { RequestFailure } from "../../call/request-failure";
 
-/** A caller, and the users and roles by which it was found. */
+/** An authenticated caller, with the users and roles that were used to authenticate it. */
 export interface AuthenticatedCaller {
   readonly access: AccessControl;
   /** `undefined` while authentication is off. */
   readonly caller: Caller | undefined;
 }
 
-/** How fresh the users and roles are by which a gateway checks a caller. These are methods of `AuthView`. */
+/** How fresh the users and roles must be for a permission check, from the cached state ("known") to a linearizable read ("current"). Each value is the name of an `AuthView` method. */
 export type Freshness = "known" | "applied" | "recent" | "current";
 
-const FRESHNESS: Readonly<Record<Permission, Freshness>> = {
+const FRESHNESS_BY_PERMISSION: Readonly<Record<Permission, Freshness>> = {
   anyone: "known",
-  // Members check these again, with the state to which the request belongs.
+  // The cached state is enough for these permissions, because the member that executes the request checks them again.
   "user-at-member": "known",
   keys: "known",
   recipe: "known",
   "lease-keys": "known",
-  // Operators need these most when there is no quorum.
+  // Operations with these permissions must also work without a quorum, when operators need them most.
   user: "recent",
   health: "recent",
   status: "applied",
   "last-known-root": "recent",
-  // Only the gateway checks these.
+  // Only the gateway checks these permissions, so it needs a linearizable read.
   watch: "current",
   "own-user": "current",
   "own-role": "current",
@@ -33,18 +33,15 @@ const FRESHNESS: Readonly<Record<Permission, Freshness>> = {
 };
 
 export function requiredFreshness(permission: Permission): Freshness {
-  return FRESHNESS[permission];
+  return FRESHNESS_BY_PERMISSION[permission];
 }
 
-/** Returns the failure as etcd sends it for an operation with this permission. */
+/** Adapts a failure to what etcd would send for an operation with this permission. Locks and elections (the permission "recipe") lose the failure's status code. */
 export function failureFor(permission: Permission, failure: RequestFailure): RequestFailure {
   return permission === "recipe" ? { ...failure, indirect: true } : failure;
 }
 
-/**
- * Returns why the caller may not call an operation, or `undefined` if it may. The permission `keys` is left
- * to the members, which know the store.
- */
+/** Returns why the caller may not call an operation, or `undefined` if it may. For the permission `keys`, only the user is checked here. The members check the access to each key. */
 export function checkPermission(
   permission: Permission,
   request: Uint8Array,

@@ -4,22 +4,19 @@ import { openFilesMax, FILE_DESCRIPTORS } from "@quorate/telemetry";
 import type { LimitListener } from "./limit-counters";
 
 export interface ConnectionLimitsOptions {
-  /** The most connections at once. */
+  /** The maximum number of concurrent connections. */
   readonly connectionsMax: number;
-  /** The most connections at once from one IP address. */
+  /** The maximum number of concurrent connections from one IP address. */
   readonly addressConnectionsMax: number;
-  /**
-   * True for connections of the monitoring. They are still served when too few file descriptors are left for
-   * clients.
-   */
+  /** True if these limits are for the metrics addresses. Monitoring connections are still accepted when too few file descriptors are left for clients. */
   readonly isForMonitoring?: boolean;
 }
 
 /**
  * What happens with a new connection:
  * - "served": it is within the limits.
- * - "refused": it is over a limit, and its client gets an error.
- * - "dropped": so many clients are getting that error that this one is just disconnected.
+ * - "refused": it is over a limit, and its client gets an error response.
+ * - "dropped": it is over a limit and is closed without a response, because too many clients are already being refused.
  */
 export type ConnectionAdmission = "served" | "refused" | "dropped";
 
@@ -27,30 +24,24 @@ export type ConnectionAdmission = "served" | "refused" | "dropped";
 const ADDRESS_FRACTION_MAX = 0.9;
 /** The fraction of all connections that may be pending: accepted, but without their first bytes yet. */
 const PENDING_FRACTION_MAX = 0.25;
-const PENDING_MAX = 5000;
-/**
- * Every client gets this time for its first bytes, since thousands of real ones may connect at the same
- * moment after a restart.
- */
-const PENDING_MS_MIN = 1000;
+const PENDING_CONNECTIONS_MAX = 5000;
+/** The minimum time that a new connection gets to send its first bytes before it may be evicted. After a restart, thousands of legitimate clients may connect at the same moment. */
+const FIRST_BYTES_GRACE_MS = 1000;
 /**
  * How many refused clients may be sent an error at the same time. Each keeps a file descriptor open for a
  * moment.
  */
-const REFUSED_MAX = 100;
+const CONCURRENT_REFUSALS_MAX = 100;
 
 /** Counts the connections of clients at all ports of a gateway, and decides which ones are served. */
 export class ConnectionLimits {
-  readonly #addressMax: number;
-  readonly #pendingMax: number;
-  readonly #byAddress = new Map<string, number>();
-  /**
-   * Connections whose clients haven't sent enough to know the protocol, with their start. The oldest come
-   * first.
-   */
-  readonly #pending = new Map<Socket, Instant>();
-  #count = 0;
-  #refused = 0;
+  readonly #connectionsPerAddressMax: number;
+  readonly #pendingConnectionsMax: number;
+  readonly #countByAddress = new Map<string, number>();
+  /** The connections that haven't sent enough bytes to detect their protocol, oldest first. Each maps to the time at which its wait began. */
+  readonly #pendingConnections = new Map<Socket, Instant>();
+  #servedCount = 0;
+  #refusedCount = 0;
 
   constructor(
     private readonly options: ConnectionLimitsOptions,
@@ -58,23 +49,23 @@ export class ConnectionLimits {
     private readonly clock: Pick<Clock, "now"> = systemClock,
   ) {
     const { connectionsMax, addressConnectionsMax } = options;
-    this.#addressMax = Math.min(addressConnectionsMax, Math.ceil(connectionsMax * ADDRESS_FRACTION_MAX));
-    this.#pendingMax = Math.min(PENDING_MAX, Math.ceil(connectionsMax * PENDING_FRACTION_MAX));
+    this.#connectionsPerAddressMax = Math.min(addressConnectionsMax, Math.ceil(connectionsMax * ADDRESS_FRACTION_MAX));
+    this.#pendingConnectionsMax = Math.min(PENDING_CONNECTIONS_MAX, Math.ceil(connectionsMax * PENDING_FRACTION_MAX));
   }
 
   /** The number of connections that are served. */
   get count(): number {
-    return this.#count;
+    return this.#servedCount;
   }
 
   /** Counts an accepted connection until it is closed. */
   admit(socket: Socket): ConnectionAdmission {
     // A Unix socket has no address. All its clients are on this machine.
     const { remoteAddress: address = "" } = socket;
-    const addressCount = this.#byAddress.get(address) ?? 0;
-    const isFull = this.#count >= this.options.connectionsMax && !this.#dropOldestPending();
+    const addressCount = this.#countByAddress.get(address) ?? 0;
+    const isFull = this.#servedCount >= this.options.connectionsMax && !this.#dropOldestPending();
     const isAddressFull =
-      address !== "" && addressCount >= this.#addressMax && !this.#dropOldestPending(address);
+      address !== "" && addressCount >= this.#connectionsPerAddressMax && !this.#dropOldestPending(address);
     if (isFull || isAddressFull) {
       this.limitReached(isFull ? "connections" : "address-connections");
       return this.#refuse(socket);
@@ -83,29 +74,26 @@ export class ConnectionLimits {
       this.limitReached("connections");
       return this.#refuse(socket);
     }
-    this.#count += 1;
-    this.#byAddress.set(address, addressCount + 1);
+    this.#servedCount += 1;
+    this.#countByAddress.set(address, addressCount + 1);
     socket.once("close", () => {
-      this.#count -= 1;
-      const remaining = this.#byAddress.get(address)! - 1;
-      if (remaining === 0) this.#byAddress.delete(address);
-      else this.#byAddress.set(address, remaining);
+      this.#servedCount -= 1;
+      const remaining = this.#countByAddress.get(address)! - 1;
+      if (remaining === 0) this.#countByAddress.delete(address);
+      else this.#countByAddress.set(address, remaining);
     });
     return "served";
   }
 
-  /**
-   * Marks a connection as pending until its first bytes arrive. If too many are pending, or the connection
-   * limit is reached, the oldest pending one is disconnected: real clients send at once.
-   */
+  /** Marks a connection as pending until its first bytes arrive. If too many connections are pending, or the connection limit is reached, the oldest pending connection is closed. Legitimate clients send their first bytes immediately. */
   awaitFirstBytes(socket: Socket): void {
-    this.#pending.set(socket, this.clock.now());
-    if (this.#pending.size > this.#pendingMax) this.#dropOldestPending();
+    this.#pendingConnections.set(socket, this.clock.now());
+    if (this.#pendingConnections.size > this.#pendingConnectionsMax) this.#dropOldestPending();
   }
 
   /** Ends the pending state: the client has sent its first bytes, or has disconnected. */
   endPending(socket: Socket): void {
-    this.#pending.delete(socket);
+    this.#pendingConnections.delete(socket);
   }
 
   /** Counts a client that has sent nothing for too long. */
@@ -114,16 +102,16 @@ export class ConnectionLimits {
   }
 
   /**
-   * Disconnects the oldest pending connection.
+   * Closes the oldest connection that hasn't sent its first bytes yet.
    *
-   * @param address Only its connections count. Default: all.
-   * @returns False if none has been pending for long enough.
+   * @param address If set, only connections from this IP address are considered.
+   * @returns False if no connection has been pending for long enough.
    */
   #dropOldestPending(address?: string): boolean {
-    for (const [socket, since] of this.#pending) {
+    for (const [socket, since] of this.#pendingConnections) {
       if (address !== undefined && socket.remoteAddress !== address) continue;
-      if (this.clock.now() - since < PENDING_MS_MIN) return false;
-      this.#pending.delete(socket);
+      if (this.clock.now() - since < FIRST_BYTES_GRACE_MS) return false;
+      this.#pendingConnections.delete(socket);
       this.limitReached("silent-connections");
       socket.destroy();
       return true;
@@ -131,10 +119,7 @@ export class ConnectionLimits {
     return false;
   }
 
-  /**
-   * Reserves a file descriptor. A dropped connection frees its own only a moment later, so the new one
-   * borrows from the reserve.
-   */
+  /** Reserves a file descriptor for a new connection, and evicts a pending connection if none is free. The evicted connection's descriptor is freed only a moment later, so the new connection borrows from the reserve for monitoring. */
   #reserveDescriptor(socket: Socket): boolean {
     if (FILE_DESCRIPTORS.admit(socket, this.options.isForMonitoring === true ? "monitoring" : "client"))
       return true;
@@ -142,9 +127,9 @@ export class ConnectionLimits {
   }
 
   #refuse(socket: Socket): ConnectionAdmission {
-    if (this.#refused >= REFUSED_MAX || !FILE_DESCRIPTORS.admit(socket, "refusal")) return "dropped";
-    this.#refused += 1;
-    socket.once("close", () => (this.#refused -= 1));
+    if (this.#refusedCount >= CONCURRENT_REFUSALS_MAX || !FILE_DESCRIPTORS.admit(socket, "refusal")) return "dropped";
+    this.#refusedCount += 1;
+    socket.once("close", () => (this.#refusedCount -= 1));
     return "refused";
   }
 }
@@ -155,7 +140,7 @@ export class ConnectionLimits {
  */
 const CONNECTIONS_FRACTION = 0.75;
 
-/** Returns how many connections the process can serve, by the files that the system lets it open. */
+/** Returns the maximum number of client connections: the configured maximum, capped by the process's limit on open files. */
 export function connectionsWithinOpenFiles(configuredMax: number): number {
   return Math.min(configuredMax, Math.floor((openFilesMax() ?? Infinity) * CONNECTIONS_FRACTION));
 }

@@ -6,12 +6,9 @@ import { ENDED_STREAM_CALL, type StreamCall, type StreamMethod } from "../../cal
 // The checks that run before anything else reads a request, even before the audit log and authentication.
 
 export interface FirstChecks {
-  /** The most entries in all lists of a request. */
+  /** The maximum total number of entries in all repeated fields of a request. */
   readonly entriesMax: number;
-  /**
-   * Is called with an exception that reading a request has caused. That request fails, and the gateway keeps
-   * serving.
-   */
+  /** Called with an unexpected exception that occurs while a request is decoded. That request fails, and the gateway keeps serving. */
   readonly onBug: (error: unknown) => void;
 }
 
@@ -25,7 +22,7 @@ export function tooManyEntries(type: string, entriesMax: number): RequestFailure
 }
 
 /**
- * Wraps a method with the first checks: it limits the list entries of a request, and contains exceptions.
+ * Wraps a method with the checks that run before anything else. The wrapper limits the number of list entries in a request, and turns an unexpected exception into a failure of that request.
  *
  * @param type The full name of the request's message.
  */
@@ -33,10 +30,10 @@ export function withFirstChecks(
   method: ApiMethod,
   type: string,
   { entriesMax, onBug }: FirstChecks,
-  lists: ListFields | undefined = REQUEST_LISTS[type],
+  listFields: ListFields | undefined = REQUEST_LISTS[type],
 ): ApiMethod {
   return (request, context, done) => {
-    if (lists !== undefined && hasMoreEntries(request, lists, entriesMax))
+    if (listFields !== undefined && hasMoreEntries(request, listFields, entriesMax))
       return void done({ kind: "failed", failure: tooManyEntries(type, entriesMax) });
     let hasResponded = false;
     const respondOnce: typeof done = (outcome) => {
@@ -59,14 +56,14 @@ export function withFirstChecks(
 /** Wraps a stream method so that each of its requests passes the first checks. */
 export function streamWithFirstChecks(method: StreamMethod, type: string, checks: FirstChecks): StreamMethod {
   const { entriesMax, onBug } = checks;
-  const lists = REQUEST_LISTS[type];
+  const listFields = REQUEST_LISTS[type];
   return (context, sink) => {
     let call: StreamCall = ENDED_STREAM_CALL;
     const abort = (failure: RequestFailure): void => {
       sink.end(failure);
       call.cancel();
     };
-    const contain = (work: () => void): void => {
+    const runCatchingBugs = (work: () => void): void => {
       try {
         work();
       } catch (error) {
@@ -74,14 +71,14 @@ export function streamWithFirstChecks(method: StreamMethod, type: string, checks
         abort(definiteFailure("internal", BUG_MESSAGE));
       }
     };
-    contain(() => (call = method(context, sink)));
+    runCatchingBugs(() => (call = method(context, sink)));
     return {
       receive: (request) => {
-        if (lists !== undefined && hasMoreEntries(request, lists, entriesMax))
+        if (listFields !== undefined && hasMoreEntries(request, listFields, entriesMax))
           abort(tooManyEntries(type, entriesMax));
-        else contain(() => call.receive(request));
+        else runCatchingBugs(() => call.receive(request));
       },
-      endOfRequests: () => contain(() => call.endOfRequests()),
+      endOfRequests: () => runCatchingBugs(() => call.endOfRequests()),
       drained: () => call.drained(),
       cancel: () => call.cancel(),
     };

@@ -3,10 +3,10 @@ import { definiteFailure } from "../../call/request-failure";
 import { flowOfCall } from "../../call/flows";
 import { ENDED_STREAM_CALL, type StreamMethod } from "../../call/stream-method";
 
-/** The memory of an open call, from its HTTP/2 stream to its method. */
+/** The estimated memory of one open streaming call, including its HTTP/2 stream and the method's state. */
 const STREAM_BYTES = 5 * 1024;
 
-/** Counts the open streams of a method, and refuses those for which there is no memory. */
+/** Wraps a streaming method so that each open stream is charged to its client's memory. A new stream is refused if no memory is left for it. */
 export function withinMemory(name: string, method: StreamMethod, memory: ClientMemory): StreamMethod {
   return (context, sink) => {
     // Each method is counted separately, so that a connection with many watchers can still renew its leases.
@@ -19,7 +19,7 @@ export function withinMemory(name: string, method: StreamMethod, memory: ClientM
     }
     memory.charge(flow, STREAM_BYTES);
     let isOpen = true;
-    const ended = (): void => {
+    const releaseMemory = (): void => {
       if (isOpen) memory.charge(flow, -STREAM_BYTES);
       isOpen = false;
     };
@@ -29,7 +29,7 @@ export function withinMemory(name: string, method: StreamMethod, memory: ClientM
       pause: () => sink.pause(),
       resume: () => sink.resume(),
       end: (failure) => {
-        ended();
+        releaseMemory();
         sink.end(failure);
       },
     });
@@ -38,7 +38,7 @@ export function withinMemory(name: string, method: StreamMethod, memory: ClientM
       endOfRequests: () => call.endOfRequests(),
       drained: () => call.drained(),
       cancel: () => {
-        ended();
+        releaseMemory();
         call.cancel();
       },
     };

@@ -8,7 +8,7 @@ import type { ApiMethod } from "../../call/api-method";
 import type { QuotaView } from "./quota-view";
 import { RateQuotas } from "./rate-quotas";
 
-const { TokenUses: Message } = quorate.internal.v1;
+const { TokenUses } = quorate.internal.v1;
 const { Quota, QuotaRemoveRequest, QuotaSetResponse } = quorate.api.v1;
 
 export interface QuotaGuardDependencies {
@@ -20,10 +20,7 @@ export interface QuotaGuardDependencies {
   readonly watchersByUser: () => ReadonlyMap<string, number>;
 }
 
-/**
- * Enforces the quotas that the replicated state can't decide, rates and watchers, together with the other
- * gateways.
- */
+/** Enforces the rate quotas and the watcher quotas, together with the other gateways. The members can't enforce these, because rates and watchers are not part of the replicated state. */
 export class QuotaGuard {
   readonly rates: RateQuotas;
   readonly watchers: WatcherQuotas;
@@ -33,18 +30,18 @@ export class QuotaGuard {
   #watcherLimits: Map<string, number> | undefined;
   #subscription: Subscription | undefined;
 
-  /** @param id Random, and new at each start. */
+  /** @param id This gateway's id in messages to other gateways. It is random, and new at each start. */
   constructor(
     private readonly id: string,
     private readonly dependencies: QuotaGuardDependencies,
   ) {
-    const { view, watchersByUser: held } = dependencies;
+    const { view, watchersByUser: countOpenWatchers } = dependencies;
     this.rates = new RateQuotas({
       ...dependencies,
       publishUsage: (uses) => this.#broadcast({ rates: { sender: id, uses } }),
     });
     const limits = (): Map<string, number> => (this.#watcherLimits ??= collectWatcherLimits(view));
-    this.watchers = new WatcherQuotas(id, { ...dependencies, countOpenWatchers: held, limits });
+    this.watchers = new WatcherQuotas(id, { ...dependencies, countOpenWatchers, limits });
     view.onChange(() => {
       this.#watcherLimits = undefined;
       this.watchers.limitsChanged();
@@ -65,10 +62,7 @@ export class QuotaGuard {
     this.watchers.close();
   }
 
-  /**
-   * Wraps QuotaSet or QuotaRemove so that the other gateways are notified of the change at once. One that
-   * misses the notification learns of it within seconds.
-   */
+  /** Wraps QuotaSet or QuotaRemove so that the other gateways are notified of the change at once. A gateway that misses the notification learns of the change within seconds. */
   withBroadcast(change: "set" | "remove", method: ApiMethod): ApiMethod {
     return (request, context, done) =>
       method(request, context, (outcome) => {
@@ -85,7 +79,7 @@ export class QuotaGuard {
   }
 
   #onMessage(payload: Uint8Array): void {
-    const { rates, changedQuota } = decodeMessage("TokenUses", Message, payload);
+    const { rates, changedQuota } = decodeMessage("TokenUses", TokenUses, payload);
     if (changedQuota?.quota != null && changedQuota.sender !== this.id) {
       this.changeCount += 1;
       this.dependencies.view.applyChange(
@@ -104,7 +98,7 @@ export class QuotaGuard {
 
   #broadcast(message: quorate.internal.v1.TokenUses.$Properties): void {
     const { transport, subjects } = this.dependencies;
-    transport.publish(subjects.tokenUses, Message.encode(message).finish());
+    transport.publish(subjects.tokenUses, TokenUses.encode(message).finish());
   }
 }
 

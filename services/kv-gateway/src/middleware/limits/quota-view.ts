@@ -10,25 +10,18 @@ import {
 import { encodeQuotaQuery, quotaDefinitionFromWire } from "@quorate/wire";
 import { RoutedCall, type ReadCall } from "../../call/routed-call";
 
-/**
- * The pause after a reload, for each page that it read. Without it, the gateway would reload all quotas
- * continually while thousands are being set.
- */
+/** After reloading the quotas, the gateway pauses this long for each page that it read. Without the pause, it would reload continuously while thousands of quotas are being set. */
 const PAUSE_MS_PER_PAGE = 150;
 
-/**
- * The live quotas as this gateway knows them: those with a rate or a limit of watchers. Each read of the
- * users returns the quotas' digest, so a change at another gateway is known as soon as a change of users is.
- * The quotas are read only if the digest differs.
- */
+/** This gateway's cache of the quotas that gateways enforce themselves: rate limits and watcher limits. Each periodic read of the users also returns a digest of these quotas, and the quotas are reloaded only if the digest differs. So a change that was made at another gateway is noticed as quickly as a change of users. */
 export class QuotaView {
-  /** `innermost(key)` finds the quotas of a key. Both tables are replaced when the quotas are read again. */
+  /** The quotas by key prefix. This table and `users` are replaced by new objects at each reload. */
   prefixes = new PrefixTable<QuotaDefinition>();
   users = new Map<string, QuotaDefinition>();
   #digest = 0;
-  #pausedUntil = 0;
+  #reloadPausedUntil = 0;
   readonly #listeners = new Set<() => void>();
-  /** Set during a reload: the changes that this gateway has made since it began, which its pages may lack. */
+  /** While a reload runs, the quota changes that were applied since it began. The reloaded pages may not include them, so they are applied again afterwards. */
   #changesDuringReload: QuotaDefinition[] | undefined;
 
   constructor(
@@ -48,25 +41,23 @@ export class QuotaView {
     if (
       digest === this.#digest ||
       this.#changesDuringReload !== undefined ||
-      this.clock.now() < this.#pausedUntil
+      this.clock.now() < this.#reloadPausedUntil
     )
       return;
     this.#changesDuringReload = [];
-    this.#readFrom(EMPTY_BYTES, []);
+    this.#readQuotaPage(EMPTY_BYTES, []);
   }
 
-  /**
-   * Applies a change of a quota without a reload, and keeps the object. A quota without limits was removed.
-   */
+  /** Applies one quota change to the cache without a reload. The cache keeps a reference to `quota`. A quota without limits means that the quota was removed. */
   applyChange(quota: QuotaDefinition): void {
     this.#changesDuringReload?.push(quota);
-    const before = this.#digest;
-    this.#set(quota);
-    if (this.#digest !== before) this.#notifyListeners();
+    const previousDigest = this.#digest;
+    this.#setQuota(quota);
+    if (this.#digest !== previousDigest) this.#notifyListeners();
   }
 
   /** Reads the quotas page by page. After a failure, the next digest starts the reload again. */
-  #readFrom(from: Uint8Array, loaded: QuotaDefinition[]): void {
+  #readQuotaPage(from: Uint8Array, loadedQuotas: QuotaDefinition[]): void {
     const startedAt = this.clock.now();
     const call: ReadCall = new RoutedCall({
       kind: "quotas",
@@ -78,26 +69,26 @@ export class QuotaView {
         const page = outcome.kind === "ok" ? tryDecode(decodePage, outcome.bytes) : undefined;
         if (page === undefined) return void (this.#changesDuringReload = undefined);
         for (const quota of page.quotas.map(quotaDefinitionFromWire))
-          loaded.push({ ...quota, prefix: copyBytes(quota.prefix) });
-        if (page.next.length > 0) this.#readFrom(page.next, loaded);
-        else this.#replace([...loaded, ...this.#changesDuringReload!]);
+          loadedQuotas.push({ ...quota, prefix: copyBytes(quota.prefix) });
+        if (page.next.length > 0) this.#readQuotaPage(page.next, loadedQuotas);
+        else this.#replaceAllQuotas([...loadedQuotas, ...this.#changesDuringReload!]);
       },
     });
     this.linearizable.tell(call);
   }
 
-  #replace(quotas: readonly QuotaDefinition[]): void {
-    const before = this.#digest;
-    this.#pausedUntil = this.clock.now() + PAUSE_MS_PER_PAGE * Math.floor(quotas.length / PAGE_QUOTAS_MAX);
+  #replaceAllQuotas(quotas: readonly QuotaDefinition[]): void {
+    const previousDigest = this.#digest;
+    this.#reloadPausedUntil = this.clock.now() + PAUSE_MS_PER_PAGE * Math.floor(quotas.length / PAGE_QUOTAS_MAX);
     this.prefixes = new PrefixTable();
     this.users = new Map();
     this.#digest = 0;
     this.#changesDuringReload = undefined;
-    for (const quota of quotas) this.#set(quota);
-    if (this.#digest !== before) this.#notifyListeners();
+    for (const quota of quotas) this.#setQuota(quota);
+    if (this.#digest !== previousDigest) this.#notifyListeners();
   }
 
-  #set(quota: QuotaDefinition): void {
+  #setQuota(quota: QuotaDefinition): void {
     const { prefix, user, limits } = quota;
     const previous = user === "" ? this.prefixes.get(prefix) : this.users.get(user);
     this.#digest += liveQuotaDigest(quota) - (previous === undefined ? 0 : liveQuotaDigest(previous));

@@ -22,12 +22,9 @@ export interface RequestRatesDependencies {
   readonly activity: Pick<ActivityMeter, "refused">;
 }
 
-const TXN = "etcdserverpb.KV/Txn";
+const TXN_METHOD_NAME = "etcdserverpb.KV/Txn";
 
-/**
- * Rate-limits the requests of users and connections, by flags or by quotas. A burst may have as many requests
- * as one second.
- */
+/** Rate-limits the requests of users and connections, according to command-line flags and quotas. The burst size is one second's worth of requests. */
 export class RequestRates {
   readonly #userLimit: RateLimit | undefined;
   readonly #connectionLimit: RateLimit | undefined;
@@ -48,13 +45,13 @@ export class RequestRates {
    * @param name The full name of the method, such as `etcdserverpb.KV/Range`.
    */
   method(name: string, method: ApiMethod): ApiMethod {
-    const rate = findOperation(name)?.rate;
-    const hasQuotas = rate !== "outside-quotas";
-    if (rate === "unlimited" || (!this.isOn && !hasQuotas)) return method;
+    const ratePolicy = findOperation(name)?.rate;
+    const isSubjectToQuotas = ratePolicy !== "outside-quotas";
+    if (ratePolicy === "unlimited" || (!this.isOn && !isSubjectToQuotas)) return method;
     return (request, context, done) => {
       const failure =
         this.#checkFlagLimits(context) ??
-        (hasQuotas ? this.#checkQuota(context, name === TXN ? request : undefined) : undefined);
+        (isSubjectToQuotas ? this.#checkQuota(context, name === TXN_METHOD_NAME ? request : undefined) : undefined);
       if (failure === undefined) return method(request, context, done);
       this.dependencies.activity.refused(context, failure);
       return void done({ kind: "failed", failure });
@@ -72,13 +69,13 @@ export class RequestRates {
     };
   }
 
-  /** True if a flag limits the rates. */
+  /** True if a command-line flag sets a request rate limit for users or connections. */
   get isOn(): boolean {
     return this.#userLimit !== undefined || this.#connectionLimit !== undefined;
   }
 
   /**
-   * Checks the user's request quota. A conditional delete passes even if it is exceeded.
+   * Checks the user's request rate quota. A conditional delete is allowed even if the quota is exceeded.
    *
    * @param txn The request, if it is a transaction.
    */
@@ -93,15 +90,15 @@ export class RequestRates {
   #checkFlagLimits({ caller, client }: CallContext): RequestFailure | undefined {
     if (!this.isOn) return undefined;
     const now = this.clock.now();
-    const connectionMs = client === undefined ? 0 : (this.#connectionLimit?.take(client.address, now) ?? 0);
-    if (connectionMs > 0) {
+    const connectionWaitMs = client === undefined ? 0 : (this.#connectionLimit?.take(client.address, now) ?? 0);
+    if (connectionWaitMs > 0) {
       this.limitReached("connection-requests");
-      return tooManyRequests(connectionMs);
+      return tooManyRequests(connectionWaitMs);
     }
-    const userMs = caller === undefined ? 0 : (this.#userLimit?.take(caller.user, now) ?? 0);
-    if (userMs === 0) return undefined;
+    const userWaitMs = caller === undefined ? 0 : (this.#userLimit?.take(caller.user, now) ?? 0);
+    if (userWaitMs === 0) return undefined;
     this.limitReached("user-requests");
-    return tooManyRequests(userMs);
+    return tooManyRequests(userWaitMs);
   }
 }
 

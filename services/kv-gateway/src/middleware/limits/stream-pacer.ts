@@ -6,33 +6,25 @@ import { flowOfCall } from "../../call/flows";
 import type { StreamMethod, StreamSink, StreamCall } from "../../call/stream-method";
 import type { LimitListener } from "./limit-counters";
 
-const RANGE_STREAM = "etcdserverpb.KV/RangeStream";
+const RANGE_STREAM_METHOD_NAME = "etcdserverpb.KV/RangeStream";
 
 /**
  * The rate at which all large streams together may send while memory is short: `bytes` per interval of `ms`.
  */
-const PACE = { bytes: 512 * 1024, ms: 10 };
-/**
- * Each `RangeStream` holds a slice of up to 2 MiB. This many run while memory is short, and the others wait.
- */
+const SEND_RATE_UNDER_PRESSURE = { bytes: 512 * 1024, ms: 10 };
+/** The maximum number of `RangeStream` calls that run at once while memory is short. Each holds up to 2 MiB of keys and values. Further calls wait. */
 const RANGE_STREAMS_MAX = 2;
 
-/**
- * Slows streams down while the process is short of memory. It never stops them: the memory may be held by
- * leases or watchers, and stay short.
- */
+/** Slows down large streams while the process is short of memory. It never stops them completely, because the shortage may be caused by leases or watchers and may last indefinitely. */
 export class StreamPacer {
   /** The running range streams that began while memory was short. */
   readonly #rangeStreams = new Set<StreamSink>();
   /** The callbacks that start the waiting range streams. */
-  readonly #waiting = new FairQueue<() => void>();
-  /**
-   * The callbacks that resume the streams which wait for the next interval. `#sentBytes` counts the bytes of
-   * the current one.
-   */
-  readonly #paused = new Set<() => void>();
-  #sentBytes = 0;
-  #isBeginning = false;
+  readonly #waitingRangeStreams = new FairQueue<() => void>();
+  /** The callbacks that resume the streams which have been paused until the next pacing interval. */
+  readonly #resumeCallbacks = new Set<() => void>();
+  #bytesSentInInterval = 0;
+  #isStartingStreams = false;
   #timer: Timer | undefined;
 
   constructor(
@@ -51,64 +43,60 @@ export class StreamPacer {
     return (context, sink) => {
       let ticket: Ticket<() => void> | undefined;
       const resume = (): void => call.drained();
-      const ended = (): void => {
-        if (ticket !== undefined) this.#waiting.remove(ticket);
-        this.#paused.delete(resume);
-        if (this.#rangeStreams.delete(sink)) this.#beginWaiting();
+      const onEnded = (): void => {
+        if (ticket !== undefined) this.#waitingRangeStreams.remove(ticket);
+        this.#resumeCallbacks.delete(resume);
+        if (this.#rangeStreams.delete(sink)) this.#startWaitingRangeStreams();
       };
-      const call: StreamCall = method(context, this.#paced(sink, resume, ended));
+      const call: StreamCall = method(context, this.#createPacedSink(sink, resume, onEnded));
       let hasRequest = false;
       const receiveRange = (request: Uint8Array): void => {
         if (hasRequest) return; // only the first request counts
         hasRequest = true;
         if (!this.memory.isUnderPressure) return call.receive(request);
-        const begin = (): void => {
+        const startRangeStream = (): void => {
           this.#rangeStreams.add(sink);
           call.receive(request);
         };
-        ticket = this.#waiting.push(flowOfCall(context), begin, 1);
+        ticket = this.#waitingRangeStreams.push(flowOfCall(context), startRangeStream, 1);
         if (this.#rangeStreams.size >= RANGE_STREAMS_MAX) this.limitReached("memory");
-        this.#beginWaiting();
+        this.#startWaitingRangeStreams();
       };
       return {
-        receive: name === RANGE_STREAM ? receiveRange : (message) => call.receive(message),
+        receive: name === RANGE_STREAM_METHOD_NAME ? receiveRange : (message) => call.receive(message),
         endOfRequests: () => call.endOfRequests(),
         drained: () => {
-          this.#paused.delete(resume);
+          this.#resumeCallbacks.delete(resume);
           call.drained();
         },
         cancel: () => {
-          ended();
+          onEnded();
           call.cancel();
         },
       };
     };
   }
 
-  /**
-   * Wraps a sink with the pacing. One turn of the event loop may send an event to thousands of watchers.
-   * While memory is short they are spread over several intervals, so that the sockets free some memory in
-   * between.
-   */
-  #paced(sink: StreamSink, resume: () => void, ended: () => void): StreamSink {
-    const sent = (bytes: number, isReading: boolean): boolean => {
+  /** Wraps a sink so that it limits the send rate while memory is short. One turn of the event loop may send an event to thousands of watchers. Spreading these sends over several intervals lets the sockets free memory in between. */
+  #createPacedSink(sink: StreamSink, resume: () => void, onEnded: () => void): StreamSink {
+    const afterSend = (bytes: number, isClientReading: boolean): boolean => {
       this.memory.recordAllocation(bytes);
-      if (!isReading) this.#paused.delete(resume); // it resumes when its client reads
-      if (!isReading || !this.memory.isUnderPressure) return isReading;
-      this.#timer ??= this.clock.setTimer(PACE.ms, () => this.#nextInterval());
-      this.#sentBytes += bytes;
-      if (this.#sentBytes <= PACE.bytes) return true;
-      this.#paused.add(resume);
+      if (!isClientReading) this.#resumeCallbacks.delete(resume); // the stream resumes when its client reads again
+      if (!isClientReading || !this.memory.isUnderPressure) return isClientReading;
+      this.#timer ??= this.clock.setTimer(SEND_RATE_UNDER_PRESSURE.ms, () => this.#nextInterval());
+      this.#bytesSentInInterval += bytes;
+      if (this.#bytesSentInInterval <= SEND_RATE_UNDER_PRESSURE.bytes) return true;
+      this.#resumeCallbacks.add(resume);
       return false;
     };
     return {
-      send: (response, followingBytes) => sent(response.length, sink.send(response, followingBytes)),
+      send: (response, followingBytes) => afterSend(response.length, sink.send(response, followingBytes)),
       sendShared: (shared) =>
-        sent(shared.remaining > 0 ? shared.remaining * shared.nextLength : 0, sink.sendShared(shared)),
+        afterSend(shared.remaining > 0 ? shared.remaining * shared.nextLength : 0, sink.sendShared(shared)),
       pause: () => sink.pause(),
       resume: () => sink.resume(),
       end: (failure) => {
-        ended();
+        onEnded();
         sink.end(failure);
       },
     };
@@ -116,23 +104,22 @@ export class StreamPacer {
 
   #nextInterval(): void {
     this.#timer = undefined;
-    this.#sentBytes = 0;
-    for (const resume of this.#paused) {
-      if (this.#sentBytes > PACE.bytes) break;
-      this.#paused.delete(resume);
+    this.#bytesSentInInterval = 0;
+    for (const resume of this.#resumeCallbacks) {
+      if (this.#bytesSentInInterval > SEND_RATE_UNDER_PRESSURE.bytes) break;
+      this.#resumeCallbacks.delete(resume);
       resume();
     }
   }
 
-  #beginWaiting(): void {
-    // A stream may end while it starts, which calls this again. The loop that already runs then starts the
-    // next one.
-    if (this.#isBeginning) return;
-    this.#isBeginning = true;
+  #startWaitingRangeStreams(): void {
+    // A stream may end while it is being started, which re-enters this method. The nested call returns at once, and the outer loop starts the next stream.
+    if (this.#isStartingStreams) return;
+    this.#isStartingStreams = true;
     try {
-      while (this.#waiting.size > 0 && this.#rangeStreams.size < RANGE_STREAMS_MAX) this.#waiting.shift()!();
+      while (this.#waitingRangeStreams.size > 0 && this.#rangeStreams.size < RANGE_STREAMS_MAX) this.#waitingRangeStreams.shift()!();
     } finally {
-      this.#isBeginning = false;
+      this.#isStartingStreams = false;
     }
   }
 }

@@ -34,9 +34,9 @@ import { SlowedClients, type RefusalCause } from "./slowed-clients";
 import { Tally } from "./tally";
 
 /** The latency from which a request counts as slow: etcd's default for `--warning-apply-duration`. */
-const SLOW_MS = 100;
+const SLOW_REQUEST_MS = 100;
 
-const REFUSALS: Partial<Record<RequestFailure["code"], RefusalCause>> = {
+const REFUSAL_CAUSE_BY_CODE: Partial<Record<RequestFailure["code"], RefusalCause>> = {
   "too-many-requests": "overloaded",
   "quota-exceeded": "overQuota",
 };
@@ -44,8 +44,8 @@ const REFUSALS: Partial<Record<RequestFailure["code"], RefusalCause>> = {
 /** A record with an absolute time instead of an age. `at` is a whole second of the clock. */
 type Timestamped<T> = Omit<T, "secondsAgo"> & { readonly at: number };
 
-/** The second that is being counted. */
-class CurrentSecond {
+/** The request statistics of the current second. */
+class SecondStatistics {
   readonly tallies = mapRankings(() => new Tally());
   readonly latencies = new Uint32Array(LATENCY_BUCKETS);
   requests = 0;
@@ -60,49 +60,46 @@ class CurrentSecond {
   constructor(readonly at: number) {}
 }
 
-/**
- * Counts the requests of clients second by second. It needs no timer: the next request or report ends a
- * second.
- */
+/** Counts the clients' requests for each second. It needs no timer: a second is closed by the first request or report in a later second. */
 export class ActivityMeter implements CallListener {
-  /** Seconds from the arrival of a request until it was sent to a member, and from then until its end. */
+  /** Histograms of waiting times in seconds. `queue` is from a request's arrival until it is sent to a member, and `member` is from then until its response. */
   readonly waits = { queue: new Histogram(LATENCY_SECONDS), member: new Histogram(LATENCY_SECONDS) };
   /** The latencies of transactions, by etcd's request types. */
   readonly transactions = { Txn: new RequestDurations(), ReadonlyTxn: new RequestDurations() };
   readonly slowed = new SlowedClients();
   readonly refusals = new RefusalSums(Date.now);
   readonly #totals = { prefixes: new NamedTotals(), users: new NamedTotals(), services: new NamedTotals() };
-  readonly #prefixes: PrefixNames;
-  #current = new CurrentSecond(-Infinity);
-  /** The completed seconds. This list and the next two have the newest first. */
-  #seconds: Timestamped<Second>[] = [];
-  #ranked: Timestamped<{ total: Load; rankings: Record<Ranking, NamedLoad[]> }>[] = [];
-  #slow: Timestamped<SlowRequest>[] = [];
-  /** Caches the host of the last client's address, because its next request often follows at once. */
-  #address = "";
-  #host = "";
+  readonly #prefixNames: PrefixNames;
+  #currentSecond = new SecondStatistics(-Infinity);
+  /** The statistics of the completed seconds, newest first. The two lists below have the same order. */
+  #completedSeconds: Timestamped<Second>[] = [];
+  #rankingsBySecond: Timestamped<{ total: Load; rankings: Record<Ranking, NamedLoad[]> }>[] = [];
+  #slowRequests: Timestamped<SlowRequest>[] = [];
+  /** The last client address. Its host is cached in `#lastHost`, because the next request often comes from the same address. */
+  #lastAddress = "";
+  #lastHost = "";
 
   constructor(
     { prefixDepth }: { readonly prefixDepth: number },
     private readonly clock: Clock,
   ) {
-    this.#prefixes = new PrefixNames(prefixDepth);
+    this.#prefixNames = new PrefixNames(prefixDepth);
   }
 
   ended(call: RoutedCall, outcome: CallOutcome | undefined): void {
     try {
-      this.#count(call, outcome);
+      this.#countCall(call, outcome);
     } catch (error) {
       telemetryFailed("metrics", error);
     }
   }
 
-  #count(call: RoutedCall, outcome: CallOutcome | undefined): void {
+  #countCall(call: RoutedCall, outcome: CallOutcome | undefined): void {
     const { address, service, startedAt } = call;
     if (address === undefined) return; // the gateway's own call, such as a health check
     const now = this.clock.now();
-    const second = this.#secondAt(now);
-    const ms = now - startedAt;
+    const second = this.#advanceToSecond(now);
+    const latencyMs = now - startedAt;
     const writes = call.isWrite ? 1 : 0;
     const failedWrites = outcome?.kind === "ok" ? 0 : writes;
     const bytes =
@@ -111,16 +108,16 @@ export class ActivityMeter implements CallListener {
     second.writes += writes;
     second.failedWrites += failedWrites;
     second.bytes += bytes;
-    second.totalMs += ms;
-    second.latencies[latencyBucketOf(ms)]! += 1;
+    second.totalMs += latencyMs;
+    second.latencies[latencyBucketOf(latencyMs)]! += 1;
     if (outcome?.kind !== "ok") second.failed += 1;
-    if (ms > second.longestMs) {
-      second.longestMs = ms;
-      if (ms >= SLOW_MS) second.slowest = { ...describeSlowRequest(call, now), at: second.at };
+    if (latencyMs > second.longestMs) {
+      second.longestMs = latencyMs;
+      if (latencyMs >= SLOW_REQUEST_MS) second.slowest = { ...describeSlowRequest(call, now), at: second.at };
     }
     if (call.kind === "txn")
       (call.isWrite ? this.transactions.Txn : this.transactions.ReadonlyTxn).observe(
-        ms / 1000,
+        latencyMs / 1000,
         outcome?.kind === "ok",
       );
     const { tallies } = second;
@@ -129,26 +126,26 @@ export class ActivityMeter implements CallListener {
     if (service !== undefined) tallies.services.add(service, writes, failedWrites, bytes);
     tallies.hosts.add(this.#hostOf(address), writes, failedWrites, bytes);
     tallies.users.add(userOf(call), writes, failedWrites, bytes);
-    tallies.prefixes.add(this.#prefixes.nameOf(call.key), writes, failedWrites, bytes);
+    tallies.prefixes.add(this.#prefixNames.nameOf(call.key), writes, failedWrites, bytes);
     tallies.operations.add(operationOf(call), writes, failedWrites, bytes);
     const sentAt = call.attempt?.sentAt ?? now;
     this.waits.queue.observe((sentAt - startedAt) / 1000);
     this.waits.member.observe((now - sentAt) / 1000);
     const waitedMs = sentAt - startedAt >= DELAYED_MS ? sentAt - startedAt : 0;
     if (outcome?.kind === "failed") this.refusals.add(outcome.failure);
-    const refusal = outcome?.kind === "failed" ? REFUSALS[outcome.failure.code] : undefined;
+    const refusal = outcome?.kind === "failed" ? REFUSAL_CAUSE_BY_CODE[outcome.failure.code] : undefined;
     if (waitedMs === 0 && refusal === undefined) return;
-    const names = { client: connection, user: userOf(call), prefix: this.#prefixes.nameOf(call.key) };
+    const names = { client: connection, user: userOf(call), prefix: this.#prefixNames.nameOf(call.key) };
     this.slowed.add(second.at, names, waitedMs, refusal);
   }
 
-  /** Counts a request that a limit has refused before it became a call. */
+  /** Counts a request that a rate limit refused before it was queued for a member. */
   refused(context: CallContext, failure: RequestFailure): void {
     try {
       this.refusals.add(failure);
       const { address = NO_NAME, service } = context.client ?? {};
       const names = { client: formatConnection(address, service), user: userOf(context), prefix: NO_NAME };
-      this.slowed.add(this.#secondAt(this.clock.now()).at, names, 0, REFUSALS[failure.code]);
+      this.slowed.add(this.#advanceToSecond(this.clock.now()).at, names, 0, REFUSAL_CAUSE_BY_CODE[failure.code]);
     } catch (error) {
       telemetryFailed("metrics", error);
     }
@@ -156,46 +153,46 @@ export class ActivityMeter implements CallListener {
 
   /** Returns the activity of the seconds that have ended. */
   report(): Activity {
-    const now = this.#secondAt(this.clock.now()).at;
+    const currentSecond = this.#advanceToSecond(this.clock.now()).at;
     const withAges = <T>(
-      list: readonly (T & { at: number })[],
-      seconds: number,
+      records: readonly (T & { at: number })[],
+      maxAgeSeconds: number,
     ): (Omit<T, "at"> & { secondsAgo: number })[] =>
-      list
-        .filter(({ at }) => now - at <= seconds)
-        .map(({ at, ...fields }) => ({ ...fields, secondsAgo: now - at }));
-    const ranked = this.#ranked.filter(({ at }) => now - at <= RANKING_WINDOW_SECONDS);
+      records
+        .filter(({ at }) => currentSecond - at <= maxAgeSeconds)
+        .map(({ at, ...fields }) => ({ ...fields, secondsAgo: currentSecond - at }));
+    const recentRankings = this.#rankingsBySecond.filter(({ at }) => currentSecond - at <= RANKING_WINDOW_SECONDS);
     return {
-      total: sumLoads(ranked.map(({ total }) => total)),
-      rankings: mapRankings((ranking) => mergeLoads(ranked.flatMap(({ rankings }) => rankings[ranking]))),
-      seconds: withAges(this.#seconds, ACTIVITY_HISTORY_SECONDS),
-      slow: withAges(this.#slow, ACTIVITY_HISTORY_SECONDS),
-      slowed: this.slowed.recent(now),
+      total: sumLoads(recentRankings.map(({ total }) => total)),
+      rankings: mapRankings((ranking) => mergeLoads(recentRankings.flatMap(({ rankings }) => rankings[ranking]))),
+      seconds: withAges(this.#completedSeconds, ACTIVITY_HISTORY_SECONDS),
+      slow: withAges(this.#slowRequests, ACTIVITY_HISTORY_SECONDS),
+      slowed: this.slowed.recent(currentSecond),
     };
   }
 
   /** Returns the totals since the start, for metrics. */
   totals(ranking: "prefixes" | "users" | "services"): NamedLoad[] {
-    this.#secondAt(this.clock.now());
+    this.#advanceToSecond(this.clock.now());
     return this.#totals[ranking].all();
   }
 
-  #secondAt(nowMs: number): CurrentSecond {
+  #advanceToSecond(nowMs: number): SecondStatistics {
     const at = Math.floor(nowMs / 1000);
-    if (at === this.#current.at) return this.#current;
-    if (this.#current.requests > 0) this.#close(this.#current);
-    return (this.#current = new CurrentSecond(at));
+    if (at === this.#currentSecond.at) return this.#currentSecond;
+    if (this.#currentSecond.requests > 0) this.#closeSecond(this.#currentSecond);
+    return (this.#currentSecond = new SecondStatistics(at));
   }
 
-  #close(finished: CurrentSecond): void {
+  #closeSecond(finished: SecondStatistics): void {
     const { at, tallies, requests, writes, failedWrites, bytes, failed, totalMs, longestMs, slowest } =
       finished;
     const total = { requests, writes, failedWrites, bytes };
-    const sorted = mapRankings((ranking) => tallies[ranking].sorted());
-    this.#totals.prefixes.add(at, sorted.prefixes, total);
-    this.#totals.users.add(at, sorted.users, total);
-    this.#totals.services.add(at, sorted.services, total);
-    const rankings = mapRankings((ranking) => topLoads(sorted[ranking], NAMES_MAX));
+    const sortedLoads = mapRankings((ranking) => tallies[ranking].sorted());
+    this.#totals.prefixes.add(at, sortedLoads.prefixes, total);
+    this.#totals.users.add(at, sortedLoads.users, total);
+    this.#totals.services.add(at, sortedLoads.services, total);
+    const rankings = mapRankings((ranking) => topLoads(sortedLoads[ranking], NAMES_MAX));
     const second = {
       at,
       requests,
@@ -206,25 +203,25 @@ export class ActivityMeter implements CallListener {
       longestMs: roundToTenths(longestMs),
       latencies: trimLatencies(finished.latencies),
     };
-    this.#ranked = [{ at, total, rankings }, ...this.#ranked].slice(0, RANKING_WINDOW_SECONDS);
-    this.#seconds = [second, ...this.#seconds].slice(0, ACTIVITY_HISTORY_SECONDS);
-    if (slowest !== undefined) this.#slow = [slowest, ...this.#slow].slice(0, ROWS_MAX);
+    this.#rankingsBySecond = [{ at, total, rankings }, ...this.#rankingsBySecond].slice(0, RANKING_WINDOW_SECONDS);
+    this.#completedSeconds = [second, ...this.#completedSeconds].slice(0, ACTIVITY_HISTORY_SECONDS);
+    if (slowest !== undefined) this.#slowRequests = [slowest, ...this.#slowRequests].slice(0, ROWS_MAX);
   }
 
   #hostOf(address: string): string {
-    if (address !== this.#address) {
-      this.#address = address;
-      this.#host = hostOf(address);
+    if (address !== this.#lastAddress) {
+      this.#lastAddress = address;
+      this.#lastHost = hostOf(address);
     }
-    return this.#host;
+    return this.#lastHost;
   }
 }
 
 function describeSlowRequest(call: RoutedCall, now: number): Omit<SlowRequest, "secondsAgo"> {
   const { startedAt, attempt } = call;
   const sentAt = attempt?.sentAt ?? now;
-  const inMember = readMemberWaits(attempt?.responseHeaders);
-  const networkMs = Object.values(inMember).reduce((remainingMs, ms) => remainingMs - ms, now - sentAt);
+  const memberWaits = readMemberWaits(attempt?.responseHeaders);
+  const networkMs = Object.values(memberWaits).reduce((remainingMs, ms) => remainingMs - ms, now - sentAt);
   return {
     operation: operationOf(call),
     key: keyOf(call),
@@ -234,12 +231,12 @@ function describeSlowRequest(call: RoutedCall, now: number): Omit<SlowRequest, "
     waits: {
       queue: roundToTenths(sentAt - startedAt),
       network: roundToTenths(Math.max(0, networkMs)),
-      ...inMember,
+      ...memberWaits,
     },
   };
 }
 
-/** Names a connection. For a NATS service, the end of the inbox distinguishes its instances. */
+/** Returns the display name of a connection. For a NATS client with a service name, the last token of its inbox subject is added to tell the service's instances apart. */
 function formatConnection(address: string, service: string | undefined): string {
   return service === undefined ? address : `${service} #${address.slice(address.lastIndexOf(".") + 1)}`;
 }

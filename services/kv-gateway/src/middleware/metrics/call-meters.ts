@@ -7,22 +7,22 @@ import { toClientStatus } from "../../call/request-failure";
 import { MessageMeter, type MessageCounters } from "./message-meter";
 import { RequestDurations, requestTypeOf } from "./request-durations";
 
-/** The names of go-grpc-prometheus, which etcd's dashboards and alerts use. */
-const RPC_NAMES = { prefix: "grpc_server", codeLabel: "grpc_code", showsAllCodes: true };
-const NATS_NAMES = { prefix: "quorate_nats", codeLabel: "code", showsAllCodes: false };
+/** The metric names for gRPC calls. They are those of go-grpc-prometheus, which etcd's dashboards and alerts use. */
+const GRPC_METRIC_NAMES = { prefix: "grpc_server", codeLabel: "grpc_code", showsAllCodes: true };
+const NATS_METRIC_NAMES = { prefix: "quorate_nats", codeLabel: "code", showsAllCodes: false };
 
 /**
  * The meters of a gateway, one for each method. HTTP/JSON calls count as gRPC calls, because etcd's JSON
  * gateway makes gRPC calls.
  */
 export class CallMeters {
-  readonly #rpcs = new Map<string, CallMeter>();
-  readonly #durations = new Map<string, RequestDurations>();
-  readonly #bytes: Pick<MessageCounters, "receivedBytes" | "sentBytes">;
+  readonly #metersByRpc = new Map<string, CallMeter>();
+  readonly #durationsByRequestType = new Map<string, RequestDurations>();
+  readonly #byteCounters: Pick<MessageCounters, "receivedBytes" | "sentBytes">;
 
   constructor(private readonly dependencies: CallMeterDependencies) {
     const { registry } = dependencies;
-    this.#bytes = {
+    this.#byteCounters = {
       receivedBytes: registry.counter(
         "etcd_network_client_grpc_received_bytes_total",
         "Bytes of the messages from clients, over gRPC and HTTP/JSON.",
@@ -40,10 +40,10 @@ export class CallMeters {
    * @param name Its full name, such as `etcdserverpb.KV/Range`.
    */
   forRpc(name: string): CallMeter {
-    let meter = this.#rpcs.get(name);
+    let meter = this.#metersByRpc.get(name);
     if (meter === undefined) {
-      meter = new CallMeter(RPC_NAMES, labelsOf(name), this.#dependenciesOf(name));
-      this.#rpcs.set(name, meter);
+      meter = new CallMeter(GRPC_METRIC_NAMES, labelsOf(name), this.#dependenciesOf(name));
+      this.#metersByRpc.set(name, meter);
     }
     return meter;
   }
@@ -57,7 +57,7 @@ export class CallMeters {
     const { registry } = this.dependencies;
     const labels = labelsOf(name);
     return new MessageMeter({
-      ...this.#bytes,
+      ...this.#byteCounters,
       received: registry.counter("grpc_server_msg_received_total", "Messages from clients.", labels),
       sent: registry.counter("grpc_server_msg_sent_total", "Messages to clients.", labels),
     });
@@ -65,22 +65,19 @@ export class CallMeters {
 
   /** Creates the meter of a NATS method. Call it only once for each method. */
   createNatsMeter(service: string, method: string, rpc = ""): CallMeter {
-    return new CallMeter(NATS_NAMES, { service, method }, this.#dependenciesOf(rpc));
+    return new CallMeter(NATS_METRIC_NAMES, { service, method }, this.#dependenciesOf(rpc));
   }
 
-  /**
-   * Returns the dependencies of a method's meter. As in etcd, the durations of a request type are exported
-   * from its first call on.
-   */
+  /** Returns the dependencies for a method's meter. As in etcd, the duration histogram of a request type is registered only when that type is first called. */
   #dependenciesOf(rpc: string): CallMeterDependencies {
     const type = requestTypeOf(rpc);
     if (type === undefined) return this.dependencies;
-    const durations = (): RequestDurations => {
-      if (!this.#durations.has(type))
-        this.#durations.set(type, new RequestDurations().register(this.dependencies.registry, type));
-      return this.#durations.get(type)!;
+    const getDurations = (): RequestDurations => {
+      if (!this.#durationsByRequestType.has(type))
+        this.#durationsByRequestType.set(type, new RequestDurations().register(this.dependencies.registry, type));
+      return this.#durationsByRequestType.get(type)!;
     };
-    return { ...this.dependencies, durations };
+    return { ...this.dependencies, durations: getDurations };
   }
 }
 
@@ -98,10 +95,7 @@ function grpcTypeLabel({ requestStream, responseStream }: RpcSchema): string {
 export interface CallMetricNames {
   readonly prefix: string;
   readonly codeLabel: string;
-  /**
-   * Shows every code with 0 before it occurs, so that `rate()` doesn't miss the first failure. Otherwise only
-   * OK.
-   */
+  /** If true, a counter is exported for every status code from the start, so that Prometheus' `rate()` doesn't miss the first failure. If false, only the counter for OK is. */
   readonly showsAllCodes: boolean;
 }
 
@@ -114,9 +108,9 @@ export interface CallMeterDependencies {
 
 /** Counts the calls of one method: how many started, ended with which code, and how long they took. */
 export class CallMeter {
-  readonly #started: Counter;
-  readonly #seconds: Histogram;
-  readonly #handled: Counter[] = [];
+  readonly #startedCounter: Counter;
+  readonly #latencyHistogram: Histogram;
+  readonly #handledCountersByCode: Counter[] = [];
   #durations: RequestDurations | undefined;
 
   constructor(
@@ -126,8 +120,8 @@ export class CallMeter {
   ) {
     const { registry } = dependencies;
     const { prefix } = names;
-    this.#started = registry.counter(`${prefix}_started_total`, "Calls that began.", labels);
-    this.#seconds = registry.histogram(
+    this.#startedCounter = registry.counter(`${prefix}_started_total`, "Calls that began.", labels);
+    this.#latencyHistogram = registry.histogram(
       `${prefix}_handling_seconds`,
       "Latency of calls: time from the start of a call to its answer.",
       LATENCY_SECONDS,
@@ -139,14 +133,14 @@ export class CallMeter {
 
   /** Counts the start of a call, and returns the start time for {@link end}. */
   start(): Instant {
-    this.#started.value += 1;
+    this.#startedCounter.value += 1;
     return this.dependencies.clock.now();
   }
 
   end(startedAt: Instant, code: number): void {
     try {
       const seconds = (this.dependencies.clock.now() - startedAt) / 1000;
-      this.#seconds.observe(seconds);
+      this.#latencyHistogram.observe(seconds);
       (this.#durations ??= this.dependencies.durations?.())?.observe(seconds, code === GrpcCode.OK);
       this.#handledCounter(code).value += 1;
     } catch (error) {
@@ -154,9 +148,9 @@ export class CallMeter {
     }
   }
 
-  /** Registers the counter of a code when it is first needed. */
+  /** Returns the counter of calls that ended with this status code, and registers it on first use. */
   #handledCounter(code: number): Counter {
-    const existing = this.#handled[code];
+    const existing = this.#handledCountersByCode[code];
     if (existing !== undefined) return existing;
     const { prefix, codeLabel } = this.names;
     const labels = { ...this.labels, [codeLabel]: GO_CODE_NAMES[code] ?? `Code(${code})` };
@@ -165,7 +159,7 @@ export class CallMeter {
       "Calls that ended, by status code.",
       labels,
     );
-    this.#handled[code] = counter;
+    this.#handledCountersByCode[code] = counter;
     return counter;
   }
 }
@@ -174,20 +168,20 @@ export class CallMeter {
 export function metered(method: ApiMethod, meter: CallMeter): ApiMethod {
   return (request, context, done) => {
     const startedAt = meter.start();
-    let open = true;
+    let isRunning = true;
     const end = (code: number): void => {
-      if (open) meter.end(startedAt, code);
-      open = false;
+      if (isRunning) meter.end(startedAt, code);
+      isRunning = false;
     };
-    const pending = method(request, context, (outcome) => {
+    const pendingCall = method(request, context, (outcome) => {
       end(outcome.kind === "ok" ? GrpcCode.OK : toClientStatus(outcome.failure).code);
       done(outcome);
     });
-    if (pending === undefined) return undefined;
+    if (pendingCall === undefined) return undefined;
     return {
       abandon: () => {
         end(GrpcCode.CANCELLED);
-        pending.abandon();
+        pendingCall.abandon();
       },
     };
   };

@@ -48,9 +48,9 @@ export function countedStream(method: StreamMethod, meter: MessageMeter): Stream
         return sink.send(response, followingBytes);
       },
       sendShared: (shared) => {
-        const { remaining: left, takenBytes } = shared;
+        const { remaining: remainingBefore, takenBytes: takenBytesBefore } = shared;
         const canSendMore = sink.sendShared(shared);
-        meter.sent(shared.takenBytes - takenBytes, left - shared.remaining);
+        meter.sent(shared.takenBytes - takenBytesBefore, remainingBefore - shared.remaining);
         return canSendMore;
       },
       pause: () => sink.pause(),

@@ -1,14 +1,14 @@
 import { sumLoads, type Load, type NamedLoad } from "@quorate/inspection";
 
-/** The limit for distinct names, because each name adds several series in Prometheus. */
+/** The maximum number of distinct prefixes, users or services with their own metrics. Each name adds several Prometheus series. */
 export const NAMES_MAX = 100;
-/** A name without requests for this long is evicted. */
+/** A prefix, user or service without requests for this long is removed from the totals. */
 export const UNUSED_SECONDS = 3600;
 
-/** The totals since the start for a limited number of names. All others share the name `(other)`. */
+/** The request totals since the start, by prefix, user or service name. The number of names is limited, and the excess is counted under the name `(other)`. */
 export class NamedTotals {
-  readonly #byName = new Map<string, { readonly load: Load; readonly second: number }>();
-  #other = sumLoads([]);
+  readonly #totalsByName = new Map<string, { readonly load: Load; readonly second: number }>();
+  #otherTotal = sumLoads([]);
 
   /**
    * Adds the load of one second.
@@ -17,28 +17,28 @@ export class NamedTotals {
    * @param total The load of all names, including those that `loads` lacks.
    */
   add(second: number, loads: readonly NamedLoad[], total: Load): void {
-    for (const [name, last] of this.#byName)
-      if (second - last.second > UNUSED_SECONDS) this.#byName.delete(name);
-    const named: Load[] = [];
+    for (const [name, nameTotals] of this.#totalsByName)
+      if (second - nameTotals.second > UNUSED_SECONDS) this.#totalsByName.delete(name);
+    const trackedLoads: Load[] = [];
     for (const load of loads) {
-      const previous = this.#byName.get(load.name)?.load;
-      if (previous === undefined && this.#byName.size >= NAMES_MAX) continue;
-      this.#byName.set(load.name, { load: previous ? sumLoads([previous, load]) : load, second });
-      named.push(load);
+      const previous = this.#totalsByName.get(load.name)?.load;
+      if (previous === undefined && this.#totalsByName.size >= NAMES_MAX) continue;
+      this.#totalsByName.set(load.name, { load: previous ? sumLoads([previous, load]) : load, second });
+      trackedLoads.push(load);
     }
-    const { requests, writes, failedWrites, bytes } = sumLoads(named);
-    this.#other = sumLoads([
-      this.#other,
+    const { requests, writes, failedWrites, bytes } = sumLoads(trackedLoads);
+    this.#otherTotal = sumLoads([
+      this.#otherTotal,
       total,
       { requests: -requests, writes: -writes, failedWrites: -failedWrites, bytes: -bytes },
     ]);
   }
 
   all(): NamedLoad[] {
-    const named = [...this.#byName].map(([name, { load }]) => ({ ...load, name }));
-    // A user may have this name, and Prometheus refuses two series with the same labels.
-    const other = sumLoads([this.#other, ...named.filter(({ name }) => name === OTHER_NAME)]);
-    return [...named.filter(({ name }) => name !== OTHER_NAME), { ...other, name: OTHER_NAME }];
+    const namedLoads = [...this.#totalsByName].map(([name, { load }]) => ({ ...load, name }));
+    // A real user may be named "(other)". Merge that user into the overflow total, because Prometheus refuses two series with the same labels.
+    const otherLoad = sumLoads([this.#otherTotal, ...namedLoads.filter(({ name }) => name === OTHER_NAME)]);
+    return [...namedLoads.filter(({ name }) => name !== OTHER_NAME), { ...otherLoad, name: OTHER_NAME }];
   }
 }
 

@@ -5,22 +5,22 @@ import { prefixLength } from "../../routing/key-prefixes";
 /** The placeholder for a missing prefix or user. */
 export const NO_NAME = "(none)";
 
-/** Names the prefixes of keys: with depth 2, `/registry/pods/` for `/registry/pods/default/web`. */
+/** Returns the prefix of a key as text. For example, with depth 2 the key `/registry/pods/default/web` has the prefix `/registry/pods/`. */
 export class PrefixNames {
-  /** The last prefix is cached, because a comparison costs less than a new string. */
-  #bytes = EMPTY_BYTES;
-  #name = NO_NAME;
+  /** The last prefix. Its text is cached, because comparing the bytes is cheaper than building a new string. */
+  #lastPrefixBytes = EMPTY_BYTES;
+  #lastPrefixName = NO_NAME;
 
   constructor(private readonly depth: number) {}
 
   nameOf(key: Uint8Array): string {
     const length = prefixLength(key, this.depth);
-    let isSame = length === this.#bytes.length;
-    for (let index = 0; isSame && index < length; index += 1) isSame = key[index] === this.#bytes[index];
+    let isSame = length === this.#lastPrefixBytes.length;
+    for (let index = 0; isSame && index < length; index += 1) isSame = key[index] === this.#lastPrefixBytes[index];
     if (!isSame) {
-      this.#bytes = copyBytes(key.subarray(0, length));
-      this.#name = length === 0 ? NO_NAME : keyText(this.#bytes);
+      this.#lastPrefixBytes = copyBytes(key.subarray(0, length));
+      this.#lastPrefixName = length === 0 ? NO_NAME : keyText(this.#lastPrefixBytes);
     }
-    return this.#name;
+    return this.#lastPrefixName;
   }
 }

@@ -2,23 +2,23 @@ import { AGGREGATION_PERIOD_MS, type EventRecord } from "@quorate/inspection";
 import { quotaLimitText } from "@quorate/protocol";
 import type { RequestFailure } from "../../call/request-failure";
 
-/** How many quotas get a sum of their own in one period. Further quotas share one sum. */
+/** The maximum number of quotas whose refusals are counted separately in one period. Refusals by further quotas are counted together. */
 export const SUMMED_QUOTAS_MAX = 10;
 const OTHER_QUOTAS_REASON = "other quotas are exceeded";
 
-interface Sum {
+interface RefusalSum {
   readonly time: number;
   until: number;
   count: number;
   reportedCount: number;
 }
 
-/** Sums up the refusals by each quota, for the timeline. */
+/** Counts the refused requests per quota and period, for the cluster's event timeline. */
 export class RefusalSums {
   #period = 0;
-  #sums = new Map<string, Sum>();
+  #sumsByReason = new Map<string, RefusalSum>();
   /** The final sums of the previous period. */
-  #previousSums: (readonly [reason: string, sum: Sum])[] = [];
+  #previousSums: (readonly [reason: string, sum: RefusalSum])[] = [];
 
   constructor(private readonly wallClock: () => number) {}
 
@@ -29,28 +29,27 @@ export class RefusalSums {
     const now = this.wallClock();
     if (periodOf(now) !== this.#period) {
       this.#period = periodOf(now);
-      this.#previousSums = [...this.#sums];
-      this.#sums = new Map();
+      this.#previousSums = [...this.#sumsByReason];
+      this.#sumsByReason = new Map();
     }
     const reason =
-      this.#sums.has(exactReason) || this.#sums.size < SUMMED_QUOTAS_MAX ? exactReason : OTHER_QUOTAS_REASON;
-    const sum = this.#sums.getOrInsert(reason, { time: now, until: now, count: 0, reportedCount: 0 });
+      this.#sumsByReason.has(exactReason) || this.#sumsByReason.size < SUMMED_QUOTAS_MAX ? exactReason : OTHER_QUOTAS_REASON;
+    const sum = this.#sumsByReason.getOrInsert(reason, { time: now, until: now, count: 0, reportedCount: 0 });
     sum.count += 1;
     sum.until = now;
   }
 
   /**
-   * Returns the sums that have grown, as timeline events. They are returned again until `markReported` is
-   * called.
+   * Returns a timeline event for each refusal count that has grown since it was last reported. The same events are returned again until `markReported` is called.
    *
-   * @param counterId Differs between gateways, and between their starts.
+   * @param counterId Identifies this gateway's share of each count. It differs between gateways and between restarts.
    */
   unreported(counterId: string): { readonly events: EventRecord[]; readonly markReported: () => void } {
-    const grown = [...this.#previousSums, ...this.#sums]
-      .filter(([, { count, reportedCount: toldCount }]) => count > toldCount)
+    const changedSums = [...this.#previousSums, ...this.#sumsByReason]
+      .filter(([, { count, reportedCount }]) => count > reportedCount)
       .map(([reason, sum]) => ({ reason, sum, ...sum }));
     return {
-      events: grown.map(({ reason, time, until, count }) => ({
+      events: changedSums.map(({ reason, time, until, count }) => ({
         id: `refusals/${periodOf(time)}/${reason}`,
         kind: "quota-refusals",
         text: `a request was refused: ${reason}`,
@@ -58,7 +57,7 @@ export class RefusalSums {
         until,
         counts: { [counterId]: count },
       })),
-      markReported: () => grown.forEach(({ sum, count }) => (sum.reportedCount = count)),
+      markReported: () => changedSums.forEach(({ sum, count }) => (sum.reportedCount = count)),
     };
   }
 }

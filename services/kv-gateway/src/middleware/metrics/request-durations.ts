@@ -1,10 +1,7 @@
 import { DISK_SECONDS, Histogram } from "@quorate/base";
 import type { MetricRegistry } from "@quorate/telemetry";
 
-/**
- * etcd's types of requests, by the name of their method. Whether a Txn only reads is known after routing, so
- * `ActivityMeter` times those.
- */
+/** Maps a method name to etcd's request type in the duration metric. Txn is missing: its type depends on whether it only reads, which is known later, so `ActivityMeter` times transactions. */
 const REQUEST_TYPES = new Map([
   ...["Range", "Put", "DeleteRange", "LeaseGrant", "LeaseRevoke", "Alarm"].map(sameNameEntry),
   ...["Authenticate", "AuthEnable", "AuthDisable", "AuthStatus"].map(sameNameEntry),
@@ -17,7 +14,7 @@ const REQUEST_TYPES = new Map([
   ["Compact", "Compaction"],
 ]);
 
-/** The series of one type in `etcd_server_request_duration_seconds`. */
+/** The histograms of one request type in the metric `etcd_server_request_duration_seconds`. */
 export class RequestDurations {
   // etcd uses the same buckets as for disk latencies.
   readonly #succeeded = new Histogram(DISK_SECONDS);

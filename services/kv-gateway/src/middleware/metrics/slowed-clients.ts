@@ -9,7 +9,7 @@ import {
 import { NAMES_MAX, OTHER_NAME, UNUSED_SECONDS } from "./named-totals";
 import { NO_NAME } from "./prefix-names";
 
-type Kind = Slowed["kind"];
+type SlowedKind = Slowed["kind"];
 type SlowedCounts = { -readonly [field in keyof Slowed]: Slowed[field] } & { at: number };
 
 /** Why a request was refused. */
@@ -21,10 +21,10 @@ const NAMES_PER_SECOND_MAX = 1000;
 /** Counts the requests that were delayed or refused, by client, user and prefix, in bounded memory. */
 export class SlowedClients {
   /** The counts of the current second, by kind and name. */
-  readonly #current = new Map<string, SlowedCounts>();
+  readonly #currentSecondCounts = new Map<string, SlowedCounts>();
   #currentSecond = -Infinity;
   /** The completed seconds, the newest first. */
-  #seconds: { readonly at: number; readonly slowed: readonly Slowed[] }[] = [];
+  #completedSeconds: { readonly at: number; readonly slowed: readonly Slowed[] }[] = [];
   readonly #totals = { user: new Map<string, SlowedCounts>(), prefix: new Map<string, SlowedCounts>() };
 
   /**
@@ -33,7 +33,7 @@ export class SlowedClients {
    * @param second A whole second of the clock.
    * @param waitedMs 0 if the request was not delayed.
    */
-  add(second: number, names: Readonly<Record<Kind, string>>, waitedMs: number, refusal?: RefusalCause): void {
+  add(second: number, names: Readonly<Record<SlowedKind, string>>, waitedMs: number, refusal?: RefusalCause): void {
     this.#advanceTo(second);
     const count = (counts: SlowedCounts): void => {
       counts.at = second;
@@ -47,44 +47,44 @@ export class SlowedClients {
     }
   }
 
-  /** Returns the clients, users and prefixes that were slowed most in the ten seconds before `at`. */
-  recent(at: number): Slowed[] {
-    this.#advanceTo(at);
-    const seconds = this.#seconds.filter((second) => at - second.at <= RANKING_WINDOW_SECONDS);
+  /** Returns the clients, users and prefixes with the most delayed or refused requests in the ten seconds before `currentSecond`. */
+  recent(currentSecond: number): Slowed[] {
+    this.#advanceTo(currentSecond);
+    const seconds = this.#completedSeconds.filter((second) => currentSecond - second.at <= RANKING_WINDOW_SECONDS);
     return mostThrottled(seconds.flatMap(({ slowed }) => slowed));
   }
 
-  /** Returns the totals since the start. `(other)` is always there, so that its first increase shows. */
+  /** Returns the totals since the start. The overflow row `(other)` is always included, so that Prometheus sees its first increase. */
   totals(kind: "user" | "prefix"): (Setbacks & { readonly name: string })[] {
     this.#totalOf(kind, OTHER_NAME);
     return [...this.#totals[kind].values()];
   }
 
-  #advanceTo(at: number): void {
-    if (at === this.#currentSecond) return;
-    if (this.#current.size > 0) {
-      const worst = [...this.#current.values()].sort(compareThrottling).slice(0, NAMES_MAX);
-      const slowed = worst.map(({ at: _, ...each }) => ({ ...each, waitedMs: Math.round(each.waitedMs) }));
-      this.#seconds = [{ at: this.#currentSecond, slowed }, ...this.#seconds].slice(
+  #advanceTo(second: number): void {
+    if (second === this.#currentSecond) return;
+    if (this.#currentSecondCounts.size > 0) {
+      const mostSlowed = [...this.#currentSecondCounts.values()].sort(compareThrottling).slice(0, NAMES_MAX);
+      const slowed = mostSlowed.map(({ at: _, ...each }) => ({ ...each, waitedMs: Math.round(each.waitedMs) }));
+      this.#completedSeconds = [{ at: this.#currentSecond, slowed }, ...this.#completedSeconds].slice(
         0,
         RANKING_WINDOW_SECONDS,
       );
-      this.#current.clear();
+      this.#currentSecondCounts.clear();
     }
-    this.#currentSecond = at;
+    this.#currentSecond = second;
     for (const totals of Object.values(this.#totals))
-      for (const [name, last] of totals)
-        if (name !== OTHER_NAME && at - last.at > UNUSED_SECONDS) totals.delete(name);
+      for (const [name, counts] of totals)
+        if (name !== OTHER_NAME && second - counts.at > UNUSED_SECONDS) totals.delete(name);
   }
 
-  #currentCounts(kind: Kind, name: string): SlowedCounts {
+  #currentCounts(kind: SlowedKind, name: string): SlowedCounts {
     const id = `${kind} ${name}`;
-    if (!this.#current.has(id) && this.#current.size >= NAMES_PER_SECOND_MAX)
-      for (const leastSlowed of [...this.#current.values()]
+    if (!this.#currentSecondCounts.has(id) && this.#currentSecondCounts.size >= NAMES_PER_SECOND_MAX)
+      for (const leastSlowed of [...this.#currentSecondCounts.values()]
         .sort(compareThrottling)
         .slice(NAMES_PER_SECOND_MAX / 2))
-        this.#current.delete(`${leastSlowed.kind} ${leastSlowed.name}`);
-    return getOrCreateCounts(this.#current, id, kind, name);
+        this.#currentSecondCounts.delete(`${leastSlowed.kind} ${leastSlowed.name}`);
+    return getOrCreateCounts(this.#currentSecondCounts, id, kind, name);
   }
 
   #totalOf(kind: "user" | "prefix", requestedName: string): SlowedCounts {
@@ -95,10 +95,10 @@ export class SlowedClients {
 }
 
 function getOrCreateCounts(
-  all: Map<string, SlowedCounts>,
+  countsById: Map<string, SlowedCounts>,
   id: string,
-  kind: Kind,
+  kind: SlowedKind,
   name: string,
 ): SlowedCounts {
-  return all.getOrInsertComputed(id, () => ({ kind, name, at: 0, ...sumThrottling([]) }));
+  return countsById.getOrInsertComputed(id, () => ({ kind, name, at: 0, ...sumThrottling([]) }));
 }

@@ -4,10 +4,7 @@ type MutableLoad = { -readonly [field in keyof NamedLoad]: NamedLoad[field] };
 
 const NAMES_MAX = 1000;
 
-/**
- * Counts requests by name in bounded memory. With too many names it forgets the quieter half, so busy names
- * stay exact.
- */
+/** Counts requests by name in bounded memory. When there are too many names, it drops the half with the fewest requests, so the counts of busy names stay exact. */
 export class Tally {
   readonly #byName = new Map<string, MutableLoad>();
 
@@ -33,7 +30,7 @@ export class Tally {
 
   #insert(name: string): MutableLoad {
     if (this.#byName.size >= NAMES_MAX)
-      for (const quiet of this.sorted().slice(NAMES_MAX / 2)) this.#byName.delete(quiet.name);
+      for (const leastBusy of this.sorted().slice(NAMES_MAX / 2)) this.#byName.delete(leastBusy.name);
     const load = { name, requests: 0, writes: 0, failedWrites: 0, bytes: 0 };
     this.#byName.set(name, load);
     return load;

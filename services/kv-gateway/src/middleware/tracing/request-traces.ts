@@ -1,6 +1,4 @@
-// The gateway decides once for each request whether it is sampled, before any check can refuse it. Everything
-// further down only asks whether the call's context has a `trace`. So neither the steps of an unsampled
-// request nor the gateway's own calls begin a trace.
+// The gateway decides once for each request whether it is sampled for tracing, before any check can refuse the request. All later code only checks whether the call's context has a `trace`. So the steps of an unsampled request never start a trace, and neither do the gateway's own calls.
 import type { KeyRange } from "@quorate/mvcc";
 import { batchOperation, decodeBatchRequest, spanNameOf, tryDecode } from "@quorate/protocol";
 import { parseTraceContext, type Tracer } from "@quorate/telemetry";
@@ -13,10 +11,7 @@ import { ServerSpan, type TracedOperation, type TracingOptions } from "./server-
 const SERVER_SPAN_OPTIONS = { kind: "server" } as const;
 const WATCH_OPERATION: TracedOperation = { method: "etcdserverpb.Watch/Watch", name: "watch.create" };
 
-/**
- * Gives each sampled request a span, whatever its protocol. Without tracing, it returns the methods as they
- * are.
- */
+/** Creates a trace span for each sampled request, over any protocol. If tracing is off, its wrappers return the methods unchanged. */
 export class RequestTraces {
   constructor(
     private readonly options: TracingOptions,
@@ -32,22 +27,19 @@ export class RequestTraces {
     if (!this.#isTraced(name)) return method;
     const operation = operationOf(name);
     return (request, context, done) => {
-      const span = this.#start(operation, context);
+      const span = this.#startSpan(operation, context);
       return span === undefined
         ? method(request, context, done)
         : tracedMethod(span, method)(request, context, done);
     };
   }
 
-  /**
-   * The calls of a batch have their own spans and sampling decisions. This adds their spans if the whole
-   * batch is refused.
-   */
+  /** Wraps the batch method with tracing. Each call of a batch normally gets its own span when it runs. If the whole batch is refused, the calls never run, so this wrapper creates their spans. */
   batch(method: ApiMethod): ApiMethod {
     if (!this.tracer.enabled) return method;
     return (request, context, done) =>
       method(request, context, (outcome) => {
-        if (outcome.kind === "failed") this.#batchRefused(request, context, outcome.failure);
+        if (outcome.kind === "failed") this.#traceRefusedBatch(request, context, outcome.failure);
         done(outcome);
       });
   }
@@ -58,7 +50,7 @@ export class RequestTraces {
     const { streams } = DESCRIBED_OPERATIONS[name]!;
     if (streams === "requests") return this.#traceEarlyFailure(operation, method);
     return (context, sink) => {
-      const span = this.#start(operation, context);
+      const span = this.#startSpan(operation, context);
       if (span === undefined) return method(context, sink);
       const stream = method(
         withTrace(span, context),
@@ -84,41 +76,38 @@ export class RequestTraces {
   watcherSpanStarter(context: CallContext): ((range: KeyRange) => CallTrace | undefined) | undefined {
     if (!this.tracer.enabled) return undefined;
     return ({ key }) => {
-      const span = this.#start(WATCH_OPERATION, context);
+      const span = this.#startSpan(WATCH_OPERATION, context);
       span?.describeWatch(key, context.watchable);
       return span;
     };
   }
 
-  /**
-   * Streams of watchers and of renewals last for days, and their requests have spans. A stream gets one if it
-   * fails before any response.
-   */
+  /** Wraps a watch or keep-alive stream with tracing. Such a stream may last for days, so only its individual requests get spans. The stream itself gets a span only if it fails before its first response. */
   #traceEarlyFailure(operation: TracedOperation, method: StreamMethod): StreamMethod {
     return (context, sink) =>
       method(
         context,
-        withEndListener(sink, (failure, isFirst) => {
-          if (failure !== undefined && isFirst) this.#start(operation, context)?.end(failure);
+        withEndListener(sink, (failure, isBeforeFirstResponse) => {
+          if (failure !== undefined && isBeforeFirstResponse) this.#startSpan(operation, context)?.end(failure);
         }),
       );
   }
 
-  #batchRefused(request: Uint8Array, context: CallContext, failure: RequestFailure): void {
+  #traceRefusedBatch(request: Uint8Array, context: CallContext, failure: RequestFailure): void {
     for (const { kind, bytes, traceparent = context.traceparent } of tryDecode(decodeBatchRequest, request) ??
       []) {
-      const span = this.#start(operationOf(batchOperation(kind)), { ...context, traceparent });
+      const span = this.#startSpan(operationOf(batchOperation(kind)), { ...context, traceparent });
       span?.received(bytes);
       span?.end(failure);
     }
   }
 
-  /** Whether a method is traced. Health checks have no description, and get no spans. */
+  /** Whether a method is traced. Health checks are not in `DESCRIBED_OPERATIONS`, and so get no spans. */
   #isTraced(name: string): boolean {
     return this.tracer.enabled && name in DESCRIBED_OPERATIONS;
   }
 
-  #start(operation: TracedOperation, context: CallContext): ServerSpan | undefined {
+  #startSpan(operation: TracedOperation, context: CallContext): ServerSpan | undefined {
     const parent = parseTraceContext(context.traceparent);
     const span = this.tracer.startRequest(operation.name, parent, undefined, SERVER_SPAN_OPTIONS);
     return span && new ServerSpan(span, operation, context, this.options);
@@ -135,7 +124,7 @@ function withTrace(trace: CallTrace, context: CallContext): CallContext {
 
 function tracedMethod(span: ServerSpan, method: ApiMethod): ApiMethod {
   return (request, context, done) => {
-    const pending = method(request, withTrace(span, context), (outcome) => {
+    const pendingCall = method(request, withTrace(span, context), (outcome) => {
       span.endWithOutcome(request, outcome);
       if (outcome.kind !== "failed") return done(outcome);
       done({ ...outcome, failure: { ...outcome.failure, traceparent: span.context } });
@@ -143,33 +132,33 @@ function tracedMethod(span: ServerSpan, method: ApiMethod): ApiMethod {
     const abandon = (): void => {
       span.received(request);
       span.endAsAbandoned();
-      pending?.abandon();
+      pendingCall?.abandon();
     };
-    return pending && { abandon };
+    return pendingCall && { abandon };
   };
 }
 
 /**
- * Wraps a sink so that its end is reported.
+ * Wraps a sink so that a listener is called when the stream ends.
  *
- * @param ended Gets `isFirst` if nothing was sent to the caller before this end.
+ * @param onEnded Its second argument is true if no response was sent before the end.
  */
 function withEndListener(
   sink: StreamSink,
-  ended: (failure: RequestFailure | undefined, isFirst: boolean) => void,
+  onEnded: (failure: RequestFailure | undefined, isBeforeFirstResponse: boolean) => void,
 ): StreamSink {
-  let isFirst = true;
+  let isBeforeFirstResponse = true;
   return {
     send: (response, followingBytes) => {
-      isFirst = false;
+      isBeforeFirstResponse = false;
       return sink.send(response, followingBytes);
     },
     sendShared: (shared) => sink.sendShared(shared),
     pause: () => sink.pause(),
     resume: () => sink.resume(),
     end: (failure) => {
-      ended(failure, isFirst);
-      isFirst = false;
+      onEnded(failure, isBeforeFirstResponse);
+      isBeforeFirstResponse = false;
       sink.end(failure);
     },
   };

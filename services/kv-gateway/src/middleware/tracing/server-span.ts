@@ -26,10 +26,7 @@ export interface TracedOperation {
   readonly name: string;
 }
 
-/**
- * The failures of requests that were refused because decoding them costs too much. Tracing must not decode
- * them either.
- */
+/** The failure codes of requests that were refused because they are too expensive to decode. Tracing must not decode such a request either. */
 const TOO_COSTLY_TO_DECODE: ReadonlySet<FailureCode> = new Set(["too-many-operations", "message-too-large"]);
 
 /**
@@ -51,29 +48,29 @@ export class ServerSpan implements CallTrace {
     this.context = span.context;
     this.name = operation.name;
     this.#isGrpc = client?.protocol === "grpc";
-    this.#set("db.system.name", "quorate");
-    this.#set("db.namespace", options.cluster);
-    this.#set("db.operation.name", operation.name);
-    this.#set("rpc.method", operation.method);
-    this.#set("user.name", caller?.user);
+    this.#setAttribute("db.system.name", "quorate");
+    this.#setAttribute("db.namespace", options.cluster);
+    this.#setAttribute("db.operation.name", operation.name);
+    this.#setAttribute("rpc.method", operation.method);
+    this.#setAttribute("user.name", caller?.user);
     if (client !== undefined) this.#describeClient(client);
   }
 
   identified(user: string): void {
-    this.#set("user.name", user);
+    this.#setAttribute("user.name", user);
   }
 
   received(request: Uint8Array): void {
     if (!this.options.traceKeys) return;
     const { keys, details } = this.#describe(request) ?? {};
-    const isRecipe = findOperation(this.operation.method)?.permission === "recipe";
-    this.#set("quorate.key", isRecipe ? details?.["name"] : keys?.[0]?.key);
+    const isLockOrElection = findOperation(this.operation.method)?.permission === "recipe";
+    this.#setAttribute("quorate.key", isLockOrElection ? details?.["name"] : keys?.[0]?.key);
   }
 
   describeWatch(key: Uint8Array, watchable: WatchableRanges | undefined): void {
     guardTelemetry("tracing", () => {
-      this.#set("user.name", watchable?.user());
-      if (this.options.traceKeys) this.#set("quorate.key", formatAuditedKey(key).text);
+      this.#setAttribute("user.name", watchable?.user());
+      if (this.options.traceKeys) this.#setAttribute("quorate.key", formatAuditedKey(key).text);
     });
   }
 
@@ -81,8 +78,8 @@ export class ServerSpan implements CallTrace {
     if (outcome.kind === "ok" || !TOO_COSTLY_TO_DECODE.has(outcome.failure.code)) this.received(request);
     if (outcome.kind === "failed") return this.end(outcome.failure);
     const { kind, hasHeader } = DESCRIBED_OPERATIONS[this.operation.method]!;
-    // The name in a login that failed may be a password in the wrong field.
-    if (kind === "login") this.#set("user.name", this.#describe(request)?.details?.["name"]);
+    // Record the user name only for a successful login. In a failed login, the name may be a password that was typed into the wrong field.
+    if (kind === "login") this.#setAttribute("user.name", this.#describe(request)?.details?.["name"]);
     this.end(
       undefined,
       hasHeader === true ? guardTelemetry("tracing", () => decodeHeaderRevision(outcome.bytes)) : 0,
@@ -90,9 +87,9 @@ export class ServerSpan implements CallTrace {
   }
 
   end(failure?: RequestFailure, revision?: number): void {
-    this.#set("quorate.revision", revision);
+    this.#setAttribute("quorate.revision", revision);
     if (failure === undefined) return this.#finish("OK");
-    if (failure.unknownOutcome) this.#set("quorate.outcome", "unknown");
+    if (failure.unknownOutcome) this.#setAttribute("quorate.outcome", "unknown");
     const { code } = (this.#isGrpc ? grpcStatusOf : toClientStatus)(failure);
     this.#finish(Object.entries(GrpcCode).find(([, each]) => each === code)?.[0], failure.code);
   }
@@ -103,9 +100,9 @@ export class ServerSpan implements CallTrace {
 
   #finish(status: string | undefined, error?: string): void {
     if (this.#isEnded) return;
-    this.#set("rpc.status_code", status);
+    this.#setAttribute("rpc.status_code", status);
     if (error !== undefined) {
-      this.#set("db.response.status_code", status);
+      this.#setAttribute("db.response.status_code", status);
       this.span.fail(error);
     }
     this.#isEnded = true;
@@ -118,16 +115,16 @@ export class ServerSpan implements CallTrace {
   }
 
   #describeClient({ protocol, address, service }: ClientOrigin): void {
-    this.#set("rpc.system.name", protocol);
-    this.#set("client.service.name", service);
+    this.#setAttribute("rpc.system.name", protocol);
+    this.#setAttribute("client.service.name", service);
     if (protocol === "nats") return; // the broker doesn't reveal addresses
     const [, host, port] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
-    this.#set("client.address", host);
-    this.#set("client.port", Number(port ?? 0));
+    this.#setAttribute("client.address", host);
+    this.#setAttribute("client.port", Number(port ?? 0));
   }
 
   /** Sets an attribute, unless its value is an empty string or 0, which mean that it is unknown. */
-  #set(name: string, value: string | number | undefined): void {
+  #setAttribute(name: string, value: string | number | undefined): void {
     if (value && !this.#isEnded) this.span.setAttribute(name, value);
   }
 }
