@@ -10,25 +10,28 @@ const REPLACEMENT_HINTS: Readonly<Record<string, string>> = {
   defrag: "Members free unused space by themselves.",
   "make-mirror": "`quorate export` and `quorate import` copy keys to another cluster.",
 };
-/** The commands among these that work with Quorate when they are run through etcdctl. */
-const WORK_IN_ETCDCTL: readonly string[] = ["endpoint", "snapshot", "make-mirror"];
+/**
+ * The etcdctl commands that `quorate` lacks, but that work against a Quorate cluster when run through
+ * etcdctl.
+ */
+const COMMANDS_WORKING_VIA_ETCDCTL: readonly string[] = ["endpoint", "snapshot", "make-mirror"];
 
 /**
- * Makes `program` and all its subcommands exit after a usage error, and name the `--help` that applies.
+ * Makes `program` and all its subcommands exit after a usage error, and print which `--help` to read.
  *
- * @param exitCodeOf Takes the code of commander's error.
+ * @param toExitCode Maps commander's error code to the exit code of the process.
  */
 export function explainUsageErrors(
   program: Command,
-  path: string = commandName(),
-  exitCodeOf: (code: string) => number = () => 2,
+  commandPath: string = commandName(),
+  toExitCode: (code: string) => number = () => 2,
 ): void {
   program
-    .exitOverride(({ exitCode, code }) => process.exit(exitCode === 0 ? 0 : exitCodeOf(code)))
+    .exitOverride(({ exitCode, code }) => process.exit(exitCode === 0 ? 0 : toExitCode(code)))
     .configureOutput({ outputError: (text, write) => write(usageErrorText(hideQuotedCredentials(text))) })
-    .showHelpAfterError(`See \`${path} --help\`.`);
+    .showHelpAfterError(`See \`${commandPath} --help\`.`);
   for (const command of program.commands)
-    explainUsageErrors(command, `${path} ${command.name()}`, exitCodeOf);
+    explainUsageErrors(command, `${commandPath} ${command.name()}`, toExitCode);
 }
 
 /**
@@ -36,13 +39,13 @@ export function explainUsageErrors(
  * command.
  */
 export function usageErrorText(text: string): string {
-  const [, first = "", rest = "", suggestion = ""] = /^error: (.)([^\n]*)\n?\(?([^)]*)/.exec(text) ?? [];
-  const sentence = `Error: ${first.toUpperCase()}${rest.replace(/\.$/, "")}.`;
-  const unknown = /^nknown command '([^']+)'/.exec(rest)?.[1] ?? "";
-  const replacementHint = REPLACEMENT_HINTS[unknown]?.replaceAll("`quorate", `\`${commandName()}`);
+  const [, firstLetter = "", restOfMessage = "", suggestion = ""] = /^error: (.)([^\n]*)\n?\(?([^)]*)/.exec(text) ?? [];
+  const sentence = `Error: ${firstLetter.toUpperCase()}${restOfMessage.replace(/\.$/, "")}.`;
+  const unknownCommand = /^nknown command '([^']+)'/.exec(restOfMessage)?.[1] ?? "";
+  const replacementHint = REPLACEMENT_HINTS[unknownCommand]?.replaceAll("`quorate", `\`${commandName()}`);
   if (replacementHint === undefined) return `${[sentence, suggestion.trim()].join(" ").trim()}\n`;
-  const etcdctlHint = WORK_IN_ETCDCTL.includes(unknown)
-    ? ` \`etcdctl ${unknown}\` works with Quorate, too.`
+  const etcdctlHint = COMMANDS_WORKING_VIA_ETCDCTL.includes(unknownCommand)
+    ? ` \`etcdctl ${unknownCommand}\` works with Quorate, too.`
     : "";
   return `${sentence} ${replacementHint}${etcdctlHint}\n`;
 }

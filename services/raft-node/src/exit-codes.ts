@@ -1,11 +1,11 @@
 /**
- * The exit codes of the process, for supervisors and operators. 2 means bad options. The others follow
- * sysexits.h if it has a matching code.
+ * The exit codes of the process, for supervisors and operators. Exit code 2 means bad options. The other
+ * codes follow sysexits.h where it has a matching code.
  */
 export const EXIT = {
   /**
-   * An address to listen on is taken or missing, or the audit log can't be written. At boot, this often
-   * passes by itself.
+   * A listen address is in use or doesn't exist, or the audit log can't be written. While the machine boots,
+   * such a problem is often temporary.
    */
   cannotListen: 64,
   /** No broker answered in time, or a broker refused the login. */
@@ -22,7 +22,8 @@ export const EXIT = {
    */
   dataDirectory: 73,
   /**
-   * The data are corrupt, and the member has fenced itself. It does not start until an operator has acted.
+   * The data are corrupt, and the member has fenced itself (it neither votes nor serves). The member does not
+   * start until an operator has acted.
    */
   fenced: 74,
   /** Another process uses this member's id or directory. */

@@ -30,42 +30,55 @@ import { TIMELINE_FORMAT } from "./timeline/timeline-file";
  * beside their schema.
  */
 export const FORMATS = {
-  /** Rows of `raft/`. The row "identity" holds the format. */
+  /** The format of the Raft log in the directory `raft/`. The row "identity" stores the number. */
   log: LOG_FORMAT,
-  /** Rows of `state/`. The row "format" of `meta` holds the format. */
+  /**
+   * The format of the applied state in the directory `state/`. The row "format" of the column `meta` stores
+   * the number.
+   */
   state: STATE_FORMAT,
   /**
-   * The same row, while an entry is written in steps. After a crash at that time, only a build that can undo
-   * the steps opens the state.
+   * The format of the applied state while a large entry is being written in several steps. After a crash at
+   * that time, only a build that can undo the steps opens the state.
    */
   unfinishedState: UNFINISHED_FORMAT,
   /**
-   * The row "membership" of `meta`. It has this format only while a revision jump is pending, and format 2
-   * otherwise.
+   * The format of the row "membership" in the column `meta`. The row has this format only while a revision
+   * jump is pending, and format 2 otherwise.
    */
   membership: MEMBERSHIP_FORMAT,
-  /** The file `anchor`. Each of its two slots holds its format. */
+  /**
+   * The format of the file `anchor`, which records the term, the vote and the end of the log. Each of the
+   * file's two slots stores the number.
+   */
   anchor: ANCHOR_FORMAT,
-  /** Chunks of a snapshot. The last one holds the format, which is checked before anything is installed. */
+  /**
+   * The format of snapshot chunks. The last chunk carries the number, which is checked before anything is
+   * installed.
+   */
   snapshot: SNAPSHOT_FORMAT,
-  /** Messages between members. Each holds its format. */
+  /** The format of messages between members. Each message carries the number. */
   peers: PEER_FORMAT,
-  /** The file `lifecycle.json`, with the member's identity and its cluster's lineage. */
+  /**
+   * The format of the file `lifecycle.json`, which holds the member's identity and its cluster's lineage (the
+   * clusters that it replaces).
+   */
   lifecycle: RECORD_FORMAT,
   /**
-   * The file `timeline.json`. A build that finds a newer format starts without it, and gets the timeline from
-   * the other members.
+   * The format of the file `timeline.json`. A build that finds a newer format ignores the file, and gets the
+   * timeline from the other members.
    */
   timeline: TIMELINE_FORMAT,
   /**
-   * `prepared/` of a takeover, which `quorate member` writes: the file `prepared.json` holds the format, also
-   * for the rows "loading" of the state beside it. etcd still has these data, so a build converts them again
-   * if it finds another format.
+   * The format of the directory `prepared/`, into which `quorate member` converts etcd's data during a
+   * takeover. The file `prepared.json` stores the number, which also covers the "loading" rows of the
+   * converted state. etcd still has the original data, so a build that finds another format converts them
+   * again.
    */
   prepared: 1,
   /**
-   * The marker that a takeover writes into etcd's `member/snap/db`. Its text stands for the format, so a new
-   * format needs another text.
+   * The format of the marker that a takeover from etcd writes into etcd's `member/snap/db`. The marker has no
+   * format field, so a new format needs a different marker text.
    */
   staleMark: 1,
   /**
@@ -75,23 +88,36 @@ export const FORMATS = {
   keepRevisions: 1,
   /** The files `recovery.json` and `recovered.json`, which `quorate recover` writes. */
   recovery: RECOVERY_FORMAT,
-  /** The file `succession.json`: a recovery intent of `quorate recover` that is not carried out yet. */
+  /**
+   * The format of the file `succession.json`, which holds a recovery that `quorate recover` has requested but
+   * that is not carried out yet.
+   */
   succession: SUCCESSION_FORMAT,
   /**
-   * The file `sources.json`, which says where the backups are, and which ones each target has had (`seen`).
+   * The format of the file `sources.json`, which says where the backups are, and which backups each target
+   * has had.
    */
   sources: SOURCES_FORMAT,
   /** The file `recovery.voters.json`, with the number of voters that a recovered cluster waits for. */
   expectedVoters: VOTERS_FORMAT,
   /**
-   * The file `log-times.json`, with the end of the log at the last starts, and those starts themselves
-   * (`starts`).
+   * The format of the file `log-times.json`, which lists the member's recent starts and where the log ended
+   * at each start.
    */
   logTimes: LOG_TIMES_FORMAT,
-  /** An object of the witness, outside the data directory. One of another format counts as missing. */
+  /**
+   * The format of the witness's tie-breaker object, which is stored outside the data directory. An object of
+   * another format counts as missing.
+   */
   witness: WITNESS_FORMAT,
-  /** A voter's progress note beside that object. One of another format is ignored. */
+  /**
+   * The format of a voter's progress note (its last committed entry) in the witness store. A note of another
+   * format is ignored.
+   */
   witnessNote: NOTE_FORMAT,
-  /** The rules for applying entries. Replicated: see `cluster-version.ts` of the state machine. */
+  /**
+   * The version of the rules for applying entries. The cluster version is replicated through the log: see
+   * `cluster-version.ts` of the state machine.
+   */
   clusterVersion: CLUSTER_VERSION_MAX,
 } as const;

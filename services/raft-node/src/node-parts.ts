@@ -10,7 +10,7 @@ export type ReportHandlers = {
   readonly [Kind in NodeReport["kind"]]?: (report: NodeReport & { readonly kind: Kind }) => void;
 };
 
-/** The lifecycle hooks of one component of a raft-node. All of them run on the main thread. */
+/** The lifecycle hooks of one component of a raft-node. All hooks run on the main thread. */
 export interface NodePart {
   start?(): void;
   /** Called when the member begins to serve clients. */
@@ -31,14 +31,22 @@ type UnhandledKinds<Parts extends readonly NodePart[]> = Exclude<
   KindsHandledBy<Parts[number]>
 >;
 
-/** Lets the compiler name a kind of report for which none of the parts has a handler. */
+/**
+ * A compile-time check that some component handles each kind of report. If a kind has no handler, the type
+ * error names that kind.
+ */
 export type HandlingAllReports<Parts extends readonly NodePart[]> = [UnhandledKinds<Parts>] extends [never]
   ? Parts
   : { readonly unhandled: UnhandledKinds<Parts> };
 
-/** Calls the parts of a raft-node in their order. They stop in the reverse order. */
+/**
+ * Calls the lifecycle hooks of a raft-node's components, in their given order. The components are stopped in
+ * reverse order.
+ */
 export class NodeParts {
-  /** The report handlers, indexed by kind because a report comes with each write. */
+  /**
+   * The report handlers by kind of report. The lookup must be fast, because a report arrives with each write.
+   */
   readonly #handlers = new Map<string, ((report: NodeReport) => void)[]>();
 
   constructor(private readonly parts: readonly NodePart[]) {
@@ -58,7 +66,10 @@ export class NodeParts {
     for (const part of this.parts) part.stopServing?.();
   }
 
-  /** Stops all parts. A request without a response then has an unknown outcome for its sender. */
+  /**
+   * Stops all components. Requests that are still pending get no response, so their senders don't learn the
+   * outcome.
+   */
   stop(): void {
     this.stopServing();
     for (const part of this.parts.toReversed()) part.stop?.();
@@ -73,7 +84,7 @@ export class NodeParts {
   }
 
   report(report: LogWriterReport | ApplierReport): void {
-    if (report.kind === "together") return report.reports.forEach((inner) => this.report(inner));
+    if (report.kind === "together") return report.reports.forEach((innerReport) => this.report(innerReport));
     const handlers = this.#handlers.get(report.kind);
     invariant(handlers !== undefined, "some part waits for each report", { kind: report.kind });
     for (const handle of handlers) handle(report);

@@ -31,25 +31,31 @@ import type {
 import { internalFailure } from "../messages/node-responses";
 
 export interface ApplierOptions extends ReadExecutorOptions, PartEncoderOptions, ApplyMemoryLimits {
-  /** The most bytes that the pool of response buffers keeps. See `MemoryBudget`. */
+  /** The maximum number of bytes that the pool of response buffers keeps. See `MemoryBudget`. */
   readonly responsePoolBytes?: number;
   readonly clusterId: bigint;
   readonly memberId: MemberId;
   readonly background: BackgroundWorkOptions;
   /**
-   * The applied state is synced after this many entries, or bytes of entries. The log may then drop the
-   * entries.
+   * The applied state is synced to disk after `syncEntries` entries, or after `syncBytes` bytes of entries.
+   * The Raft log may then drop these entries.
    */
   readonly syncEntries: number;
   readonly syncBytes: number;
   /**
-   * The scrub reads every row once within this many milliseconds, to detect corruption. `undefined` turns it
-   * off.
+   * The scrub (a background scan for corruption) reads every row once within this many milliseconds.
+   * `undefined` turns the scrub off.
    */
   readonly scrubIntervalMs?: number | undefined;
-  /** See {@link EntryApplierOptions.voidEntry}. */
+  /**
+   * The index of a failing entry whose requests an operator has decided to skip. See {@link
+   * EntryApplierOptions.voidEntry}.
+   */
   readonly voidEntry?: number | undefined;
-  /** See {@link EntryApplierOptions.mayHaveAppliedUpTo}. */
+  /**
+   * Entries up to this index may have been applied before a power loss. See {@link
+   * EntryApplierOptions.mayHaveAppliedUpTo}.
+   */
   readonly mayHaveAppliedUpTo: number;
 }
 
@@ -60,7 +66,7 @@ export interface ApplierDependencies {
   readonly crashDetector: ApplyCrashDetector;
   readonly reports: ActorRef<ApplierReport>;
   readonly clock: Clock;
-  /** Paces background work. It must be the instance that `snapshots` uses. */
+  /** Paces background work. `snapshots` must use the same instance. */
   readonly background: BackgroundPace;
   /** Collects this thread's metrics. Default: meters that nobody reads. */
   readonly meters?: ThreadMeters;
@@ -73,36 +79,36 @@ export interface ApplierDependencies {
 type ReadMessage = Extract<ApplierMessage, { kind: "read" | "lease-list" | "lease-keys" }>;
 
 /**
- * How often the engine is asked for its size on disk. That takes a RocksDB property call, and nothing needs a
- * newer value.
+ * How often the applier asks RocksDB for the database's size on disk. Each query costs a RocksDB property
+ * call, and no caller needs a fresher value.
  */
 const DATABASE_SIZE_EVERY_MS = 1000;
 
 /**
- * Applies committed entries, and answers reads. Each turn writes one batch, or several if its entries cost
- * much. A batch has the changes and the applied index together. Reads that waited for these entries are
- * answered after it.
+ * Applies committed entries, and answers reads. Each run through the mailbox writes one RocksDB batch, or
+ * several if the entries are expensive. A batch holds the entries' changes together with the applied index.
+ * Reads that waited for these entries are answered after the batch is written.
  */
 export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   private readonly dependencies: Required<Omit<ApplierDependencies, "cacheHeadroom">>;
-  readonly #entries: EntryApplier;
-  /** The batch with which `#sync` writes the position. */
+  readonly #entryApplier: EntryApplier;
+  /** The write batch with which `#sync` stores the applied index. */
   #syncBatch: KeyValueBatch<StateColumn>;
   readonly #resultEncoder: ResultEncoder;
-  readonly #parts: PartEncoder;
+  readonly #partEncoder: PartEncoder;
   #pendingApplies: ApplyMessage[] = [];
   #pendingReads: ReadMessage[] = [];
-  readonly #feed: FeedSource;
+  readonly #watchFeed: FeedSource;
   readonly #retainedHistory: RetainedHistory;
-  readonly #background: BackgroundWork;
-  readonly #cache: CacheSizer;
+  readonly #backgroundWork: BackgroundWork;
+  readonly #cacheSizer: CacheSizer;
   readonly #bufferPool: ResponseBufferPool;
   readonly #readExecutor: ReadExecutor;
   readonly #scrub: Scrub | undefined;
   #unsyncedEntries = 0;
   #unsyncedBytes = 0;
   #databaseBytes = 0;
-  #databaseBytesAt = -Infinity;
+  #databaseSizeMeasuredAt = -Infinity;
 
   constructor(
     private readonly options: ApplierOptions,
@@ -117,21 +123,21 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       written = () => undefined,
     } = dependencies;
     this.dependencies = { ...dependencies, meters, written };
-    const applied = (batch: AppliedEntries): void => this.#onBatchApplied(batch);
-    const unsentResponseBytes = (): number => this.#parts.bufferedBytes;
-    this.#entries = new EntryApplier(options, {
+    const onApplied = (batch: AppliedEntries): void => this.#onBatchApplied(batch);
+    const unsentResponseBytes = (): number => this.#partEncoder.bufferedBytes;
+    this.#entryApplier = new EntryApplier(options, {
       ...this.dependencies,
-      onApplied: applied,
+      onApplied,
       unsentResponseBytes,
     });
     this.#syncBatch = state.store.batch();
     const encoder = new ResponseEncoder(options);
-    this.#parts = new PartEncoder(options, { state, reports, clock });
-    this.#resultEncoder = new ResultEncoder(encoder, this.#parts);
+    this.#partEncoder = new PartEncoder(options, { state, reports, clock });
+    this.#resultEncoder = new ResultEncoder(encoder, this.#partEncoder);
     const retainedHistory = new RetainedHistory(clock);
     this.#retainedHistory = retainedHistory;
-    this.#feed = new FeedSource({ state, reports, retainedHistory });
-    this.#background = new BackgroundWork(options.background, {
+    this.#watchFeed = new FeedSource({ state, reports, retainedHistory });
+    this.#backgroundWork = new BackgroundWork(options.background, {
       state,
       reports,
       clock,
@@ -139,9 +145,9 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       meters,
       encoder,
       retainedHistory,
-      responses: this.#parts,
+      responses: this.#partEncoder,
     });
-    this.#cache = new CacheSizer(dependencies);
+    this.#cacheSizer = new CacheSizer(dependencies);
     this.#bufferPool = new ResponseBufferPool({ clock }, options.responsePoolBytes);
     this.#readExecutor = new ReadExecutor(options, {
       state,
@@ -149,7 +155,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       clock,
       encoder: this.#resultEncoder,
       memory: this.#bufferPool,
-      cache: this.#cache,
+      cache: this.#cacheSizer,
     });
     if (options.scrubIntervalMs === undefined) return;
     this.#scrub = new Scrub(
@@ -178,25 +184,25 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
         return;
       case "answer-parts":
         background.recordRequests();
-        return this.#parts.requestParts(message);
+        return this.#partEncoder.requestParts(message);
       case "memory":
         return this.#bufferPool.release(message.memory);
       case "feed":
-        this.#feed.mode = message.mode;
+        this.#watchFeed.mode = message.mode;
         return;
       case "keep-history":
         this.#retainedHistory.neededFrom = message.from;
         return;
       case "history":
         background.recordRequests();
-        this.#feed.enqueueHistoryRequest(message);
+        this.#watchFeed.enqueueHistoryRequest(message);
         return;
       case "maintenance":
-        this.#background.handleQuery(message);
+        this.#backgroundWork.handleQuery(message);
         return;
       case "snapshot-install":
         this.#pendingApplies = []; // the snapshot includes these entries
-        this.#pause();
+        this.#pauseStateUsers();
         return this.dependencies.snapshots.receive(message, () => this.#onSnapshotInstalled());
       case "snapshot-open":
       case "snapshot-close":
@@ -212,15 +218,15 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     }
   }
 
-  /** Called before the state is closed. After this nothing may read or write it. */
+  /** Called before the state database is closed. After this call nothing may read or write the database. */
   [Symbol.dispose](): void {
-    this.#pause();
+    this.#pauseStateUsers();
   }
 
-  #pause(): void {
-    this.#parts.pause();
-    this.#background.pause();
-    this.#cache.pause();
+  #pauseStateUsers(): void {
+    this.#partEncoder.pause();
+    this.#backgroundWork.pause();
+    this.#cacheSizer.pause();
     this.#readExecutor.pause();
     this.#scrub?.pause();
   }
@@ -237,14 +243,14 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
    * opening the state may have taken long.
    */
   #onSnapshotInstalled(): void {
-    this.#entries.stateReplaced();
+    this.#entryApplier.stateReplaced();
     this.#retainedHistory.clear();
     this.#syncBatch = this.dependencies.state.store.batch();
     this.#unsyncedEntries = 0;
     this.#unsyncedBytes = 0;
-    this.#parts.resume();
-    this.#background.resume();
-    this.#cache.resume();
+    this.#partEncoder.resume();
+    this.#backgroundWork.resume();
+    this.#cacheSizer.resume();
     this.#readExecutor.resume();
     this.#scrub?.resume();
     this.dependencies.clock.setTimer(0, () => this.turnEnded());
@@ -253,39 +259,38 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   #apply(): void {
     const messages = this.#pendingApplies;
     this.#pendingApplies = [];
-    this.#entries.apply(messages);
+    this.#entryApplier.apply(messages);
   }
 
   #onBatchApplied({ messages, entries, result, before }: AppliedEntries): void {
     const { reports } = this.dependencies;
     const { stateMachine } = this.dependencies.state;
-    this.#background.onApplied();
+    this.#backgroundWork.onApplied();
     const responses = this.#encodeResponses(messages, entries, result);
     const pendingReports: ApplierReport[] = [];
-    // The responses go first because clients wait for them. Encoding the events for the feed may take a
-    // while.
-    if (responses.length > 0 && this.#feed.hasEvents) reports.tell({ kind: "answers", responses });
+    // Send the responses first, because clients wait for them and encoding the watch events may take a while.
+    if (responses.length > 0 && this.#watchFeed.hasEvents) reports.tell({ kind: "answers", responses });
     else if (responses.length > 0) pendingReports.push({ kind: "answers", responses });
     const traces = guardTelemetry("tracing", () =>
       revisionTraces(messages, result.outcomes, before.revision),
     );
-    pushAll(pendingReports, this.#feed.encodeBatch(before, result, messages.at(-1)!.raftTerm, traces));
+    pushAll(pendingReports, this.#watchFeed.encodeBatch(before, result, messages.at(-1)!.raftTerm, traces));
     const { position, condition } = stateMachine;
     this.#retainedHistory.applied(before.compactRevision, position.compactRevision);
     const { leases, effectHashes } = result;
-    // Raft must learn of each configuration entry, also of a void one.
+    // Raft must learn of each configuration entry, even if the entry was voided (skipped by all members).
     const hasConfigurationEntry = messages.some((message) =>
       message.entries.some(({ type }) => type === "configuration"),
     );
     const membership = hasConfigurationEntry ? stateMachine.membership : result.membership;
     const databaseBytes = this.#sizeOnDisk();
     this.#unsyncedEntries += entries.length;
-    for (const { entries: applied } of messages)
-      for (const { data } of applied) this.#unsyncedBytes += data.length;
+    for (const { entries: messageEntries } of messages)
+      for (const { data } of messageEntries) this.#unsyncedBytes += data.length;
     const { syncEntries, syncBytes } = this.options;
     const isSyncing = this.#unsyncedEntries >= syncEntries || this.#unsyncedBytes >= syncBytes;
-    const state = { position, databaseBytes, condition, leases, effectHashes, isSyncing };
-    const report = { kind: "applied", ...state } as const;
+    const reportFields = { position, databaseBytes, condition, leases, effectHashes, isSyncing };
+    const report = { kind: "applied", ...reportFields } as const;
     pendingReports.push(membership === undefined ? report : { ...report, membership });
     reports.tell(
       pendingReports.length === 1 ? pendingReports[0]! : { kind: "together", reports: pendingReports },
@@ -294,8 +299,8 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   }
 
   /**
-   * Writes the position again with a sync, which makes all earlier batches durable as well. It comes last
-   * because it takes as long as the disk needs.
+   * Writes the applied index again with an fsync, which makes all earlier batches durable as well. This is
+   * the last step after a batch, because it blocks until the disk has finished.
    */
   #sync(): void {
     const { state, reports, clock, meters } = this.dependencies;
@@ -306,13 +311,16 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     this.#unsyncedEntries = 0;
     this.#unsyncedBytes = 0;
     const { index } = state.stateMachine.position;
-    this.#entries.onDurable(index);
+    this.#entryApplier.onDurable(index);
     reports.tell({ kind: "applied-durably", index: index as LogIndex });
   }
 
-  /** Answers one history request per turn, so that entries and reads wait for at most one. */
+  /**
+   * Answers one request for watch history per event loop turn, so that entries and reads wait for at most one
+   * such request.
+   */
   #serveHistoryRequest(): void {
-    if (this.#feed.serveNextHistoryRequest()) this.dependencies.clock.setTimer(0, () => this.turnEnded());
+    if (this.#watchFeed.serveNextHistoryRequest()) this.dependencies.clock.setTimer(0, () => this.turnEnded());
   }
 
   #encodeResponses(
@@ -323,13 +331,13 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     const responses: EntryResponse[] = [];
     let entryOffset = 0;
     for (const message of messages) {
-      const pendingByIndex = new Map(message.awaited.map((pending) => [pending.index, pending]));
+      const pendingResponseByIndex = new Map(message.awaited.map((pending) => [pending.index, pending]));
       for (const entry of message.entries) {
         const { commands } = entries[entryOffset]!;
-        if (commands.some((command) => command.kind === "compact")) this.#background.compact();
-        const pending = pendingByIndex.get(entry.index);
-        if (pending !== undefined) {
-          const context = { answerAs: pending.answerAs, raftTerm: message.raftTerm };
+        if (commands.some((command) => command.kind === "compact")) this.#backgroundWork.compact();
+        const pendingResponse = pendingResponseByIndex.get(entry.index);
+        if (pendingResponse !== undefined) {
+          const context = { answerAs: pendingResponse.answerAs, raftTerm: message.raftTerm };
           responses.push(this.#encodeResponse(context, entry, outcomes[entryOffset]!, costs));
         }
         entryOffset += 1;
@@ -358,13 +366,13 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   }
 
   #serveReads(): void {
-    const applied = this.dependencies.state.stateMachine.position.index;
-    const waiting: ReadMessage[] = [];
+    const appliedIndex = this.dependencies.state.stateMachine.position.index;
+    const waitingReads: ReadMessage[] = [];
     for (const read of this.#pendingReads) {
-      if (read.minIndex > applied) waiting.push(read);
+      if (read.minIndex > appliedIndex) waitingReads.push(read);
       else this.#tryRead(read);
     }
-    this.#pendingReads = waiting;
+    this.#pendingReads = waitingReads;
   }
 
   #read(message: ReadMessage): void {
@@ -375,7 +383,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       case "lease-list":
         return reports.tell({ kind: "lease-list", term: message.term, leases: state.stateMachine.leases() });
       case "lease-keys": {
-        const keys = this.#parts.leaseKeys(message.lease);
+        const keys = this.#partEncoder.leaseKeys(message.lease);
         return reports.tell({ kind: "lease-keys", id: message.id, keys });
       }
       default:
@@ -394,8 +402,8 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
 
   #sizeOnDisk(): number {
     const now = this.dependencies.clock.now();
-    if (now - this.#databaseBytesAt >= DATABASE_SIZE_EVERY_MS) {
-      this.#databaseBytesAt = now;
+    if (now - this.#databaseSizeMeasuredAt >= DATABASE_SIZE_EVERY_MS) {
+      this.#databaseSizeMeasuredAt = now;
       this.#databaseBytes = this.dependencies.state.store.sizeBytes();
     }
     return this.#databaseBytes;

@@ -10,13 +10,13 @@ import * as z from "zod";
  */
 export interface ApplyCrashDetector {
   /**
-   * True if several processes in a row started at the same applied index. Entries are then applied one at a
-   * time, to find the one at fault.
+   * True if several processes in a row started at the same applied index, which suggests a crash loop.
+   * Entries are then applied one at a time, to find the entry at fault.
    */
   readonly isSingleStepping: boolean;
   /**
-   * Must be called before an entry is applied while `isSingleStepping`. Returns whether the entry has crashed
-   * too many processes.
+   * Records that the entry at `index` is about to be applied, and returns whether this entry has already
+   * crashed the process too often. Must be called before each entry while `isSingleStepping` is true.
    */
   crashesProcess(index: number): boolean;
   /** Records that the entry of the last `crashesProcess` call has failed without crashing the process. */
@@ -24,20 +24,27 @@ export interface ApplyCrashDetector {
 }
 
 export const CRASHES_FILE = "applying.json";
-/** After this many starts at the same index, entries are applied one at a time. */
-const STARTS_MAX = 3;
-/** How many processes the same entry may crash before it counts as the cause. */
+/** After this many process starts at the same applied index, entries are applied one at a time. */
+const STARTS_AT_SAME_INDEX_MAX = 3;
+/**
+ * An entry counts as the cause of the crashes once the process has crashed this many times while applying it.
+ */
 const CRASHES_MAX = 2;
-/** After this many entries a process counts as healthy. */
+/**
+ * Once the process has applied this many entries one at a time without crashing, it applies batches again.
+ */
 const SINGLE_STEP_ENTRIES = 1000;
 
 const CRASH_RECORD = z.object({
-  /** The index at which the last process started, and the number of starts there. */
+  /**
+   * `applied` is the applied index at the last process start. `starts` counts the consecutive starts at that
+   * index.
+   */
   applied: z.int(),
   starts: z.int(),
   /**
-   * The last entry that was tried while single-stepping, and the number of processes that had crashed at it
-   * before.
+   * `trying` is the index of the last entry that was tried while single-stepping. `deaths` counts how often
+   * the process had crashed at that entry before.
    */
   trying: z.int(),
   deaths: z.int(),
@@ -48,8 +55,8 @@ const CRASH_RECORD_JSON = { format: 1, schema: CRASH_RECORD };
 const EMPTY_RECORD: CrashRecord = { applied: -1, starts: 0, trying: -1, deaths: 0 };
 
 /**
- * Keeps its record in a file of the data directory. The file needs no sync, because written data outlives the
- * process.
+ * Keeps the crash counts in a file of the data directory. The file needs no fsync, because written data
+ * survives a crash of the process.
  */
 export class FileApplyCrashDetector implements ApplyCrashDetector {
   readonly #path: string;
@@ -60,20 +67,20 @@ export class FileApplyCrashDetector implements ApplyCrashDetector {
   constructor(directory: string, applied: number) {
     this.#path = join(directory, CRASHES_FILE);
     this.#appliedAtStart = applied;
-    const last = tryReadJsonFile(this.#path, CRASH_RECORD_JSON) ?? EMPTY_RECORD;
-    const diedAgain = last.trying === applied + 1;
+    const previousRecord = tryReadJsonFile(this.#path, CRASH_RECORD_JSON) ?? EMPTY_RECORD;
+    const crashedAtNextEntry = previousRecord.trying === applied + 1;
     this.#record = {
       applied,
-      starts: last.applied === applied ? last.starts + 1 : 1,
-      trying: diedAgain ? last.trying : -1,
-      deaths: diedAgain ? last.deaths + 1 : 0,
+      starts: previousRecord.applied === applied ? previousRecord.starts + 1 : 1,
+      trying: crashedAtNextEntry ? previousRecord.trying : -1,
+      deaths: crashedAtNextEntry ? previousRecord.deaths + 1 : 0,
     };
     this.#write();
   }
 
   get isSingleStepping(): boolean {
     const { starts, trying } = this.#record;
-    return starts > STARTS_MAX && trying <= this.#appliedAtStart + SINGLE_STEP_ENTRIES;
+    return starts > STARTS_AT_SAME_INDEX_MAX && trying <= this.#appliedAtStart + SINGLE_STEP_ENTRIES;
   }
 
   crashesProcess(index: number): boolean {

@@ -24,17 +24,17 @@ import {
 } from "../messages/node-responses";
 
 export interface BackgroundWorkOptions {
-  /** The most work in one step, in rows of ordinary size. */
+  /** The maximum work of one background step, measured in rows of ordinary size. */
   readonly stepWork: number;
   /** The pause after a step while the member has clients. */
   readonly stepPauseMs: number;
-  /** Default: a compaction works at full speed. */
+  /** The options for throttling physical compaction. Default: compaction runs at full speed. */
   readonly pace?: CompactionPaceOptions | undefined;
 }
 
 /**
- * A step takes one or two milliseconds. `background-work.bench.ts` measures how much it delays batches of
- * writes.
+ * With these defaults a background step takes one or two milliseconds. `background-work.bench.ts` measures
+ * how much the steps delay batches of writes.
  */
 export const BACKGROUND_WORK_DEFAULTS: BackgroundWorkOptions = { stepWork: 250, stepPauseMs: 4 };
 
@@ -42,9 +42,11 @@ export interface BackgroundWorkDependencies {
   /** Read again at each step, because a snapshot replaces the store and the state machine. */
   readonly state: Pick<AppliedState, "store" | "stateMachine" | "reload" | "queues">;
   readonly encoder: ResponseEncoder;
-  /** The history that is retained for fan-outs, which compaction must not delete yet. Default: none. */
+  /**
+   * The old revisions that watch fan-outs still need, which compaction must not delete yet. Default: none.
+   */
   readonly retainedHistory?: Pick<RetainedHistory, "compactRevision">;
-  /** The large responses that still read history. Default: there are none. */
+  /** The oldest revision that unfinished large responses still read. Default: there are no such responses. */
   readonly responses?: { readonly neededRevision: number };
   readonly reports: ActorRef<CompactionReport | MaintenanceReport | ResponseFailedReport>;
   readonly clock: Clock;
@@ -54,9 +56,9 @@ export interface BackgroundWorkDependencies {
 
 type MaintenanceMessage = Extract<ApplierMessage, { kind: "maintenance" }>;
 
-/** How many hash requests may wait behind the running one. Further ones are refused as overloaded. */
+/** How many hash requests may wait behind the running hash. Further requests are refused as overloaded. */
 const QUEUED_HASHES_MAX = 8;
-/** A step of a paced compaction does this share of a usual step's work. */
+/** A step of a throttled compaction does this fraction of the work of a normal step. */
 const PACED_WORK_FRACTION = 0.25;
 
 interface HashJob {
@@ -76,7 +78,7 @@ interface RunningHash {
 interface CompactionWaiter {
   readonly id: number;
   readonly revision: Revision;
-  /** Ends the wait, even if this member never compacts. */
+  /** The timer that fails the waiting request, in case this member never finishes the compaction. */
   readonly timeout: Timer;
 }
 
@@ -90,28 +92,28 @@ interface CompactionWaiter {
 export class BackgroundWork {
   #isCompacting: boolean;
   /**
-   * True while the compaction is blocked by readers of old revisions. They send no signal when they are done,
-   * so it polls.
+   * True while the compaction is blocked by readers of old revisions. The readers send no signal when they
+   * are done, so the compaction polls.
    */
   #isCompactionBlocked = false;
   readonly #hashQueue: HashJob[] = [];
   #runningHash: RunningHash | undefined;
-  readonly #waiters = new Set<CompactionWaiter>();
-  #nextTurn: { readonly timer: Timer; readonly at: number } | undefined;
-  readonly #pace: CompactionPace | undefined;
-  #isHashTurn = false;
+  readonly #compactionWaiters = new Set<CompactionWaiter>();
+  #scheduledStep: { readonly timer: Timer; readonly at: number } | undefined;
+  readonly #compactionPace: CompactionPace | undefined;
+  #shouldHashNext = false;
   #isPaused = false;
-  readonly #keyCounting: KeyCounter;
-  readonly #usage: UsageQueries;
+  readonly #keyCounter: KeyCounter;
+  readonly #usageQueries: UsageQueries;
 
   constructor(
     private readonly options: BackgroundWorkOptions,
     private readonly dependencies: BackgroundWorkDependencies,
   ) {
-    this.#pace = options.pace && new CompactionPace(options.pace);
-    this.#keyCounting = new KeyCounter(options, dependencies);
+    this.#compactionPace = options.pace && new CompactionPace(options.pace);
+    this.#keyCounter = new KeyCounter(options, dependencies);
     const { state, clock, reports } = dependencies;
-    this.#usage = new UsageQueries({
+    this.#usageQueries = new UsageQueries({
       state,
       clock,
       failed: (error) => reportResponseFailure(reports, "the size of a prefix", error),
@@ -122,13 +124,13 @@ export class BackgroundWork {
 
   /** Called after the store has changed. */
   onApplied(): void {
-    this.#pace?.recordApply(this.dependencies.clock.now());
-    this.#keyCounting.scheduleStep();
+    this.#compactionPace?.recordApply(this.dependencies.clock.now());
+    this.#keyCounter.scheduleStep();
   }
 
   /** Called after a logical compaction of the store. */
   compact(): void {
-    if (!this.#isCompacting) this.#pace?.begin(this.dependencies.clock.now());
+    if (!this.#isCompacting) this.#compactionPace?.begin(this.dependencies.clock.now());
     this.#isCompacting = true;
     this.#schedule();
   }
@@ -136,17 +138,20 @@ export class BackgroundWork {
   /** Called before a snapshot replaces the state. A running hash starts again on the new state. */
   pause(): void {
     this.#isPaused = true;
-    this.#keyCounting.pause();
+    this.#keyCounter.pause();
     if (this.#runningHash === undefined) return;
     this.#runningHash.run[Symbol.dispose]();
     this.#hashQueue.unshift(this.#runningHash.job);
     this.#runningHash = undefined;
   }
 
-  /** Called once a state is open again, the same or another one. */
+  /**
+   * Resumes the work after `pause`, once the state database is open again. A snapshot may have replaced the
+   * database meanwhile.
+   */
   resume(): void {
     this.#isPaused = false;
-    this.#keyCounting.resume();
+    this.#keyCounter.resume();
     this.compact();
     this.#respondToWaiters();
   }
@@ -157,11 +162,11 @@ export class BackgroundWork {
     switch (query.kind) {
       case "compacted": {
         const timeout = this.dependencies.clock.setTimer(timeoutMs, () => {
-          this.#waiters.delete(waiter);
+          this.#compactionWaiters.delete(waiter);
           this.#respond(id, TIMED_OUT_RESULT);
         });
         const waiter: CompactionWaiter = { id, revision: query.revision, timeout };
-        this.#waiters.add(waiter);
+        this.#compactionWaiters.add(waiter);
         this.#respondToWaiters();
         return this.#schedule();
       }
@@ -172,7 +177,7 @@ export class BackgroundWork {
         this.#hashQueue.push({ message: { ...message, query }, deadline });
         return this.#schedule();
       case "usage": {
-        const isAdded = this.#usage.add({
+        const isAdded = this.#usageQueries.add({
           ...query,
           deadline,
           respond: (result) => this.#respond(id, result),
@@ -187,8 +192,8 @@ export class BackgroundWork {
   }
 
   /**
-   * Counts the jobs of each queue. It refuses until all keys are counted, because until then the list of
-   * queue names is incomplete, and one count could read any number of keys.
+   * Counts the jobs of each work queue. The request is refused until the background scan has counted all
+   * keys. Before that, the list of queue names is incomplete, and one count could read any number of keys.
    */
   #countQueues(message: MaintenanceMessage): void {
     const { state, reports } = this.dependencies;
@@ -207,26 +212,26 @@ export class BackgroundWork {
   #schedule(waitMs = 0): void {
     const { clock, background } = this.dependencies;
     const delayMs = Math.max(waitMs, background.pauseMs);
-    const at = clock.now() + delayMs;
-    if (this.#nextTurn !== undefined && this.#nextTurn.at <= at) return;
-    this.#nextTurn?.timer.cancel();
-    this.#nextTurn = { at, timer: background.scheduleStep(() => this.#runTurn(), delayMs) };
+    const dueAt = clock.now() + delayMs;
+    if (this.#scheduledStep !== undefined && this.#scheduledStep.at <= dueAt) return;
+    this.#scheduledStep?.timer.cancel();
+    this.#scheduledStep = { at: dueAt, timer: background.scheduleStep(() => this.#runScheduledStep(), delayMs) };
   }
 
-  #runTurn(): void {
-    this.#nextTurn = undefined;
+  #runScheduledStep(): void {
+    this.#scheduledStep = undefined;
     if (this.#isPaused) return;
     const { stepWork, stepPauseMs } = this.options;
     const waitMs = this.#compactionWaitMs();
     const shouldCompact = this.#isCompacting && (waitMs ?? 0) === 0;
-    if (this.#isHashing && (this.#isHashTurn || !shouldCompact)) this.#tryHashStep();
+    if (this.#isHashing && (this.#shouldHashNext || !shouldCompact)) this.#tryHashStep();
     else if (shouldCompact)
       this.#tryCompactionStep(waitMs === undefined ? stepWork : Math.ceil(stepWork * PACED_WORK_FRACTION));
-    this.#isHashTurn = !this.#isHashTurn;
-    this.#usage.step(stepWork);
-    if (this.#isHashing && !this.#isCompacting && this.#usage.isIdle)
+    this.#shouldHashNext = !this.#shouldHashNext;
+    this.#usageQueries.step(stepWork);
+    if (this.#isHashing && !this.#isCompacting && this.#usageQueries.isIdle)
       this.#schedule(this.dependencies.background.reserveBulkPauseMs());
-    else if (this.#isHashing || !this.#usage.isIdle) this.#schedule();
+    else if (this.#isHashing || !this.#usageQueries.isIdle) this.#schedule();
     else if (this.#isCompacting)
       this.#schedule(Math.max(this.#compactionWaitMs() ?? 0, this.#isCompactionBlocked ? stepPauseMs : 0));
   }
@@ -235,11 +240,14 @@ export class BackgroundWork {
     return this.#runningHash !== undefined || this.#hashQueue.length > 0;
   }
 
-  /** See `CompactionPace.waitMs`. */
+  /**
+   * Returns the delay until the next compaction step, or `undefined` for full speed. See
+   * `CompactionPace.waitMs`.
+   */
   #compactionWaitMs(): number | undefined {
     const { clock, state } = this.dependencies;
-    if (!this.#isCompacting || this.#waiters.size > 0) return undefined;
-    return this.#pace?.waitMs(clock.now(), state.stateMachine.condition);
+    if (!this.#isCompacting || this.#compactionWaiters.size > 0) return undefined;
+    return this.#compactionPace?.waitMs(clock.now(), state.stateMachine.condition);
   }
 
   #tryHashStep(): void {
@@ -252,13 +260,16 @@ export class BackgroundWork {
     }
   }
 
-  /** After an exception compaction stops until the next logical compaction. */
+  /**
+   * Runs one step of physical compaction. If the step throws, physical compaction stops until the next
+   * logical compaction.
+   */
   #tryCompactionStep(work: number): void {
     const { clock } = this.dependencies;
     const startedAt = clock.now();
     try {
       this.#compactionStep(work);
-      this.#pace?.recordStep(startedAt, clock.now());
+      this.#compactionPace?.recordStep(startedAt, clock.now());
     } catch (error) {
       reportResponseFailure(this.dependencies.reports, "a step of compaction", error);
       this.#isCompacting = false;
@@ -267,21 +278,21 @@ export class BackgroundWork {
   }
 
   #compactionStep(work: number): void {
-    const { state, reports, retainedHistory: kept, responses } = this.dependencies;
+    const { state, reports, retainedHistory, responses } = this.dependencies;
     const { stateMachine, store } = state;
-    const before = stateMachine.physicallyCompacted;
+    const compactedBeforeStep = stateMachine.physicallyCompacted;
     const { compactRevision } = stateMachine.position;
-    const upTo = Math.min(
-      kept?.compactRevision ?? compactRevision,
+    const targetRevision = Math.min(
+      retainedHistory?.compactRevision ?? compactRevision,
       responses?.neededRevision ?? Infinity,
     ) as Revision;
-    this.#isCompactionBlocked = before >= upTo && upTo < compactRevision;
+    this.#isCompactionBlocked = compactedBeforeStep >= targetRevision && targetRevision < compactRevision;
     if (this.#isCompactionBlocked) return;
     const batch = store.batch();
-    this.#isCompacting = stateMachine.compactStep(batch, work, upTo) || upTo < compactRevision;
+    this.#isCompacting = stateMachine.compactStep(batch, work, targetRevision) || targetRevision < compactRevision;
     // A client that waits for the compaction must get its response only when the result is durable, as in
     // etcd.
-    const isAwaited = stateMachine.physicallyCompacted > before && this.#waiters.size > 0;
+    const isAwaited = stateMachine.physicallyCompacted > compactedBeforeStep && this.#compactionWaiters.size > 0;
     if (batch.size > 0) {
       batch.write({ sync: isAwaited });
       const { condition, physicallyCompacted: freedRevision } = stateMachine;
@@ -292,9 +303,9 @@ export class BackgroundWork {
 
   #respondToWaiters(): void {
     if (this.#isPaused) return;
-    for (const waiter of this.#waiters) {
+    for (const waiter of this.#compactionWaiters) {
       if (waiter.revision > this.dependencies.state.stateMachine.physicallyCompacted) continue;
-      this.#waiters.delete(waiter);
+      this.#compactionWaiters.delete(waiter);
       waiter.timeout.cancel();
       this.#respond(waiter.id, { ok: true, bytes: EMPTY_BYTES });
     }
@@ -304,9 +315,9 @@ export class BackgroundWork {
     this.#runningHash ??= this.#beginHash(job);
     if (this.#runningHash === undefined) return;
     const { run, encode } = this.#runningHash;
-    const isLate = this.dependencies.clock.now() >= job.deadline;
-    const hash = isLate ? undefined : run.step(this.options.stepWork);
-    if (hash === undefined && !isLate) return;
+    const isPastDeadline = this.dependencies.clock.now() >= job.deadline;
+    const hash = isPastDeadline ? undefined : run.step(this.options.stepWork);
+    if (hash === undefined && !isPastDeadline) return;
     this.#endHash(job, hash === undefined ? TIMED_OUT_RESULT : { ok: true, bytes: encode(hash) });
   }
 
@@ -326,13 +337,13 @@ export class BackgroundWork {
       const run = stateMachine.hash();
       return { run, job, encode: (hash) => encoder.hash({ revision, hash }, raftTerm) };
     }
-    const started =
+    const hashStart =
       query.kind === "hash-kv" ? stateMachine.hashKv(query.revision) : stateMachine.hashState(query.revision);
-    if (!started.ok) {
-      this.#respond(id, { ok: false, failure: failureOf(started.error) });
+    if (!hashStart.ok) {
+      this.#respond(id, { ok: false, failure: failureOf(hashStart.error) });
       return undefined;
     }
-    const { run, upTo, at } = started;
+    const { run, upTo, at } = hashStart;
     const { revision, compactRevision } = at;
     const encode = (hash: number): Uint8Array =>
       encoder.hashKv({ revision, hash, compactRevision, upTo }, raftTerm);

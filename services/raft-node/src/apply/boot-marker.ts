@@ -8,16 +8,16 @@ import { bootId } from "../disk/boot-id";
 const BOOT_JSON = { format: 1, schema: z.object({ boot: z.string(), mayHaveAppliedUpTo: z.int() }) };
 
 /**
- * Returns the index up to which this member may have applied entries that its state doesn't show. The state
- * isn't synced with each write, so written data survives the end of the process but not a power loss.
+ * Returns the index up to which this member may have applied entries that are missing from its state. The
+ * state isn't synced with each write, so the last writes survive a crash of the process but not a power loss.
  *
- * @param logEnd No entry after it can have been applied.
+ * @param lastLogIndex The last index of the Raft log. No later entry can have been applied.
  */
-export function mayHaveAppliedUpTo(directory: string, logEnd: number): number {
+export function mayHaveAppliedUpTo(directory: string, lastLogIndex: number): number {
   const path = join(directory, BOOT_FILE);
-  const boot = bootId() ?? "";
+  const currentBootId = bootId() ?? "";
   const marker = tryReadJsonFile(path, BOOT_JSON);
-  if (boot !== "" && marker?.boot === boot) return marker.mayHaveAppliedUpTo;
-  writeJsonFile(path, BOOT_JSON, { boot, mayHaveAppliedUpTo: logEnd });
-  return logEnd;
+  if (currentBootId !== "" && marker?.boot === currentBootId) return marker.mayHaveAppliedUpTo;
+  writeJsonFile(path, BOOT_JSON, { boot: currentBootId, mayHaveAppliedUpTo: lastLogIndex });
+  return lastLogIndex;
 }

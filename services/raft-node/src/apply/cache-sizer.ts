@@ -58,24 +58,24 @@ export class CacheSizer {
   }
 
   resume(): void {
-    const { clock, cacheHeadroom: cacheRoom } = this.dependencies;
-    if (cacheRoom === undefined) return;
-    this.#setLimit(cacheRoom);
+    const { clock, cacheHeadroom } = this.dependencies;
+    if (cacheHeadroom === undefined) return;
+    this.#setLimit(cacheHeadroom);
     this.#resizeTimer ??= setAlignedInterval(clock, RESIZE_EVERY_MS, () => {
-      this.#setLimit(cacheRoom);
+      this.#setLimit(cacheHeadroom);
       this.trim();
     });
   }
 
   /**
-   * Sets the cache's limit from the free memory. Between the two thresholds the limit doesn't change, so that
-   * short-lived garbage doesn't make the cache evict and reload rows.
+   * Sets the cache's limit from the free memory. While the headroom is between 0 and `freeBytes` the limit
+   * doesn't change, so that short-lived garbage doesn't make the cache evict and reload rows.
    */
-  #setLimit({ bytesMin, freeBytes, headroomBytes: roomBytes }: CacheHeadroom): void {
+  #setLimit({ bytesMin, freeBytes, headroomBytes }: CacheHeadroom): void {
     const { cache } = this.dependencies.state.stateMachine;
     if (cache !== this.#limitedCache) cache.limit = bytesMin;
     this.#limitedCache = cache;
-    const headroom = roomBytes();
+    const headroom = headroomBytes();
     if (headroom > freeBytes) cache.limit = Math.max(bytesMin, cache.bytes + headroom - freeBytes);
     else if (headroom < 0) cache.limit = Math.max(bytesMin, cache.bytes + headroom - freeBytes / 2);
   }

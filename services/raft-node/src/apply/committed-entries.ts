@@ -4,8 +4,9 @@ import { UnsupportedVersionError, type Command, type CommittedEntry } from "@quo
 import { decodeCommandBatch, decodeMembershipEntry } from "@quorate/wire";
 
 /**
- * Decodes an entry for the state machine. An entry that can't be decoded changes nothing. This is the same on
- * every member, because all have the same bytes. Its proposer gets an empty list of results.
+ * Decodes a log entry for the state machine. An entry that can't be decoded has no effect, and its proposer
+ * gets an empty list of results. Every member treats such an entry alike, because all members have the same
+ * bytes.
  *
  * @throws {UnsupportedVersionError} only newer builds know the kind of the entry.
  */
@@ -13,14 +14,14 @@ export function decodeCommittedEntry(entry: Entry): CommittedEntry {
   return { index: entry.index, term: entry.term, commands: decodeCommands(entry) };
 }
 
-/** Returns the entry with the requests at the positions in `voided` replaced by no-ops. */
-export function withVoided(entry: CommittedEntry, voided: ReadonlySet<number>): CommittedEntry {
-  if (voided.size === 0) return entry;
+/** Returns the entry with the requests at the positions in `voidedPositions` replaced by no-ops. */
+export function withVoided(entry: CommittedEntry, voidedPositions: ReadonlySet<number>): CommittedEntry {
+  if (voidedPositions.size === 0) return entry;
   const { index, commands } = entry;
   return {
     ...entry,
     commands: commands.map((command, position) =>
-      voided.has(position) ? { kind: "voided", request: { index } } : command,
+      voidedPositions.has(position) ? { kind: "voided", request: { index } } : command,
     ),
   };
 }

@@ -9,24 +9,27 @@
 import type { StoreCondition } from "@quorate/state-machine";
 
 export interface CompactionPaceOptions {
-  /** May be `Infinity`. */
+  /** The storage quota in bytes. `Infinity` means no quota. */
   readonly quotaBytes: number;
-  /** A number from 0 to 1 that differs between members. It sets this member's delay within `SPREAD_MS`. */
+  /** A number from 0 to 1 that differs between members. It sets this member's delay within `START_SPREAD_MS`. */
   readonly phase: number;
 }
 
 /** The members' start times for a compaction are spread over this many milliseconds. */
-const SPREAD_MS = 5000;
+const START_SPREAD_MS = 5000;
 /** The pause after a step is this multiple of the step's duration. */
 const PAUSE_FACTOR = 15;
-/** After this time the rest is deleted at full speed, so that a member never falls behind for good. */
-const PACED_MS_MAX = 60_000;
+/**
+ * After this time a throttled compaction deletes its remaining rows at full speed, so that a member never
+ * falls behind permanently.
+ */
+const THROTTLED_DURATION_MS_MAX = 60_000;
 /** A member that has applied nothing for this long is idle, and compacts at full speed. */
 const IDLE_MS = 500;
 /**
  * Above this fraction of the quota, compaction runs at full speed: freeing space matters more than latency.
  */
-const PACED_QUOTA_MAX = 0.5;
+const FULL_SPEED_QUOTA_FRACTION = 0.5;
 
 /**
  * Paces the physical compaction, as `CompactionPaceOptions` describes. All times are monotonic milliseconds.
@@ -43,12 +46,12 @@ export class CompactionPace {
   }
 
   /**
-   * Starts the pacing of a new compaction. It isn't called while an earlier compaction is unfinished: the new
-   * one then continues on that one's schedule.
+   * Starts the pacing of a new compaction. This method isn't called while an earlier compaction is
+   * unfinished: the new compaction then continues on the earlier schedule.
    */
   begin(now: number): void {
     this.#startedAt = now;
-    this.#nextStepAt = now + this.options.phase * SPREAD_MS;
+    this.#nextStepAt = now + this.options.phase * START_SPREAD_MS;
   }
 
   recordStep(startedAt: number, now: number): void {
@@ -56,15 +59,15 @@ export class CompactionPace {
   }
 
   /**
-   * Returns the time until the next step, or until this is to be asked again. `undefined`: work at full
-   * speed.
+   * Returns how long to wait before the next compaction step, or before calling this method again. Returns
+   * `undefined` if the compaction should run at full speed.
    */
   waitMs(now: number, { storedBytes, alarms, reliefRevision }: StoreCondition): number | undefined {
     const needsSpace =
-      storedBytes > PACED_QUOTA_MAX * this.options.quotaBytes ||
+      storedBytes > FULL_SPEED_QUOTA_FRACTION * this.options.quotaBytes ||
       alarms.length > 0 ||
       reliefRevision !== undefined;
-    const fullSpeedAt = Math.min(this.#startedAt + PACED_MS_MAX, this.#appliedAt + IDLE_MS);
+    const fullSpeedAt = Math.min(this.#startedAt + THROTTLED_DURATION_MS_MAX, this.#appliedAt + IDLE_MS);
     if (needsSpace || now >= fullSpeedAt) return undefined;
     return Math.max(0, Math.min(this.#nextStepAt, fullSpeedAt) - now);
   }

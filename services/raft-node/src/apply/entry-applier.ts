@@ -62,8 +62,8 @@ export interface ApplyMemoryLimits {
 export interface EntryApplierOptions extends ApplyMemoryLimits {
   readonly memberId: MemberId;
   /**
-   * The index of an entry whose failing requests an operator has decided to void, on behalf of members that
-   * are down.
+   * The index of a failing entry whose requests an operator has decided to void (skip on all members). The
+   * operator's decision stands in for the reports of members that are down.
    */
   readonly voidEntry?: number | undefined;
   /**
@@ -79,19 +79,20 @@ export interface EntryApplierDependencies {
   readonly crashDetector: ApplyCrashDetector;
   readonly reports: ActorRef<ApplyFailureReport>;
   readonly onApplied: (applied: AppliedEntries) => void;
-  /** Returns the bytes that responses which are not sent yet keep in memory. See `ApplyOptions`. */
+  /** Returns how many bytes of memory the unsent responses occupy. See `ApplyOptions`. */
   readonly unsentResponseBytes: () => number;
   readonly clock: Clock;
   readonly meters: ThreadMeters;
   /**
-   * Called after each step, and between the batches of one turn. No timer can run meanwhile, so the callback
-   * must trigger garbage collection if it is needed.
+   * Called after each partial write of a large entry, and between consecutive batches. No timer can run
+   * during that work, so the callback must trigger garbage collection if needed.
    */
   readonly written?: () => void;
 }
 
 /**
- * What the log has decided about a failing entry: the positions of the requests that all members leave out.
+ * The decision in the Raft log about an entry that fails to apply: the positions of the requests that all
+ * members skip.
  */
 interface VoidDecision {
   readonly index: number;
@@ -99,7 +100,7 @@ interface VoidDecision {
 }
 
 /**
- * Entries that failed when they were applied together. None of their changes remain in the store or in
+ * Entries that failed when they were applied as one batch. None of their changes remain in the store or in
  * memory.
  */
 interface BatchFailure {
@@ -108,21 +109,24 @@ interface BatchFailure {
 }
 
 /**
- * The cost at which a batch ends, which is some tens of milliseconds of work. Cost counts rows and bytes
- * touched, because a small entry can read and delete a lot.
+ * The maximum cost of one apply batch, which is some tens of milliseconds of work. The cost counts the rows
+ * and bytes touched, because a small entry can read and delete a lot.
  */
 export const BATCH_COST_MAX = { rows: 10_000, bytes: 16 * 1024 * 1024 } as const;
 
-const NOTHING_DECIDED: VoidDecision = { index: 0, voided: new Set() };
+const NO_VOID_DECISION: VoidDecision = { index: 0, voided: new Set() };
 
-/** Applies committed entries in batches, or holds this member at an entry that fails. */
+/** Applies committed entries in batches. If an entry fails, this member stops applying at that entry. */
 export class EntryApplier {
   #batch: KeyValueBatch<StateColumn>;
   readonly #steps: ApplySteps;
   #holdMarker: HoldMarker | undefined;
   #heldEntry: HeldEntry | undefined;
-  /** The decision of the log on the entry that is applied next. */
-  #decision: VoidDecision | undefined;
+  /**
+   * Which failing requests of the next entry all members skip, once the reports in the Raft log have decided
+   * that.
+   */
+  #voidDecision: VoidDecision | undefined;
 
   constructor(
     private readonly options: EntryApplierOptions,
@@ -142,20 +146,20 @@ export class EntryApplier {
 
   apply(messages: readonly ApplyMessage[]): void {
     if (this.#heldEntry !== undefined) return this.#readAhead(messages);
-    const toApply = this.#decision === undefined ? messages : this.#withoutReadAhead(messages);
-    if (toApply.length === 0) return;
-    const last = toApply.at(-1)!.entries.at(-1)!.index;
-    const isMarkerAhead = this.#holdMarker !== undefined && this.#holdMarker.index > this.#appliedIndex;
+    const messagesToApply = this.#voidDecision === undefined ? messages : this.#skipUntilRedelivered(messages);
+    if (messagesToApply.length === 0) return;
+    const lastIndex = messagesToApply.at(-1)!.entries.at(-1)!.index;
+    const isHeldEntryUnapplied = this.#holdMarker !== undefined && this.#holdMarker.index > this.#appliedIndex;
     const needsSingleSteps =
-      this.dependencies.crashDetector.isSingleStepping || (isMarkerAhead && this.#holdMarker!.index <= last);
-    if (needsSingleSteps) return this.#applyOneByOne(toApply.flatMap(splitByEntry), undefined);
-    const failure = this.#tryApplyAll(toApply);
+      this.dependencies.crashDetector.isSingleStepping || (isHeldEntryUnapplied && this.#holdMarker!.index <= lastIndex);
+    if (needsSingleSteps) return this.#applyOneByOne(messagesToApply.flatMap(splitByEntry), undefined);
+    const failure = this.#tryApplyAll(messagesToApply);
     if (failure !== undefined) this.#applyOneByOne(failure.messages.flatMap(splitByEntry), failure.error);
   }
 
   /**
-   * Called when everything up to `index` survives a power loss, and so is never applied again. Removes a hold
-   * marker in that range.
+   * Called when all entries up to `index` are durable, and so are never applied again. Removes the hold
+   * marker (the record of an entry that failed to apply) if it names one of these entries.
    */
   onDurable(index: number): void {
     if (this.#holdMarker === undefined || this.#holdMarker.index > index) return;
@@ -167,7 +171,7 @@ export class EntryApplier {
   stateReplaced(): void {
     this.#batch = this.dependencies.state.store.batch();
     this.#heldEntry = undefined;
-    this.#decision = undefined;
+    this.#voidDecision = undefined;
     this.onDurable(this.#appliedIndex);
   }
 
@@ -176,21 +180,21 @@ export class EntryApplier {
   }
 
   /**
-   * Applies the entries one at a time, and holds this member at the first one that fails.
+   * Applies the entries one at a time, and stops applying at the first entry that fails.
    *
    * @param batchError The error with which the entries failed together.
    */
   #applyOneByOne(messages: readonly ApplyMessage[], batchError: Error | undefined): void {
     for (const [position, message] of messages.entries()) {
       const { index } = message.entries[0]!;
-      // After this member's report the others may have voided the entry. So the log must decide before this
-      // member tries it again.
-      const isReported = this.#holdMarker?.index === index && this.#decision?.index !== index;
-      const error = isReported
+      // Once this member has reported that the entry fails, the other members may have voided (skipped) its
+      // requests. So this member must read the decision from the log before it tries the entry again.
+      const awaitsVoidDecision = this.#holdMarker?.index === index && this.#voidDecision?.index !== index;
+      const error = awaitsVoidDecision
         ? undefined
         : (this.#checkCrashLoop(message) ?? this.#tryApplyAll([message])?.error);
-      if (!isReported && error === undefined) continue;
-      this.#hold(message, error);
+      if (!awaitsVoidDecision && error === undefined) continue;
+      this.#stopAtFailedEntry(message, error);
       return this.#readAhead(messages.slice(position));
     }
     const { index } = messages[0]!.entries[0]!;
@@ -203,14 +207,14 @@ export class EntryApplier {
    * only after some of its requests were voided.
    */
   #checkCrashLoop(message: ApplyMessage): CrashingEntryError | undefined {
-    const { crashDetector: crashes } = this.dependencies;
+    const { crashDetector } = this.dependencies;
     const { index, commands } = this.#decodeEntry(message.entries[0]!);
-    if (!crashes.isSingleStepping || commands.length === 0 || commands.some(({ kind }) => kind === "voided"))
+    if (!crashDetector.isSingleStepping || commands.length === 0 || commands.some(({ kind }) => kind === "voided"))
       return undefined;
-    return crashes.crashesProcess(index) ? new CrashingEntryError(index) : undefined;
+    return crashDetector.crashesProcess(index) ? new CrashingEntryError(index) : undefined;
   }
 
-  /** Applies the entries in as many batches as their cost needs, up to the first batch that fails. */
+  /** Applies the entries, split into batches of limited cost. Stops at the first batch that fails. */
   #tryApplyAll(allMessages: readonly ApplyMessage[]): BatchFailure | undefined {
     const { state, clock } = this.dependencies;
     const first = allMessages[0]!.entries[0]!.index;
@@ -219,39 +223,39 @@ export class EntryApplier {
       first,
     });
     const awaitedIndexes = new Set<number>();
-    let leavesUnread = false;
+    let defersLargeResponses = false;
     for (const message of allMessages)
-      for (const pending of message.awaited) {
-        awaitedIndexes.add(pending.index);
-        leavesUnread ||= pending.leavesUnread === true;
+      for (const pendingResponse of message.awaited) {
+        awaitedIndexes.add(pendingResponse.index);
+        defersLargeResponses ||= pendingResponse.leavesUnread === true;
       }
-    let decoded: CommittedEntry[] | undefined;
-    for (let remaining = allMessages; ;) {
-      const { position: before } = state.stateMachine;
+    let decodedEntries: CommittedEntry[] | undefined;
+    for (let remainingMessages = allMessages; ;) {
+      const { position: positionBefore } = state.stateMachine;
       const startedAt = clock.now();
       let result: ApplyResult;
       try {
-        decoded ??= this.#decode(allMessages);
-        result = state.stateMachine.apply(decoded, this.#batch, {
+        decodedEntries ??= this.#decode(allMessages);
+        result = state.stateMachine.apply(decodedEntries, this.#batch, {
           costMax: BATCH_COST_MAX,
           awaitedIndexes,
           responseBytesMax: this.options.applyResponseBytes,
-          unsentResponseBytes: leavesUnread ? Infinity : this.dependencies.unsentResponseBytes(),
+          unsentResponseBytes: defersLargeResponses ? Infinity : this.dependencies.unsentResponseBytes(),
           steps: this.#steps,
         });
       } catch (error) {
         if (!isRequestFault(error)) throw error;
         this.#batch.clear();
         state.reload();
-        return { error: asError(error), messages: remaining };
+        return { error: asError(error), messages: remainingMessages };
       }
-      if (result.outcomes.length === decoded.length)
-        return void this.#write({ messages: remaining, entries: decoded, result, before }, startedAt);
-      const entries = decoded.slice(0, result.outcomes.length);
-      const [messages, later] = splitAfter(remaining, entries.length);
-      this.#write({ messages, entries, result, before }, startedAt);
-      decoded = decoded.slice(entries.length);
-      remaining = later;
+      if (result.outcomes.length === decodedEntries.length)
+        return void this.#write({ messages: remainingMessages, entries: decodedEntries, result, before: positionBefore }, startedAt);
+      const entries = decodedEntries.slice(0, result.outcomes.length);
+      const [messages, laterMessages] = splitAfter(remainingMessages, entries.length);
+      this.#write({ messages, entries, result, before: positionBefore }, startedAt);
+      decodedEntries = decodedEntries.slice(entries.length);
+      remainingMessages = laterMessages;
       this.dependencies.written?.();
     }
   }
@@ -263,10 +267,11 @@ export class EntryApplier {
   }
 
   #write(batch: AppliedEntries, startedAt: number): void {
-    const { state, onApplied: applied, clock, meters } = this.dependencies;
+    const { state, onApplied, clock, meters } = this.dependencies;
     const { entries, result } = batch;
-    // Other members may rely on the report that this member hasn't applied the entry. Now it has, and it must
-    // not forget that, so the write is synced.
+    // This member may have reported earlier that it couldn't apply one of these entries, and other members
+    // may rely on that report. A power loss must not undo the fact that the entry is applied now, so such a
+    // write is synced.
     const includesHeldEntry =
       this.#holdMarker !== undefined && entries.some(({ index }) => index === this.#holdMarker!.index);
     const appliedAt = clock.now();
@@ -277,62 +282,63 @@ export class EntryApplier {
       meters.applied(entries, result, state.stateMachine, writtenAt - startedAt),
     );
     this.#reportVoided(entries);
-    applied(batch);
+    onApplied(batch);
   }
 
   #decodeEntry(entry: ApplyMessage["entries"][number]): CommittedEntry {
     const committed = decodeCommittedEntry(entry);
-    const { index, voided } = this.#decision ?? NOTHING_DECIDED;
+    const { index, voided } = this.#voidDecision ?? NO_VOID_DECISION;
     return index === entry.index ? withVoided(committed, voided) : committed;
   }
 
   #reportVoided(entries: readonly CommittedEntry[]): void {
-    if (this.#decision === undefined) return;
-    const { index, voided } = this.#decision;
+    if (this.#voidDecision === undefined) return;
+    const { index, voided } = this.#voidDecision;
     if (!entries.some((entry) => entry.index === index)) return;
-    this.#decision = undefined;
+    this.#voidDecision = undefined;
     if (voided.size > 0)
       this.dependencies.reports.tell({ kind: "requests-voided", index, count: voided.size });
   }
 
-  #hold(message: ApplyMessage, error: Error | undefined): void {
-    const { state, holdMarkers: marks, crashDetector: crashes, reports } = this.dependencies;
+  #stopAtFailedEntry(message: ApplyMessage, error: Error | undefined): void {
+    const { state, holdMarkers, crashDetector, reports } = this.dependencies;
     const entry = this.#decodeEntry(message.entries[0]!);
-    if (!(error instanceof CrashingEntryError)) crashes.recordSurvival();
-    const failing = error === undefined ? [] : positionsToBlame(state, entry, error);
+    if (!(error instanceof CrashingEntryError)) crashDetector.recordSurvival();
+    const failingPositions = error === undefined ? [] : positionsToBlame(state, entry, error);
     const { index } = entry;
     const { memberId, mayHaveAppliedUpTo } = this.options;
-    const last = this.#holdMarker?.index === index ? this.#holdMarker : undefined;
-    const mayHaveApplied = last?.mayHaveApplied ?? index <= mayHaveAppliedUpTo;
-    this.#holdMarker = { index, attempt: (last?.attempt ?? 0) + 1, mayHaveApplied };
-    marks.write(this.#holdMarker);
+    const previousMarker = this.#holdMarker?.index === index ? this.#holdMarker : undefined;
+    const mayHaveApplied = previousMarker?.mayHaveApplied ?? index <= mayHaveAppliedUpTo;
+    this.#holdMarker = { index, attempt: (previousMarker?.attempt ?? 0) + 1, mayHaveApplied };
+    holdMarkers.write(this.#holdMarker);
     const { configuration } = state.stateMachine.membership;
-    this.#heldEntry = new HeldEntry({ ...this.#holdMarker, memberId, failing }, membersOf(configuration));
-    this.#decision = undefined;
+    this.#heldEntry = new HeldEntry({ ...this.#holdMarker, memberId, failing: failingPositions }, membersOf(configuration));
+    this.#voidDecision = undefined;
     if (error !== undefined)
       reports.tell({
         kind: "apply-failed",
         index,
         why: error.message,
-        requests: describeRequests(entry, failing),
+        requests: describeRequests(entry, failingPositions),
       });
   }
 
   /**
-   * While an entry is held, it and the entries after it are only read. Raft hands them over again when the
-   * entry can be applied.
+   * While this member is stopped at a failed entry, it reads that entry and the later entries without
+   * applying them, to find the decision about the failure. Raft delivers the entries again once applying can
+   * resume.
    */
   #readAhead(messages: readonly ApplyMessage[]): void {
-    const held = this.#heldEntry!;
-    for (const { entries } of messages) for (const entry of entries) held.read(decodeCommittedEntry(entry));
-    const { decision } = held;
-    if (decision === undefined) return this.#reportHeld();
+    const heldEntry = this.#heldEntry!;
+    for (const { entries } of messages) for (const entry of entries) heldEntry.read(decodeCommittedEntry(entry));
+    const { decision } = heldEntry;
+    if (decision === undefined) return this.#reportHeldEntry();
     this.#heldEntry = undefined;
-    this.#decision = { index: held.report.index, voided: decision };
+    this.#voidDecision = { index: heldEntry.report.index, voided: decision };
     this.dependencies.reports.tell({ kind: "apply-resumed" });
   }
 
-  #reportHeld(): void {
+  #reportHeldEntry(): void {
     const { report, isReported, readAhead } = this.#heldEntry!;
     const { index } = report;
     let reportToPropose: typeof report | undefined;
@@ -342,15 +348,18 @@ export class EntryApplier {
     this.dependencies.reports.tell({ kind: "apply-held", index, report: reportToPropose, ...readAhead });
   }
 
-  /** Skips the entries that were handed over before this member resumed. Raft hands them over again. */
-  #withoutReadAhead(messages: readonly ApplyMessage[]): readonly ApplyMessage[] {
-    const { index } = this.#decision!;
+  /**
+   * Skips the entries that Raft delivered while this member was stopped at a failed entry. Raft delivers them
+   * again.
+   */
+  #skipUntilRedelivered(messages: readonly ApplyMessage[]): readonly ApplyMessage[] {
+    const { index } = this.#voidDecision!;
     const firstRedelivered = messages.findIndex(({ entries }) => entries[0]!.index <= index);
     return firstRedelivered === -1 ? [] : messages.slice(firstRedelivered);
   }
 }
 
-/** An entry has crashed several processes in a row. */
+/** Applying an entry has crashed the process several times in a row. */
 class CrashingEntryError extends Error {
   override readonly name = "CrashingEntryError";
 
@@ -360,8 +369,8 @@ class CrashingEntryError extends Error {
 }
 
 /**
- * Returns the positions of the requests to blame. For an entry that crashes the process that is all of them,
- * because the search for the right one would crash this process too.
+ * Returns the positions of the requests that make the entry fail. If the entry crashes the process, all its
+ * requests are blamed, because searching for the faulty request would crash this process too.
  */
 function positionsToBlame(state: AppliedState, entry: CommittedEntry, error: Error): readonly number[] {
   return error instanceof CrashingEntryError
@@ -399,11 +408,11 @@ function splitAfter(messages: readonly ApplyMessage[], count: number): [ApplyMes
 }
 
 /** Splits a message into one for each entry. */
-function splitByEntry({ raftTerm, entries, awaited: responded, kind }: ApplyMessage): ApplyMessage[] {
+function splitByEntry({ raftTerm, entries, awaited, kind }: ApplyMessage): ApplyMessage[] {
   return entries.map((entry) => ({
     kind,
     raftTerm,
     entries: [entry],
-    awaited: responded.filter(({ index }) => index === entry.index),
+    awaited: awaited.filter(({ index }) => index === entry.index),
   }));
 }

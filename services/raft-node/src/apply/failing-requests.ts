@@ -6,36 +6,38 @@ import { isRequestFault } from "../disk/corruption";
 import type { FailingRequest } from "../messages/applier-messages";
 
 /**
- * An entry with more failing requests than this is voided as a whole, because each one costs several trials.
+ * If an entry has more failing requests than this, all its requests are voided (skipped). Finding each
+ * failing request costs several dry runs.
  */
-const FAILING_MAX = 16;
+const FAILING_REQUESTS_MAX = 16;
 
 /**
- * Finds the failing requests of an entry, by trials that write nothing. It searches from the front, because a
- * request may fail only because of an earlier one.
+ * Finds the failing requests of an entry, by dry runs that write nothing. The search starts at the first
+ * request, because a request may fail only because of an earlier request.
  *
- * @returns Their positions. All positions, if the entry can't be applied with fewer void requests.
+ * @returns The positions of the failing requests, or all positions if skipping fewer requests doesn't help.
  * @throws The entry fails even without any request, so no request is to blame.
  */
 export function findFailingRequests(state: AppliedState, entry: CommittedEntry): readonly number[] {
   const { length } = entry.commands;
   const allPositions = Array.from({ length }, (_, position) => position);
-  const voided = new Set<number>();
-  while (voided.size < FAILING_MAX) {
-    const failing = firstFailing(state, withVoided(entry, voided));
-    if (failing === undefined) return [...voided];
-    if (voided.has(failing)) break; // it fails although it is void
-    voided.add(failing);
+  const voidedPositions = new Set<number>();
+  while (voidedPositions.size < FAILING_REQUESTS_MAX) {
+    const failingPosition = findFirstFailingPosition(state, withVoided(entry, voidedPositions));
+    if (failingPosition === undefined) return [...voidedPositions];
+    if (voidedPositions.has(failingPosition)) break; // the request fails even as a no-op
+    voidedPositions.add(failingPosition);
   }
   dryRun(state, withVoided(entry, new Set(allPositions)));
   return allPositions;
 }
 
 /**
- * Returns the last position of the shortest prefix that fails. `undefined` if the whole entry can be applied.
+ * Finds the first failing request by binary search over prefixes of the entry's requests. Returns its
+ * position, or `undefined` if the whole entry can be applied.
  */
-function firstFailing(state: AppliedState, entry: CommittedEntry): number | undefined {
-  const fails = (length: number): boolean => {
+function findFirstFailingPosition(state: AppliedState, entry: CommittedEntry): number | undefined {
+  const prefixFails = (length: number): boolean => {
     try {
       dryRun(state, { ...entry, commands: entry.commands.slice(0, length) });
       return false;
@@ -44,15 +46,15 @@ function firstFailing(state: AppliedState, entry: CommittedEntry): number | unde
       return true;
     }
   };
-  let passing = 0;
-  let failing = entry.commands.length;
-  if (!fails(failing)) return undefined;
-  while (failing - passing > 1) {
-    const middle = (passing + failing) >>> 1;
-    if (fails(middle)) failing = middle;
-    else passing = middle;
+  let passingLength = 0;
+  let failingLength = entry.commands.length;
+  if (!prefixFails(failingLength)) return undefined;
+  while (failingLength - passingLength > 1) {
+    const middle = (passingLength + failingLength) >>> 1;
+    if (prefixFails(middle)) failingLength = middle;
+    else passingLength = middle;
   }
-  return failing - 1;
+  return failingLength - 1;
 }
 
 function dryRun(state: AppliedState, entry: CommittedEntry): void {
@@ -68,7 +70,7 @@ export function describeRequests(
   return positions.map((position) => {
     const command = commands[position]!;
     const sizes = { keys: 0, values: 0, first: undefined as Uint8Array | undefined };
-    measure(command.request, sizes);
+    addKeyAndValueSizes(command.request, sizes);
     const keyPrefix = sizes.first === undefined ? "" : decodeUtf8(sizes.first.subarray(0, KEY_PREFIX_BYTES));
     return { position, kind: command.kind, keyBytes: sizes.keys, valueBytes: sizes.values, keyPrefix };
   });
@@ -78,13 +80,13 @@ export function describeRequests(
  * Adds up the bytes of the keys and values in a request. Requests of all kinds name these fields `key` and
  * `value`, at any depth.
  */
-function measure(
-  part: unknown,
+function addKeyAndValueSizes(
+  requestPart: unknown,
   sizes: { keys: number; values: number; first: Uint8Array | undefined },
 ): void {
-  if (typeof part !== "object" || part === null || part instanceof Uint8Array) return;
-  for (const [name, value] of Object.entries(part)) {
-    if (!(value instanceof Uint8Array)) measure(value, sizes);
+  if (typeof requestPart !== "object" || requestPart === null || requestPart instanceof Uint8Array) return;
+  for (const [name, value] of Object.entries(requestPart)) {
+    if (!(value instanceof Uint8Array)) addKeyAndValueSizes(value, sizes);
     else if (name === "value") sizes.values += value.length;
     else {
       sizes.keys += value.length;

@@ -10,20 +10,24 @@ import {
 const KINDS_THAT_KEEP_VOTERS: readonly MembershipChange["kind"][] = ["publish", "raise-version", "update"];
 
 /**
- * An entry that this member can't apply. The member reads the following entries, to find the decision on it.
+ * An entry that this member can't apply. The member reads the following log entries, to find the decision on
+ * which of the entry's requests all members skip.
  *
- * Nothing is decided before this member's own report is in the log. Reports before that one may come from an
- * earlier start.
+ * No decision counts until this member's own failure report is in the log. Earlier reports may come from a
+ * previous start of this member.
  */
 export class HeldEntry {
   readonly #reports: ApplyReports;
-  /** The number of decisions before this member's report. */
+  /**
+   * How many decisions on the entry the log held before this member's failure report. `undefined` until that
+   * report is read.
+   */
   #decisionsBeforeReport: number | undefined;
   #readUpTo: number;
   #voterChanges = 0;
 
   constructor(
-    /** This member's report, which must get into the log. */
+    /** This member's report that the entry fails. The report must be appended to the Raft log. */
     readonly report: ApplyReport,
     members: readonly MemberId[],
   ) {
@@ -32,14 +36,14 @@ export class HeldEntry {
   }
 
   /**
-   * How far this member has read ahead: the index of the last entry read, and how many entries from the held
-   * one up to it change the voters.
+   * How far this member has read the log without applying it. `readUpTo` is the last index read. `changes`
+   * counts the entries that change the voters, from the failed entry up to that index.
    */
   get readAhead(): { readonly readUpTo: number; readonly changes: number } {
     return { readUpTo: this.#readUpTo, changes: this.#voterChanges };
   }
 
-  /** Whether the report is in the log. */
+  /** Whether this member's failure report is in the Raft log. */
   get isReported(): boolean {
     return this.#decisionsBeforeReport !== undefined;
   }
@@ -53,7 +57,7 @@ export class HeldEntry {
       : undefined;
   }
 
-  /** Reads the next entry of the log. The first one is the held entry itself. */
+  /** Reads the next log entry without applying it. The first call gets the failed entry itself. */
   read({ index, commands }: CommittedEntry): void {
     this.#readUpTo = index;
     for (const command of commands) {

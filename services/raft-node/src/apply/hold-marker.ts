@@ -5,20 +5,23 @@ import { CorruptJsonError, readJsonFile, writeJsonFile } from "@quorate/storage"
 import * as z from "zod";
 
 /**
- * A durable record of the entry that this member has reported as one that it can't apply, with the attempt
- * number of its last report.
+ * A durable record that this member has reported an entry as impossible to apply. The record holds the
+ * entry's index and the attempt number of the last report.
  */
 export interface HoldMarker {
   readonly index: number;
   readonly attempt: number;
-  /** See `ApplyReport`. Never changes back to false. */
+  /**
+   * True if this member may have applied the entry before a power loss. Never changes back to false. See
+   * `ApplyReport`.
+   */
   readonly mayHaveApplied: boolean;
 }
 
 /**
- * Stores the hold marker. A member that has reported an entry must not try it again before the log allows it,
- * not even after a restart or on another state. Because of the report the other members may have voided the
- * entry.
+ * Stores the hold marker, which names an entry that this member has reported as failing. Because of that
+ * report, the other members may have skipped the entry's requests. So this member must not try the entry
+ * again before the log has the decision, not even after a restart or a snapshot.
  */
 export interface HoldMarkerStore {
   read(): HoldMarker | undefined;
@@ -33,7 +36,7 @@ const HOLD_JSON = {
   schema: z.object({ index: z.int(), attempt: z.int(), mayHaveApplied: z.boolean() }),
 };
 
-/** Keeps the hold marker in a file of the data directory, beside the databases. */
+/** Keeps the hold marker (the record of an entry that failed to apply) in a file of the data directory. */
 export class FileHoldMarkerStore implements HoldMarkerStore {
   readonly #path: string;
 

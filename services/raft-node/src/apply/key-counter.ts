@@ -3,7 +3,7 @@ import type { CountedKeys, ThreadMeters } from "../meters/thread-meters";
 import type { BackgroundPace } from "../disk/background-pace";
 
 /**
- * Counts keys ahead of time, in small steps: all keys after a start, later the new ones. So a transaction
+ * Counts keys ahead of time, in small steps: all keys after a start, and later the new keys. So a transaction
  * that counts a large range does not block other requests.
  */
 export class KeyCounter {

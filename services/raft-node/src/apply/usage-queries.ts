@@ -14,17 +14,17 @@ export interface UsageQuery {
 
 interface RunningQuery extends UsageQuery {
   /**
-   * The scan in progress, and the state machine that it reads. It starts again if a snapshot has replaced
-   * that one.
+   * The scan in progress, and the state machine that it reads. The scan restarts if a snapshot has replaced
+   * the state machine.
    */
   run?: { readonly stateMachine: unknown; readonly steps: Steps<PrefixSizes> };
 }
 
-const QUERIES_MAX = 16;
+const PENDING_QUERIES_MAX = 16;
 
 /**
- * Measures the sizes of key prefixes in small steps. The queries take turns, so that a long one doesn't block
- * the others.
+ * Measures the sizes of key prefixes in small steps. The queries run round-robin, so that a long query
+ * doesn't block the others.
  */
 export class UsageQueries {
   readonly #queries: RunningQuery[] = [];
@@ -49,23 +49,23 @@ export class UsageQueries {
 
   /** @returns False if too many queries wait. */
   add(query: UsageQuery): boolean {
-    if (this.#queries.length >= QUERIES_MAX) return false;
+    if (this.#queries.length >= PENDING_QUERIES_MAX) return false;
     this.#queries.push({ ...query });
     return true;
   }
 
-  /** Reads about `rowsMax` rows. */
+  /** Advances the next query by about `rowsMax` rows. */
   step(rowsMax: number): void {
     const query = this.#queries.shift();
     if (query === undefined) return;
-    const { clock, failed } = this.dependencies;
+    const { clock, failed: reportFailure } = this.dependencies;
     if (clock.now() >= query.deadline) return query.respond(TIMED_OUT_RESULT);
     try {
       const usage = this.#advance(query, rowsMax);
       if (usage === undefined) this.#queries.push(query);
       else query.respond({ ok: true, bytes: utf8(JSON.stringify(usage)) });
     } catch (error) {
-      query.respond(internalFailure(failed(error)));
+      query.respond(internalFailure(reportFailure(error)));
     }
   }
 

@@ -8,7 +8,7 @@ export const APPLY_DELAY_MS = 20;
  * Under load, when entries arrive less than `gapMs` apart, they may stay unapplied for the longer `delayMs`.
  */
 const UNDER_LOAD = { gapMs: 10, delayMs: 80 };
-/** A batch of this size gains nothing by growing further. */
+/** The buffered entries are flushed at this size, because a larger batch would be no more efficient. */
 const BUFFERED_BYTES_MAX = 256 * 1024;
 
 /**
@@ -24,22 +24,22 @@ export class ApplyBatcher implements ActorRef<ApplierMessage> {
   #entries: Entry[] = [];
   #bytes = 0;
   #raftTerm = 0 as Term;
-  #isWatched = false;
-  /** The last entry that the applier must have applied before it can answer all requests so far. */
+  #hasWatchers = false;
+  /** The highest log index that any request so far needs to be applied before the request can be answered. */
   #awaitedIndex = 0;
   /** The flush timer. It runs as long as entries keep arriving. */
-  #timer: Timer | undefined;
+  #flushTimer: Timer | undefined;
 
   constructor(
     private readonly dependencies: { readonly applier: ActorRef<ApplierMessage>; readonly clock: Clock },
   ) {}
 
   tell(message: ApplierMessage): void {
-    if (message.kind === "apply" && this.#canWait(message)) {
-      if (this.#timer !== undefined) return this.#buffer(message);
+    if (message.kind === "apply" && this.#canBuffer(message)) {
+      if (this.#flushTimer !== undefined) return this.#buffer(message);
       this.#startTimer(APPLY_DELAY_MS);
     }
-    if (message.kind === "feed") this.#isWatched = message.mode === "full" || message.mode === "events";
+    if (message.kind === "feed") this.#hasWatchers = message.mode === "full" || message.mode === "events";
     if ("minIndex" in message) this.#awaitedIndex = Math.max(this.#awaitedIndex, message.minIndex);
     this.#flush();
     this.dependencies.applier.tell(message);
@@ -47,8 +47,8 @@ export class ApplyBatcher implements ActorRef<ApplierMessage> {
 
   /** Flushes the buffered entries, and cancels the timer. */
   stop(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#flushTimer?.cancel();
+    this.#flushTimer = undefined;
     this.#flush();
   }
 
@@ -56,13 +56,14 @@ export class ApplyBatcher implements ActorRef<ApplierMessage> {
    * Whether the entries may be buffered: only commands that no client waits for. Other entries, such as a
    * membership change, take effect in Raft only once they are applied.
    */
-  #canWait({ awaited: responded, entries }: ApplyMessage): boolean {
-    const isAwaited = responded.length > 0 || this.#isWatched || entries[0]!.index <= this.#awaitedIndex;
+  #canBuffer({ awaited, entries }: ApplyMessage): boolean {
+    const isAwaited = awaited.length > 0 || this.#hasWatchers || entries[0]!.index <= this.#awaitedIndex;
     return !isAwaited && entries.every(({ type }) => type === "command");
   }
 
   #buffer({ entries, raftTerm }: ApplyMessage): void {
-    // After an entry that couldn't be applied, Raft hands over some entries again.
+    // After an entry has failed to apply, Raft delivers some entries again, so the indexes may not be
+    // consecutive.
     if (this.#entries.at(-1)?.index !== entries[0]!.index - 1) this.#flush();
     pushAll(this.#entries, entries);
     this.#raftTerm = raftTerm;
@@ -71,8 +72,8 @@ export class ApplyBatcher implements ActorRef<ApplierMessage> {
   }
 
   #startTimer(delayMs: number): void {
-    this.#timer = this.dependencies.clock.setTimer(delayMs, () => {
-      this.#timer = undefined;
+    this.#flushTimer = this.dependencies.clock.setTimer(delayMs, () => {
+      this.#flushTimer = undefined;
       const { length } = this.#entries;
       if (length > 0)
         this.#startTimer(length * UNDER_LOAD.gapMs > delayMs ? UNDER_LOAD.delayMs : APPLY_DELAY_MS);

@@ -3,7 +3,10 @@ import type { AppendMessage, Envelope, LogIndex, MemberId } from "@quorate/raft"
 import { DelayedMessages, type PeerSender } from "./delayed-messages";
 
 export interface CommitNoticesOptions {
-  /** How long a notice waits for an append that replaces it, in milliseconds. */
+  /**
+   * How long a commit notice (an append without entries) is delayed, in milliseconds. An append with entries
+   * may replace the notice meanwhile.
+   */
   readonly delayMs: number;
 }
 
@@ -20,9 +23,10 @@ export interface CommitNoticesOptions {
  *   member for it.
  */
 export class CommitNotices {
-  readonly #delayed: DelayedMessages;
+  readonly #delayedNotices: DelayedMessages;
   /**
-   * For each follower: the last entry that is not a command, and whose commit the follower does not know yet.
+   * For each follower, the index of the last configuration entry or empty entry that was sent to it. The
+   * follower is notified of that entry's commit without delay.
    */
   readonly #urgentIndexes = new Map<MemberId, LogIndex>();
   #entriesSentAt: Instant = -Infinity;
@@ -34,43 +38,43 @@ export class CommitNotices {
     private readonly dependencies: { readonly clock: Clock; readonly peers: PeerSender },
   ) {
     this.#averageGapMs = options.delayMs;
-    this.#delayed = new DelayedMessages(options.delayMs, dependencies.clock, dependencies.peers);
+    this.#delayedNotices = new DelayedMessages(options.delayMs, dependencies.clock, dependencies.peers);
   }
 
   send(envelopes: readonly Envelope[]): void {
     const { clock, peers } = this.dependencies;
     if (envelopes.some(({ message }) => message.kind !== "append" && message.kind !== "heartbeat")) {
-      this.#delayed.release();
+      this.#delayedNotices.release();
       return peers.send(envelopes);
     }
     if (envelopes.some(({ message }) => message.kind === "append" && message.entries.length > 0))
       this.#updateAverageGap(clock.now());
-    const sent = envelopes.filter((envelope) => {
+    const envelopesToSend = envelopes.filter((envelope) => {
       const { to, message } = envelope;
       if (message.kind !== "append") return true;
-      const canWait = this.#canWait(to, message);
-      if (canWait) this.#delayed.delay(envelope);
-      else this.#delayed.drop((notice) => notice.to === to);
+      const canWait = this.#canDelay(to, message);
+      if (canWait) this.#delayedNotices.delay(envelope);
+      else this.#delayedNotices.drop((notice) => notice.to === to);
       return !canWait;
     });
-    if (sent.length > 0) peers.send(sent);
+    if (envelopesToSend.length > 0) peers.send(envelopesToSend);
   }
 
   stop(): void {
-    this.#delayed.clear();
+    this.#delayedNotices.clear();
   }
 
   #updateAverageGap(now: Instant): void {
-    // Notices wait only while the average gap is short. A gap counts only up to a limit, so one long pause
-    // ends the waiting, but about a dozen frequent writes bring it back.
+    // Commit notices are delayed only while the average gap between writes is short. Each gap is capped, so
+    // one long pause ends the delaying, but about a dozen frequent writes bring it back.
     const gapMs = Math.min(now - this.#entriesSentAt, 4 * this.options.delayMs);
     this.#averageGapMs += (gapMs - this.#averageGapMs) / 8;
     this.#entriesSentAt = now;
   }
 
-  #canWait(to: MemberId, { entries, commit }: AppendMessage): boolean {
-    const last = entries.findLast(({ type }) => type !== "command");
-    if (last !== undefined) this.#urgentIndexes.set(to, last.index);
+  #canDelay(to: MemberId, { entries, commit }: AppendMessage): boolean {
+    const lastNonCommand = entries.findLast(({ type }) => type !== "command");
+    if (lastNonCommand !== undefined) this.#urgentIndexes.set(to, lastNonCommand.index);
     if (entries.length > 0) return false;
     if (commit < (this.#urgentIndexes.get(to) ?? Infinity))
       return this.#averageGapMs < this.options.delayMs / 2;

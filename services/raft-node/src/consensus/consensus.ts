@@ -41,17 +41,17 @@ export interface ConsensusOptions {
   readonly applyBacklogMax: number;
   readonly readsMax: number;
   readonly publishBytesMax: number;
-  /** Name and URLs of this member, as its options give them. */
+  /** The configured name and URLs of this member. */
   readonly self: NodeMember;
-  /** The initial members, as the options give them. Empty if this member joins a running cluster. */
+  /** The initial members from this member's configuration. Empty if this member joins a running cluster. */
   readonly members: readonly NodeMember[];
   /** The highest cluster version that this member can apply. */
   readonly clusterVersionMax: number;
-  /** Random per start, 32 bits. */
+  /** A random 32-bit number, chosen at each start of the process. */
   readonly bootNonce: number;
   /**
-   * The lineage from the member's record, without the cluster id, which is in its log. Default: no nonce and
-   * no ancestors.
+   * The cluster's lineage (its nonce and the clusters that it replaces), from the member's lifecycle record.
+   * The cluster id is left out because the Raft log stores it. Default: no nonce and no ancestors.
    */
   readonly lineage?: Omit<Lineage, "clusterId"> | undefined;
 }
@@ -80,38 +80,39 @@ export interface ConsensusDependencies
   readonly subjects: Subjects;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Runs the turns of the Raft loop. Default: `scheduler`. */
+  /** Schedules the runs of the Raft loop through its mailbox. Default: `scheduler`. */
   readonly raftScheduler?: Scheduler;
   readonly prng: Prng;
   readonly logger: Logger;
   readonly tracer: Tracer;
   readonly start: LogStart;
   /**
-   * The newest entry that the log has lost. The log must reach it again before this member serves; see
-   * `start-up.ts`.
+   * The newest entry that this member's log has lost. The log must regain that entry before this member
+   * serves; see `start-up.ts`.
    */
   readonly repairUntil: EntryId | undefined;
   readonly leaderChanged: (leadership: LeadershipChange) => void;
   /** Called after each tick. */
   readonly ticked: () => void;
-  /** The cluster is at a version that this member can't apply: the process must end. */
+  /** Called when the cluster version is newer than this build can apply. The process must then exit. */
   readonly outdated: (why: string) => void;
 }
 
 /**
- * The capacity of the Raft loop's mailbox. It is far above the limits of proposals, reads and windows
- * together, so only a bug reaches it.
+ * The capacity of the Raft loop's mailbox. It is far above the combined limits on proposals, reads and
+ * flow-control windows, so only a bug fills the mailbox.
  */
 const MAILBOX_CAPACITY = 1_000_000;
 const MESSAGES_PER_TURN_MAX = 4096;
 /** While writes are frequent, the last commit may stay unknown to followers for this many milliseconds. */
 const COMMIT_NOTICE_DELAY_MS = 20;
 /**
- * How long a read waits for the quickest members before the leader asks the others as well, in milliseconds.
+ * How long the leader waits for its quickest followers to confirm a read before it sends the heartbeat to the
+ * other followers as well, in milliseconds.
  */
 const HEARTBEAT_DELAY_MS = 10;
 
-/** The Raft loop with its links to the other members. Messages to it go through the mailbox of the loop. */
+/** The Raft loop with its links to the other members. `tell` puts a message into the loop's mailbox. */
 export class Consensus implements ActorRef<RaftMessage> {
   readonly peers: PeerLink;
   readonly leaderNotices: LeaderNotices;
@@ -119,10 +120,10 @@ export class Consensus implements ActorRef<RaftMessage> {
   readonly loop: Pick<RaftActor, "view" | "lacks" | "readCounts" | "traceOf">;
   /** How many leaders this member has seen since its start. */
   leaderChanges = 0;
-  #lastLeader: string | undefined;
+  #lastLeaderAndTerm: string | undefined;
   readonly #commitNotices: CommitNotices;
-  readonly #heartbeats: HeartbeatThrottle;
-  readonly #leaderLoss: LeaderLossDetector;
+  readonly #heartbeatThrottle: HeartbeatThrottle;
+  readonly #leaderLossDetector: LeaderLossDetector;
   readonly #mailbox: Mailbox<RaftMessage>;
   readonly #ticker: Ticker;
   readonly #traces: EntryTraces | undefined;
@@ -134,16 +135,16 @@ export class Consensus implements ActorRef<RaftMessage> {
     const { transport, clock, scheduler, logger, start, ticked, tracer } = dependencies;
     const { raft, tickMs, self, members } = options;
     this.#traces = tracer.enabled ? new EntryTraces(self.name, tracer) : undefined;
-    this.peers = this.#linkPeers();
+    this.peers = this.#createPeerLink();
     const heartbeatMs = tickMs * raft.heartbeatTicks;
-    this.#heartbeats = new HeartbeatThrottle(
+    this.#heartbeatThrottle = new HeartbeatThrottle(
       { memberId: raft.memberId, delayMs: HEARTBEAT_DELAY_MS, heartbeatMs },
       { clock, peers: this.peers },
     );
-    this.#heartbeats.setConfiguration(initialConfiguration(dependencies));
+    this.#heartbeatThrottle.setConfiguration(initialConfiguration(dependencies));
     this.#commitNotices = new CommitNotices(
       { delayMs: COMMIT_NOTICE_DELAY_MS },
-      { clock, peers: this.#heartbeats },
+      { clock, peers: this.#heartbeatThrottle },
     );
     this.leaderNotices = new LeaderNotices(
       {
@@ -154,7 +155,7 @@ export class Consensus implements ActorRef<RaftMessage> {
       },
       dependencies,
     );
-    this.#leaderLoss = new LeaderLossDetector(
+    this.#leaderLossDetector = new LeaderLossDetector(
       {
         memberId: raft.memberId,
         heartbeatMs,
@@ -189,7 +190,7 @@ export class Consensus implements ActorRef<RaftMessage> {
     transport.onStatus((status) => {
       logger.info("broker connection changed", { status });
       if (status !== "connected") return;
-      this.#leaderLoss.reconnected();
+      this.#leaderLossDetector.reconnected();
       this.leaderNotices.republish();
     });
   }
@@ -205,9 +206,9 @@ export class Consensus implements ActorRef<RaftMessage> {
   /** Stops the links, the ticks and the loop. */
   stop(): void {
     this.leaderNotices.stop();
-    this.#leaderLoss.stop();
+    this.#leaderLossDetector.stop();
     this.#commitNotices.stop();
-    this.#heartbeats.clear();
+    this.#heartbeatThrottle.clear();
     this.peers.stop();
     this.#ticker[Symbol.dispose]();
     this.#mailbox.close();
@@ -215,10 +216,10 @@ export class Consensus implements ActorRef<RaftMessage> {
 
   startTicking(): void {
     this.#ticker.start();
-    this.#leaderLoss.started(this.dependencies.start.hardState.term);
+    this.#leaderLossDetector.started(this.dependencies.start.hardState.term);
   }
 
-  /** Tells the links to other members of the applied membership. */
+  /** Passes the applied membership to the leader notices and to the peer link. */
   setMembership(membership: Membership): void {
     this.leaderNotices.setMembership(listMembers(membership));
     this.peers.setRemoved(membership.removed);
@@ -232,21 +233,21 @@ export class Consensus implements ActorRef<RaftMessage> {
   transferLeadership(withinMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.dependencies.clock.setTimer(withinMs, resolve);
-      const settled = (): void => {
+      const onTransferEnded = (): void => {
         timer.cancel();
         resolve();
       };
-      this.#mailbox.tell({ kind: "hand-over", settled });
+      this.#mailbox.tell({ kind: "hand-over", settled: onTransferEnded });
     });
   }
 
-  #linkPeers(): PeerLink {
+  #createPeerLink(): PeerLink {
     const {
       transport,
       subjects,
       logger,
       start,
-      onRemoved: toldRemoved,
+      onRemoved,
       integrity,
       outdated,
     } = this.dependencies;
@@ -269,13 +270,13 @@ export class Consensus implements ActorRef<RaftMessage> {
         raft: this,
         logger,
         traces: this.#traces,
-        onRemoved: toldRemoved,
+        onRemoved,
         rolledBack: this.dependencies.rolledBack,
         onMessages: (from, messages) => {
-          this.#leaderLoss.onMessages(from, messages);
-          this.#heartbeats.onMessages(from, messages);
+          this.#leaderLossDetector.onMessages(from, messages);
+          this.#heartbeatThrottle.onMessages(from, messages);
         },
-        outdated: (by, version) => outdated(describeOutdatedBuild(by, version, clusterVersionMax)),
+        outdated: (reporter, version) => outdated(describeOutdatedBuild(reporter, version, clusterVersionMax)),
         integrity,
       },
     );
@@ -290,8 +291,8 @@ export class Consensus implements ActorRef<RaftMessage> {
         ...options,
         clusterId: start.identity.clusterId,
         initialMembers: listInitialMembers(start, options.members),
-        // A leader whose disk can't sync is no better than a dead one. So it is replaced after the same time,
-        // an election timeout.
+        // A leader whose disk can't sync is as useless as a dead leader. So both are replaced after the same
+        // time, one election timeout.
         diskStallTicks: options.raft.electionTimeoutTicks,
       },
       {
@@ -305,9 +306,9 @@ export class Consensus implements ActorRef<RaftMessage> {
         traces: this.#traces,
         leadershipChanged: (leadership) => this.#leadershipChanged(leadership),
         membershipApplied: (membership) => this.#membershipApplied(membership),
-        lossNoticed: (lost) =>
+        lossNoticed: (lostEntry) =>
           logger.error("repair mode: the leader holds entries that the log of this member has lost", {
-            lost,
+            lost: lostEntry,
           }),
         diskStalled: (index) =>
           logger.warn("the disk has not synced for an election timeout", {
@@ -320,23 +321,23 @@ export class Consensus implements ActorRef<RaftMessage> {
 
   #leadershipChanged(leadership: LeadershipChange): void {
     const { role, term, leader, established } = leadership;
-    const leaderAndTerm = leader === undefined ? this.#lastLeader : `${leader}@${term}`;
-    if (leaderAndTerm !== this.#lastLeader) this.leaderChanges += 1;
-    this.#lastLeader = leaderAndTerm;
+    const leaderAndTerm = leader === undefined ? this.#lastLeaderAndTerm : `${leader}@${term}`;
+    if (leaderAndTerm !== this.#lastLeaderAndTerm) this.leaderChanges += 1;
+    this.#lastLeaderAndTerm = leaderAndTerm;
     this.dependencies.logger.info("leadership", {
       role,
       term,
       leader: leader === undefined ? "none" : hexId(leader),
       established,
     });
-    this.#heartbeats.clear();
-    this.#leaderLoss.leadershipChanged(leadership);
+    this.#heartbeatThrottle.clear();
+    this.#leaderLossDetector.leadershipChanged(leadership);
     this.leaderNotices.leadershipChanged(leadership);
     this.dependencies.leaderChanged(leadership);
   }
 
   #membershipApplied(membership: Membership): void {
-    this.#heartbeats.setConfiguration(membership.configuration);
+    this.#heartbeatThrottle.setConfiguration(membership.configuration);
     const { incoming, outgoing, learners } = membership.configuration;
     const formatIds = (ids: readonly MemberId[]): string => ids.map(hexId).join(" ");
     this.dependencies.logger.info("membership", {
@@ -379,7 +380,10 @@ function describeOutdatedBuild(reporter: MemberId, version: number, clusterVersi
   );
 }
 
-/** Creates the generator for election timeouts. It differs between members and between starts. */
+/**
+ * Creates the random number generator for election timeouts. Its seed differs between members and between
+ * starts.
+ */
 export function electionPrng(memberId: MemberId, bootNonce: number): Prng {
   return seededPrng(Number(BigInt.asUintN(21, memberId)) * 0x1_0000_0000 + bootNonce);
 }

@@ -7,7 +7,7 @@ export interface PeerSender {
 
 /** Delays at most one message for each member, and sends it after `delayMs` unless it was dropped before. */
 export class DelayedMessages {
-  readonly #delayed = new Map<MemberId, { readonly envelope: Envelope; readonly until: Instant }>();
+  readonly #delayedByReceiver = new Map<MemberId, { readonly envelope: Envelope; readonly until: Instant }>();
   readonly #timer: DeadlineTimer;
 
   constructor(
@@ -19,32 +19,32 @@ export class DelayedMessages {
   }
 
   /**
-   * Delays a message. If it replaces another, it keeps that one's deadline. Otherwise frequent messages would
-   * never be sent.
+   * Delays a message. If the message replaces an earlier message to the same member, it inherits the earlier
+   * deadline. Otherwise frequent messages would never be sent.
    */
   delay(envelope: Envelope): void {
-    const until = this.#delayed.get(envelope.to)?.until ?? this.clock.now() + this.delayMs;
-    this.#delayed.set(envelope.to, { envelope, until });
-    this.#timer.fireBy(until);
+    const deadline = this.#delayedByReceiver.get(envelope.to)?.until ?? this.clock.now() + this.delayMs;
+    this.#delayedByReceiver.set(envelope.to, { envelope, until: deadline });
+    this.#timer.fireBy(deadline);
   }
 
   drop(isObsolete: (envelope: Envelope) => boolean): void {
-    for (const [to, { envelope }] of this.#delayed) if (isObsolete(envelope)) this.#delayed.delete(to);
+    for (const [to, { envelope }] of this.#delayedByReceiver) if (isObsolete(envelope)) this.#delayedByReceiver.delete(to);
   }
 
-  /** Sends the messages whose wait is over at `time`. */
+  /** Sends the delayed messages whose deadline is at or before `time`. */
   release(time: Instant = Infinity): void {
-    if (this.#delayed.size === 0) return;
-    const due: Envelope[] = [];
-    for (const [to, { envelope, until }] of this.#delayed) {
+    if (this.#delayedByReceiver.size === 0) return;
+    const dueEnvelopes: Envelope[] = [];
+    for (const [to, { envelope, until }] of this.#delayedByReceiver) {
       if (until > time) this.#timer.fireBy(until);
-      else if (this.#delayed.delete(to)) due.push(envelope);
+      else if (this.#delayedByReceiver.delete(to)) dueEnvelopes.push(envelope);
     }
-    if (due.length > 0) this.peers.send(due);
+    if (dueEnvelopes.length > 0) this.peers.send(dueEnvelopes);
   }
 
   clear(): void {
     this.#timer.cancel();
-    this.#delayed.clear();
+    this.#delayedByReceiver.clear();
   }
 }

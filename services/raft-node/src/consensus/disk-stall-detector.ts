@@ -5,56 +5,56 @@ export interface DiskStallDetectorOptions {
   readonly stallTicks: number;
 }
 
-interface Write {
+interface UnsyncedWrite {
   readonly id: number;
   readonly lastIndex: LogIndex;
   readonly startTick: number;
 }
 
 /**
- * Detects that the disk of this member delays the cluster. While its disk hangs, a leader still sends
- * heartbeats, so no member campaigns against it. But it answers only for entries that it has synced itself. A
- * leader that has already synced these entries serves the cluster better.
+ * Detects that this member's disk is stalling the cluster. A leader whose disk hangs still sends heartbeats,
+ * so no member campaigns against it. But that leader responds to a write only after it has synced the entry
+ * itself. A member that has already synced the entries would be a better leader.
  *
  * Time is counted in ticks, so that the same events always lead to the same decision.
  */
 export class DiskStallDetector {
   /** Writes of entries that are not known to be synced, oldest first. */
-  readonly #writes: Write[] = [];
+  readonly #unsyncedWrites: UnsyncedWrite[] = [];
   #currentTick = 0;
-  #reportedAt = -Infinity;
+  #lastReportTick = -Infinity;
 
   constructor(private readonly options: DiskStallDetectorOptions) {}
 
   /**
    * Records that a write has started.
    *
-   * @param id Rises from write to write.
+   * @param id The id of the log write. Ids increase with each write.
    */
   writeStarted(id: number, lastIndex: LogIndex): void {
-    this.#writes.push({ id, lastIndex, startTick: this.#currentTick });
+    this.#unsyncedWrites.push({ id, lastIndex, startTick: this.#currentTick });
   }
 
-  /** Records that this write and all before it are synced. */
+  /** Records that the log write `id` and all earlier writes are synced. */
   synced(id: number): void {
-    const firstUnsynced = this.#writes.findIndex((write) => write.id > id);
-    this.#writes.splice(0, firstUnsynced === -1 ? this.#writes.length : firstUnsynced);
+    const firstUnsynced = this.#unsyncedWrites.findIndex((write) => write.id > id);
+    this.#unsyncedWrites.splice(0, firstUnsynced === -1 ? this.#unsyncedWrites.length : firstUnsynced);
   }
 
   /**
-   * Counts a tick.
+   * Counts a tick, and checks whether the oldest unsynced write is stalled.
    *
-   * @returns The last index of the oldest write, if its sync is stalled. A member that has synced this index
-   *   has a disk that works. Returned once per `stallTicks`, so that one transfer ends before the next one is
-   *   tried.
+   * @returns The last index of the stalled write, if any. A member that has synced this index has a working
+   *   disk. A stall is reported only once per `stallTicks`, so that one leadership transfer ends before the
+   *   next is tried.
    */
   tick(): LogIndex | undefined {
     this.#currentTick += 1;
-    const [oldest] = this.#writes;
+    const [oldestWrite] = this.#unsyncedWrites;
     const { stallTicks } = this.options;
-    if (oldest === undefined || this.#currentTick - oldest.startTick < stallTicks) return undefined;
-    if (this.#currentTick - this.#reportedAt < stallTicks) return undefined;
-    this.#reportedAt = this.#currentTick;
-    return oldest.lastIndex;
+    if (oldestWrite === undefined || this.#currentTick - oldestWrite.startTick < stallTicks) return undefined;
+    if (this.#currentTick - this.#lastReportTick < stallTicks) return undefined;
+    this.#lastReportTick = this.#currentTick;
+    return oldestWrite.lastIndex;
   }
 }

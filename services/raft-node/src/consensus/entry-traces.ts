@@ -13,8 +13,11 @@ import type { Headers } from "@quorate/transport";
  * commas.
  */
 const TRACES_HEADER = "Quorate-Traces";
-/** How many traced entries a member remembers. A follower that lags further is missing in their traces. */
-const ENTRIES_MAX = 1024;
+/**
+ * How many traced entries a member remembers. A follower that lags by more traced entries adds no spans to
+ * their traces.
+ */
+const TRACED_ENTRIES_MAX = 1024;
 const HEADER_ENTRIES_MAX = 32;
 
 /** The spans of an entry on a follower. */
@@ -26,9 +29,9 @@ interface FollowerSpans {
 
 /** Continues the traces of sampled writes on the followers. It exists only while tracing is on. */
 export class EntryTraces {
-  readonly #proposed = new Map<number, { readonly term: number; readonly context: TraceContext }>();
+  readonly #proposedTraces = new Map<number, { readonly term: number; readonly context: TraceContext }>();
   readonly #followerSpans = new Map<number, FollowerSpans>();
-  #applied = 0;
+  #appliedIndex = 0;
 
   constructor(
     private readonly memberName: string,
@@ -36,52 +39,55 @@ export class EntryTraces {
   ) {}
 
   /**
-   * The leader has appended an entry.
+   * Records the trace context of an entry that the leader has appended.
    *
-   * @param context Set if its request is sampled.
+   * @param context Set if the entry's request is sampled for tracing.
    */
   proposed({ index, term }: EntryId, context: TraceContext | undefined): void {
     if (context === undefined) return;
-    this.#proposed.set(index, { term, context });
-    const [oldest] = this.#proposed.keys();
-    if (this.#proposed.size > ENTRIES_MAX) this.#proposed.delete(oldest!);
+    this.#proposedTraces.set(index, { term, context });
+    const [oldestIndex] = this.#proposedTraces.keys();
+    if (this.#proposedTraces.size > TRACED_ENTRIES_MAX) this.#proposedTraces.delete(oldestIndex!);
   }
 
   headersFor(messages: readonly Message[]): Headers | undefined {
     try {
-      let traced: string[] | undefined;
+      let tracePairs: string[] | undefined;
       for (const message of messages) {
         if (message.kind !== "append") continue;
         for (const { index, term } of message.entries) {
-          const proposed = this.#proposed.get(index);
-          if (proposed?.term === term) (traced ??= []).push(`${index}=${proposed.context}`);
+          const entryTrace = this.#proposedTraces.get(index);
+          if (entryTrace?.term === term) (tracePairs ??= []).push(`${index}=${entryTrace.context}`);
         }
       }
-      return traced && { [TRACES_HEADER]: traced.slice(0, HEADER_ENTRIES_MAX).join() };
+      return tracePairs && { [TRACES_HEADER]: tracePairs.slice(0, HEADER_ENTRIES_MAX).join() };
     } catch (error) {
       return telemetryFailed("tracing", error);
     }
   }
 
-  /** A message of another member has arrived. An entry that is sent again gets no second span. */
+  /**
+   * Starts a span for each traced entry that the headers of a peer's message list. A retransmitted entry gets
+   * no second span.
+   */
   received(headers: Headers | undefined): void {
     try {
       for (const pair of headers?.[TRACES_HEADER]?.split(",") ?? []) {
         const [indexText, context] = pair.split("=");
         const index = Number(indexText);
         if (
-          !(index > this.#applied) ||
+          !(index > this.#appliedIndex) ||
           this.#followerSpans.has(index) ||
-          this.#followerSpans.size >= ENTRIES_MAX
+          this.#followerSpans.size >= TRACED_ENTRIES_MAX
         )
           continue;
-        const root = this.tracer.startSpan(
+        const rootSpan = this.tracer.startSpan(
           "raft-node follow",
           parseTraceContext(context),
           () => ({ "raft.index": index, "raft.member": this.memberName }),
           { kind: "consumer" },
         );
-        if (root !== undefined) this.#followerSpans.set(index, { root });
+        if (rootSpan !== undefined) this.#followerSpans.set(index, { root: rootSpan });
       }
     } catch (error) {
       telemetryFailed("tracing", error);
@@ -90,12 +96,12 @@ export class EntryTraces {
 
   /**
    * Starts the fsync spans when the log writer receives the write `persistId`, which has entries up to
-   * `last`.
+   * `lastIndex`.
    */
-  syncBegins(persistId: number, last: number): void {
-    for (const [index, entry] of this.#followerSpans)
-      if (index <= last)
-        entry.sync ??= { persistId, span: this.tracer.startSpan("fsync", entry.root.context) };
+  syncBegins(persistId: number, lastIndex: number): void {
+    for (const [index, spans] of this.#followerSpans)
+      if (index <= lastIndex)
+        spans.sync ??= { persistId, span: this.tracer.startSpan("fsync", spans.root.context) };
   }
 
   synced(persistId: number): void {
@@ -103,16 +109,16 @@ export class EntryTraces {
       if (sync !== undefined && sync.persistId <= persistId) sync.span?.end();
   }
 
-  applyBegins(last: number): void {
-    for (const [index, entry] of this.#followerSpans)
-      if (index <= last) entry.apply ??= this.tracer.startSpan("apply", entry.root.context);
+  applyBegins(lastIndex: number): void {
+    for (const [index, spans] of this.#followerSpans)
+      if (index <= lastIndex) spans.apply ??= this.tracer.startSpan("apply", spans.root.context);
   }
 
-  applied(last: number): void {
-    this.#applied = last;
-    for (const [index, { root: whole, sync, apply }] of this.#followerSpans) {
-      if (index > last) continue;
-      for (const span of [sync?.span, apply, whole]) span?.end();
+  applied(lastIndex: number): void {
+    this.#appliedIndex = lastIndex;
+    for (const [index, { root, sync, apply }] of this.#followerSpans) {
+      if (index > lastIndex) continue;
+      for (const span of [sync?.span, apply, root]) span?.end();
       this.#followerSpans.delete(index);
     }
   }

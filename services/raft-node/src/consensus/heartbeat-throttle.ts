@@ -15,11 +15,11 @@ export interface HeartbeatThrottleOptions {
 
 /** How quickly a member answers heartbeats. */
 class PeerLatency {
-  /** When it was sent the first heartbeat that it has not answered. */
+  /** When the oldest unanswered heartbeat was sent to this member. */
   waitingSince: Instant | undefined;
   sentAt: Instant = -Infinity;
   lastAckedRound = 0;
-  /** The moving average of its response time. `undefined` until its first response. */
+  /** The moving average of the member's response time. `undefined` until the first response. */
   #averageMs: number | undefined;
 
   /** Returns the expected response time in milliseconds. It grows while a heartbeat is unanswered. */
@@ -50,10 +50,10 @@ class PeerLatency {
  */
 export class HeartbeatThrottle {
   readonly #latencies = new Map<MemberId, PeerLatency>();
-  readonly #delayed: DelayedMessages;
+  readonly #delayedHeartbeats: DelayedMessages;
   /** The other voters. If this is empty, no heartbeat is delayed. */
   #otherVoters: readonly MemberId[] = [];
-  /** How many of them make a majority with this member. */
+  /** How many other voters must acknowledge a heartbeat to form a majority with this member. */
   #acksNeeded = 0;
 
   constructor(
@@ -61,10 +61,10 @@ export class HeartbeatThrottle {
     private readonly dependencies: { readonly clock: Clock; readonly peers: PeerSender },
   ) {
     const { clock, peers } = dependencies;
-    this.#delayed = new DelayedMessages(options.delayMs, clock, {
-      send: (due) => {
-        for (const { to } of due) this.#latencyOf(to).recordSent(clock.now());
-        peers.send(due);
+    this.#delayedHeartbeats = new DelayedMessages(options.delayMs, clock, {
+      send: (dueHeartbeats) => {
+        for (const { to } of dueHeartbeats) this.#latencyOf(to).recordSent(clock.now());
+        peers.send(dueHeartbeats);
       },
     });
   }
@@ -85,47 +85,52 @@ export class HeartbeatThrottle {
     const heartbeats = envelopes.filter(({ message }) => message.kind === "heartbeat");
     if (heartbeats.length === 0 || this.#otherVoters.length === 0) return peers.send(envelopes);
     const now = clock.now();
-    const quickest = this.#quickest(now);
-    const sent = envelopes.filter((envelope) => {
+    const quickestVoters = this.#quickestVoters(now);
+    const envelopesToSend = envelopes.filter((envelope) => {
       const { to, message } = envelope;
       if (message.kind !== "heartbeat") return true;
       const latency = this.#latencyOf(to);
       const isDue = now - latency.sentAt >= this.options.heartbeatMs / 2;
       // A heartbeat that travels with another message to the same member costs next to nothing.
-      const isAlone = !envelopes.some((other) => other.to === to && other !== envelope);
-      if (isAlone && !isDue && !quickest.includes(to)) {
-        this.#delayed.delay(envelope);
+      const isOnlyMessageToPeer = !envelopes.some((other) => other.to === to && other !== envelope);
+      if (isOnlyMessageToPeer && !isDue && !quickestVoters.includes(to)) {
+        this.#delayedHeartbeats.delay(envelope);
         return false;
       }
-      this.#delayed.drop((delayed) => delayed.to === to);
+      this.#delayedHeartbeats.drop((delayed) => delayed.to === to);
       latency.recordSent(now);
       return true;
     });
-    if (sent.length > 0) peers.send(sent);
+    if (envelopesToSend.length > 0) peers.send(envelopesToSend);
   }
 
-  /** Called for all messages of other members. */
+  /**
+   * Updates the sender's latency from its heartbeat responses. Called for all messages from other members.
+   */
   onMessages(from: MemberId, messages: readonly Message[]): void {
     for (const message of messages) {
       if (message.kind !== "heartbeat-response") continue;
       this.#latencyOf(from).recordResponse(message.round, this.dependencies.clock.now());
-      this.#delayed.drop(
-        ({ message: delayed }) => delayed.kind === "heartbeat" && this.#hasResponse(delayed.round),
+      this.#delayedHeartbeats.drop(
+        ({ message: delayed }) => delayed.kind === "heartbeat" && this.#isRoundAckedByMajority(delayed.round),
       );
     }
   }
 
-  /** Drops the delayed heartbeats: a member sends none for a term that is over, or after its stop. */
+  /**
+   * Drops the delayed heartbeats. A member must not send heartbeats for a term that is over, or after it has
+   * stopped.
+   */
   clear(): void {
-    this.#delayed.clear();
+    this.#delayedHeartbeats.clear();
   }
 
-  #quickest(now: Instant): readonly MemberId[] {
-    const expected = (member: MemberId): number => this.#latencyOf(member).expectedMs(now);
-    return [...this.#otherVoters].sort((a, b) => expected(a) - expected(b)).slice(0, this.#acksNeeded);
+  #quickestVoters(now: Instant): readonly MemberId[] {
+    const expectedLatencyMs = (member: MemberId): number => this.#latencyOf(member).expectedMs(now);
+    return [...this.#otherVoters].sort((a, b) => expectedLatencyMs(a) - expectedLatencyMs(b)).slice(0, this.#acksNeeded);
   }
 
-  #hasResponse(round: number): boolean {
+  #isRoundAckedByMajority(round: number): boolean {
     return (
       this.#otherVoters.filter((member) => this.#latencyOf(member).lastAckedRound >= round).length >=
       this.#acksNeeded

@@ -6,7 +6,10 @@ import type { LeadershipChange, RaftMessage } from "../messages/raft-messages";
 export interface LeaderLossDetectorOptions {
   readonly memberId: MemberId;
   readonly heartbeatMs: number;
-  /** The pause after this member has reconnected to a broker. The leader may still be reconnecting too. */
+  /**
+   * How long this member refrains from probing the leader after reconnecting to a broker. The leader may
+   * still be reconnecting too.
+   */
   readonly afterReconnectionMs: number;
 }
 
@@ -18,21 +21,23 @@ interface CurrentLeader {
 /** A heartbeat counts as late after this many heartbeat intervals. */
 const LATE_HEARTBEAT_FACTOR = 1.5;
 /**
- * Voters campaign one after another. The first waits this long, so that the others have noticed the loss too.
- * Each further voter waits until the one before it should have won.
+ * After a leader is lost, the voters campaign one after another. The first voter waits this long, so that the
+ * other voters have noticed the loss too. Each further voter waits `NEXT_CAMPAIGN_MS` longer, by which time
+ * the previous voter should have won.
  */
-const FIRST_CAMPAIGN_MS = 10;
+const FIRST_CAMPAIGN_DELAY_MS = 10;
 const NEXT_CAMPAIGN_MS = 40;
 /**
- * Each voter campaigns several times. The first attempt may reach voters that have not noticed the loss yet,
- * and perhaps only one voter's log is long enough. After that the election timeout decides.
+ * How many early campaigns each voter makes after a leader is lost. The first attempt may reach voters that
+ * have not noticed the loss yet, and perhaps only one voter's log is long enough to win. After the last
+ * attempt, the normal election timeout applies.
  */
 const CAMPAIGNS_MAX = 5;
 /**
- * The campaign timing after a start. It is slower, because the members start one after another, and a new
- * leader's heartbeats need time to arrive.
+ * The timing of early campaigns after this member starts. It is slower than after a leader loss, because the
+ * members start one after another, and a new leader's heartbeats need time to arrive.
  */
-const AFTER_START = { firstMs: 200, nextMs: 100, campaignsMax: 8 };
+const STARTUP_CAMPAIGN_TIMING = { firstMs: 200, nextMs: 100, campaignsMax: 8 };
 
 /**
  * Detects the loss of a leader long before the election timeout. When a heartbeat is late, it asks the broker
@@ -64,7 +69,8 @@ export class LeaderLossDetector {
       readonly raft: ActorRef<RaftMessage>;
       readonly peers: {
         /**
-         * Asks the broker whether `to` has a subscription. `settled(true)`: the broker says that it has none.
+         * Asks the broker whether the member `to` has a subscription. `settled` gets `true` if the broker
+         * reports "no responders".
          */
         probe(to: MemberId, withinMs: number, settled: (hasNoResponders: boolean) => void): void;
       };
@@ -79,8 +85,9 @@ export class LeaderLossDetector {
     this.#checkTimer?.cancel();
     this.#currentLeader = role === "follower" && leader !== undefined ? { leader, term } : undefined;
     this.#lastHeartbeatAt = this.dependencies.clock.now();
-    if (this.#currentLeader !== undefined) this.#scheduleCheck(this.#lateMs);
-    // In a later term another member is campaigning. A second campaign would only delay it.
+    if (this.#currentLeader !== undefined) this.#scheduleCheck(this.#heartbeatLateAfterMs);
+    // A later term means that another member is campaigning. A campaign of this member would only delay that
+    // election.
     if (leader !== undefined || term !== this.#lostLeaderTerm) this.#campaignTimer?.cancel();
   }
 
@@ -90,11 +97,11 @@ export class LeaderLossDetector {
    * harmless, because the other members refuse their votes.
    */
   started(term: Term): void {
-    const { firstMs, nextMs, campaignsMax } = AFTER_START;
-    const { rank, count } = this.#rankAmong(this.dependencies.voters());
+    const { firstMs, nextMs, campaignsMax } = STARTUP_CAMPAIGN_TIMING;
+    const { rank, count: voterCount } = this.#rankAmong(this.dependencies.voters());
     if (rank < 0) return;
     this.#lostLeaderTerm = term;
-    this.#campaignAfter(firstMs + rank * nextMs, count * nextMs, term, campaignsMax);
+    this.#campaignAfter(firstMs + rank * nextMs, voterCount * nextMs, term, campaignsMax);
   }
 
   /**
@@ -117,25 +124,26 @@ export class LeaderLossDetector {
     this.#campaignTimer?.cancel();
   }
 
-  get #lateMs(): number {
+  get #heartbeatLateAfterMs(): number {
     return LATE_HEARTBEAT_FACTOR * this.options.heartbeatMs;
   }
 
-  #scheduleCheck(ms: number): void {
-    this.#checkTimer = this.dependencies.clock.setTimer(ms, () => this.#checkLeader());
+  #scheduleCheck(delayMs: number): void {
+    this.#checkTimer = this.dependencies.clock.setTimer(delayMs, () => this.#checkLeader());
   }
 
   #checkLeader(): void {
-    const current = this.#currentLeader;
-    if (current === undefined) return;
+    const currentLeader = this.#currentLeader;
+    if (currentLeader === undefined) return;
     const now = this.dependencies.clock.now();
-    const dueAt = Math.max(this.#lastHeartbeatAt + this.#lateMs, this.#noProbeBefore);
-    if (now < dueAt) return this.#scheduleCheck(dueAt - now);
-    this.dependencies.peers.probe(current.leader, this.options.heartbeatMs, (hasNoResponders) => {
-      if (this.#currentLeader !== current) return;
-      if (hasNoResponders && this.#lastHeartbeatAt < now) this.#onLeaderLost(current);
-      // Keeps watching: if the leader comes back before an election, no leadership change is reported.
-      this.#scheduleCheck(this.#lateMs);
+    const probeDueAt = Math.max(this.#lastHeartbeatAt + this.#heartbeatLateAfterMs, this.#noProbeBefore);
+    if (now < probeDueAt) return this.#scheduleCheck(probeDueAt - now);
+    this.dependencies.peers.probe(currentLeader.leader, this.options.heartbeatMs, (hasNoResponders) => {
+      if (this.#currentLeader !== currentLeader) return;
+      if (hasNoResponders && this.#lastHeartbeatAt < now) this.#onLeaderLost(currentLeader);
+      // Keep checking the leader. If the leader comes back before an election, no leadership change would
+      // restart the checks.
+      this.#scheduleCheck(this.#heartbeatLateAfterMs);
     });
   }
 
@@ -146,12 +154,12 @@ export class LeaderLossDetector {
       term,
     });
     raft.tell({ kind: "leader-lost", leader, term });
-    const { rank, count } = this.#rankAmong(voters().filter((id) => id !== leader));
+    const { rank, count: voterCount } = this.#rankAmong(voters().filter((id) => id !== leader));
     if (rank < 0) return;
     this.#lostLeaderTerm = term;
     this.#campaignTimer?.cancel();
-    const everyMs = count * NEXT_CAMPAIGN_MS;
-    this.#campaignAfter(FIRST_CAMPAIGN_MS + rank * NEXT_CAMPAIGN_MS, everyMs, term, CAMPAIGNS_MAX);
+    const everyMs = voterCount * NEXT_CAMPAIGN_MS;
+    this.#campaignAfter(FIRST_CAMPAIGN_DELAY_MS + rank * NEXT_CAMPAIGN_MS, everyMs, term, CAMPAIGNS_MAX);
   }
 
   /**
@@ -159,15 +167,15 @@ export class LeaderLossDetector {
    * `rank` is -1 if it is not among `voters`.
    */
   #rankAmong(voters: readonly MemberId[]): { readonly rank: number; readonly count: number } {
-    const inOrder = [...voters].sort((a, b) => (a < b ? -1 : 1));
-    return { rank: inOrder.indexOf(this.options.memberId), count: inOrder.length };
+    const sortedVoters = [...voters].sort((a, b) => (a < b ? -1 : 1));
+    return { rank: sortedVoters.indexOf(this.options.memberId), count: sortedVoters.length };
   }
 
-  #campaignAfter(ms: number, everyMs: number, term: Term, times: number): void {
-    if (times === 0) return;
-    this.#campaignTimer = this.dependencies.clock.setTimer(ms, () => {
+  #campaignAfter(delayMs: number, everyMs: number, term: Term, attemptsLeft: number): void {
+    if (attemptsLeft === 0) return;
+    this.#campaignTimer = this.dependencies.clock.setTimer(delayMs, () => {
       this.dependencies.raft.tell({ kind: "campaign", term });
-      this.#campaignAfter(everyMs, everyMs, term, times - 1);
+      this.#campaignAfter(everyMs, everyMs, term, attemptsLeft - 1);
     });
   }
 }

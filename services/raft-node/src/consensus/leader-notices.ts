@@ -13,7 +13,7 @@ import {
 
 export interface LeaderNoticesOptions {
   readonly self: NodeMember;
-  /** The initial members, as the options give them. Empty if this member joins a running cluster. */
+  /** The initial members from this member's configuration. Empty if this member joins a running cluster. */
   readonly members: readonly NodeMember[];
   /** The term that this member knew when it was started. */
   readonly startTerm: Term;
@@ -24,22 +24,27 @@ export interface LeaderNoticesDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly leaderLostAfterMs: () => number;
+  /**
+   * Returns what this member knows about other clusters of the same name, for inclusion in its leader
+   * notices.
+   */
   readonly surroundings?: (() => PeerGossip & { readonly lineage?: Lineage }) | undefined;
 }
 
 /**
- * Publishes the current leader: on every change, and when an empty message on the same subject asks for it. A
- * notice also holds the sender's name and client URLs, so that every member can list all members.
+ * Publishes which member leads, on every change and whenever an empty message on the leader subject asks for
+ * it. A leader notice also holds the sender's name and client URLs, so that every member can list all
+ * members.
  */
 export class LeaderNotices {
-  /** Attributes from the notices of the members, or from the options. */
+  /** The names and URLs of the members, from their leader notices or from this member's configuration. */
   readonly #members = new Map<bigint, NodeMember>();
   /** The applied membership. `undefined` before the cluster has committed one. */
   #appliedMembers: readonly NodeMember[] | undefined;
   #leadership: { readonly term: Term; readonly leader: MemberId | undefined };
   #subscription: Subscription | undefined;
   #freeSpace: (() => StoreCapacity) | undefined;
-  #isFullOfLeases = false;
+  #isLeaseLimitReached = false;
 
   constructor(
     private readonly options: LeaderNoticesOptions,
@@ -50,7 +55,7 @@ export class LeaderNotices {
     this.#members.set(options.self.id, options.self);
   }
 
-  /** Sorted by id, as in etcd. */
+  /** Returns the members, sorted by id as in etcd. */
   members(): NodeMember[] {
     return [...(this.#appliedMembers ?? this.#initialMembers())];
   }
@@ -63,8 +68,8 @@ export class LeaderNotices {
   }
 
   /**
-   * Must be called before this member answers any request: its first notice tells the clients that it no
-   * longer leads.
+   * Starts publishing leader notices. Must be called before this member answers any request, because the
+   * first notice tells the clients that this restarted member no longer leads.
    */
   start(): void {
     const { transport, subjects } = this.dependencies;
@@ -93,7 +98,7 @@ export class LeaderNotices {
   }
 
   setFullOfLeases(isFull: boolean): void {
-    this.#isFullOfLeases = isFull;
+    this.#isLeaseLimitReached = isFull;
     if (this.#leadership.leader === this.options.self.id) this.republish();
   }
 
@@ -112,15 +117,15 @@ export class LeaderNotices {
       leader,
       member: this.options.self,
       room: leader === this.options.self.id ? this.#freeSpace?.() : undefined,
-      isFullOfLeases: this.#isFullOfLeases,
+      isFullOfLeases: this.#isLeaseLimitReached,
       leaderLostAfterMs: this.dependencies.leaderLostAfterMs(),
     });
     this.dependencies.transport.publish(subject, notice);
   }
 
   /**
-   * The members as the options give them. A member that joins knows none, and must not list itself as the
-   * whole cluster.
+   * Returns the configured initial members. A member that joins a running cluster has none configured, and
+   * must not list itself as the whole cluster.
    */
   #initialMembers(): NodeMember[] {
     if (this.options.members.length === 0) return [];
@@ -134,7 +139,8 @@ export class LeaderNotices {
   }
 
   #receiveNotice(payload: Uint8Array): void {
-    // Any client may publish here, and a malformed notice only costs an entry in the list.
+    // Any client may publish on the leader subject. A malformed notice is ignored, which at worst leaves one
+    // member's attributes out of the list.
     const { member, lineage } = tryDecode(decodeLeaderNotice, payload) ?? {};
     if (lineage !== undefined && !isSameCluster(lineage, this.options.lineage)) return;
     if (member !== undefined && this.#isMember(member.id)) this.#members.set(member.id, member);

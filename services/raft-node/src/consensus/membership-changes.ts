@@ -24,7 +24,7 @@ import { encodeResults, encodeRefusalResponse } from "../messages/node-responses
 
 export interface MembershipChangesOptions {
   readonly clusterId: bigint;
-  /** The initial members, as the options give them. */
+  /** The initial members from this member's configuration. */
   readonly initialMembers: readonly ClusterMember[];
 }
 
@@ -34,15 +34,18 @@ const NO_REQUESTER: Requester = { respond: () => undefined, span: undefined };
 const SUCCESS_RESPONSE = encodeResults([{ ok: true, bytes: EMPTY_BYTES }]);
 
 /**
- * Passes changes of the membership and transfers of the leadership to Raft. Only a leader can do them. Other
- * members refuse, and name the leader.
+ * Passes membership changes and leadership transfers to Raft. Only a leader can perform them. Any other
+ * member refuses the request, and names the leader.
  */
 export class MembershipChanges {
-  readonly #transfers = new Map<number, (outcome: TransferOutcome) => void>();
+  readonly #transferCallbacks = new Map<number, (outcome: TransferOutcome) => void>();
   #membership: Membership;
   #nextTransferId = 1;
-  /** The last change that {@link prepareIfDue} has proposed. `undefined` if that proposal has failed. */
-  #proposedPreparation: { readonly term: Term; readonly kind: MembershipChange["kind"] } | undefined;
+  /**
+   * The last membership change that {@link prepareIfDue} has proposed. `undefined` if that proposal has
+   * failed.
+   */
+  #proposedSetupChange: { readonly term: Term; readonly kind: MembershipChange["kind"] } | undefined;
 
   constructor(
     private readonly options: MembershipChangesOptions,
@@ -63,32 +66,35 @@ export class MembershipChanges {
   }
 
   /**
-   * Proposes the entries that a leader needs before it takes writes: the initial members of a new cluster,
-   * the revision jump of a restored or forced one, and the raise of an old cluster version. Members that join
-   * later read the initial members there, and apply all changes from there on.
+   * Proposes the entries that a leader needs before it accepts writes:
    *
-   * A second entry of any kind has no effect. The next turn repeats a proposal that has failed: Raft refuses
-   * it while another change is not applied yet, and an entry that no member can apply is voided.
+   * - The list of initial members, in a new cluster. Members that join later read that entry, and apply all
+   *   later changes to it.
+   * - The revision jump, in a cluster that was restored or started with `--force-new-cluster`.
+   * - The raise of an old cluster version.
+   *
+   * A duplicate of any such entry has no effect. A failed proposal is repeated in the next turn of the Raft
+   * loop. A proposal fails if another change is not applied yet, or if no member can apply the entry.
    */
   prepareIfDue({ term, established }: { readonly term: Term; readonly established: boolean }): void {
-    const change = established ? this.#dueChange() : undefined;
+    const change = established ? this.#nextSetupChange() : undefined;
     if (change === undefined) return;
-    if (this.#proposedPreparation?.term === term && this.#proposedPreparation.kind === change.kind) return;
-    this.#proposedPreparation = { term, kind: change.kind };
+    if (this.#proposedSetupChange?.term === term && this.#proposedSetupChange.kind === change.kind) return;
+    this.#proposedSetupChange = { term, kind: change.kind };
     this.#propose({ changeId: 0n, change }, term, {
       ...NO_REQUESTER,
       respond: (bytes) => {
         const response = decodeNodeResponse(bytes);
         if (response.kind === "refused" || response.results.some(({ ok }) => !ok))
-          this.#proposedPreparation = undefined;
+          this.#proposedSetupChange = undefined;
       },
     });
   }
 
-  #dueChange(): MembershipChange | undefined {
-    const { isBootstrapped: founded, clusterVersion, jumpAbove } = this.#membership;
+  #nextSetupChange(): MembershipChange | undefined {
+    const { isBootstrapped, clusterVersion, jumpAbove } = this.#membership;
     const { revision, wallClock } = this.dependencies;
-    if (!founded)
+    if (!isBootstrapped)
       return { kind: "found", clusterId: this.options.clusterId, members: this.options.initialMembers };
     if (jumpAbove !== undefined)
       return { kind: "jump", revision: revisionAfterFailover(Math.max(revision(), jumpAbove), wallClock()) };
@@ -102,17 +108,17 @@ export class MembershipChanges {
   }
 
   handleRequest(
-    { operation: order, skipHealthCheck }: MembershipChangeRequest,
+    { operation, skipHealthCheck }: MembershipChangeRequest,
     requester: Requester,
     view: LeadershipView,
   ): void {
-    if (order.kind === "move-leader") return this.#moveLeader(order.to, requester, view);
+    if (operation.kind === "move-leader") return this.#moveLeader(operation.to, requester, view);
     // Other handlers answer requests about sites and the witness.
-    if (order.kind === "site" || order.kind === "witness")
+    if (operation.kind === "site" || operation.kind === "witness")
       return requester.respond(encodeRefusalResponse("malformed", view));
-    const { change } = order.request;
-    // Only the leader itself proposes these. "refound", "recover" and "failover" are written into the log of
-    // a stopped member.
+    const { change } = operation.request;
+    // Clients must not request these kinds of change. The leader proposes most of them itself, and "refound",
+    // "recover" and "failover" are written directly into the log of a stopped member.
     if (
       change.kind === "found" ||
       change.kind === "jump" ||
@@ -127,37 +133,37 @@ export class MembershipChanges {
     if (status.role === "leader") {
       if (isOldVersion(this.#membership.clusterVersion) || hasPendingRevisionJump(this.#membership))
         return requester.respond(encodeRefusalResponse("configuration-pending", view));
-      // A member that lags behind repeats this request. One more entry each time could keep it behind for
-      // ever.
+      // A lagging member repeats its "publish" request until it has applied the entry. Appending a new entry
+      // for each repeat could keep that member behind forever.
       if (change.kind === "publish" && isPublished(change, this.#membership))
         return requester.respond(SUCCESS_RESPONSE);
       const { members } = this.#membership;
-      const started = members.filter(({ clientUrls }) => clientUrls.length > 0).map(({ id }) => id);
-      const unnamed = members.filter(({ name }) => name === "").map(({ id }) => id);
+      const startedMemberIds = members.filter(({ clientUrls }) => clientUrls.length > 0).map(({ id }) => id);
+      const unnamedMemberIds = members.filter(({ name }) => name === "").map(({ id }) => id);
       const refusalReason = skipHealthCheck
         ? undefined
-        : checkReconfiguration(change, status, started, unnamed);
+        : checkReconfiguration(change, status, startedMemberIds, unnamedMemberIds);
       if (refusalReason !== undefined) return requester.respond(encodeFailure(refusalReason));
     }
-    this.#propose(order.request, status.term, requester);
+    this.#propose(operation.request, status.term, requester);
   }
 
   /**
-   * Transfers the leadership to `preferred`, or else to the reachable voter with the longest log. Does
+   * Transfers the leadership to `preferredTarget`, or else to the reachable voter with the longest log. Does
    * nothing if this member does not lead.
    *
    * @param settled Called once, at the latest when Raft gives the transfer up.
-   * @param synced The index that the target must have synced.
+   * @param minSyncedIndex The index that the target must have synced.
    */
-  transferLeadership(settled: () => void, synced = 0 as LogIndex, preferred?: MemberId): void {
-    const to = preferred ?? transferTarget(this.dependencies.raft.status(), synced);
-    if (to === undefined) settled();
-    else this.#transfer(to, settled);
+  transferLeadership(settled: () => void, minSyncedIndex = 0 as LogIndex, preferredTarget?: MemberId): void {
+    const target = preferredTarget ?? transferTarget(this.dependencies.raft.status(), minSyncedIndex);
+    if (target === undefined) settled();
+    else this.#transfer(target, settled);
   }
 
   transferEnded(id: number, outcome: TransferOutcome): void {
-    this.#transfers.get(id)?.(outcome);
-    this.#transfers.delete(id);
+    this.#transferCallbacks.get(id)?.(outcome);
+    this.#transferCallbacks.delete(id);
   }
 
   #moveLeader(to: MemberId, requester: Requester, view: LeadershipView): void {
@@ -180,10 +186,10 @@ export class MembershipChanges {
     });
   }
 
-  #transfer(to: MemberId, ended: (outcome: TransferOutcome) => void): void {
+  #transfer(to: MemberId, onEnded: (outcome: TransferOutcome) => void): void {
     const id = this.#nextTransferId;
     this.#nextTransferId += 1;
-    this.#transfers.set(id, ended);
+    this.#transferCallbacks.set(id, onEnded);
     this.dependencies.raft.step({ kind: "transfer-leadership", id, to });
   }
 
@@ -202,19 +208,19 @@ function encodeFailure(code: LeaderRefusal): Uint8Array {
  * Picks the transfer target: the reachable voter with the longest log. A voter that needs a snapshot can't
  * lead.
  *
- * @param synced The index that the target must have synced.
+ * @param minSyncedIndex The index that the target must have synced.
  * @returns `undefined` if this member does not lead, or no voter can take over.
  */
 export function transferTarget(
   { role, peers, configuration, witness }: Pick<RaftStatus, "role" | "peers" | "configuration" | "witness">,
-  synced: LogIndex,
+  minSyncedIndex: LogIndex,
 ): MemberId | undefined {
   if (role !== "leader") return undefined;
   const candidates = peers.filter(
     ({ member, active, state, match }) =>
       active &&
       state !== "snapshot" &&
-      match >= synced &&
+      match >= minSyncedIndex &&
       configuration.incoming.includes(member) &&
       witness?.stopping.includes(member) !== true,
   );

@@ -21,11 +21,11 @@ export interface PeerLinkOptions {
   readonly mark?: number | undefined;
   readonly memberId: MemberId;
   readonly incarnation: number;
-  /** Random per start, 32 bits. */
+  /** A random 32-bit number, chosen at each start of the process. */
   readonly bootNonce: number;
   /**
-   * Bytes of entries after which a publish is split. Keeps it small enough that the transport never has to
-   * fragment it.
+   * The maximum bytes of entries in one publish; larger batches of messages are split. The limit keeps a
+   * publish small enough that the transport never has to fragment it.
    */
   readonly publishBytesMax: number;
   /** The highest cluster version that this member can apply. */
@@ -43,15 +43,16 @@ export interface PeerLinkDependencies {
   /** Called when the member `by` reports a cluster version that this member can't apply. */
   readonly outdated: (by: MemberId, clusterVersion: number) => void;
   /**
-   * Called when the member `by` knows a later start of this member, or a different start with the same
-   * number. So this member's disk was rolled back, and has lost the votes and entries of that start.
+   * Called when the member `by` has seen a later incarnation of this member, or a different boot with the
+   * same incarnation number. That means this member's disk was rolled back, and has lost the votes and
+   * entries of that incarnation.
    */
   readonly rolledBack?: ((by: MemberId) => void) | undefined;
   /** Called for each accepted envelope. */
   readonly onMessages: (from: MemberId, messages: readonly Message[]) => void;
   /**
-   * Exchanges integrity reports, such as effect hashes. They travel with Raft's messages, but Raft does not
-   * see them.
+   * Exchanges integrity reports, such as the hash of a member's applied changes. The reports travel with
+   * Raft's messages, but the Raft core does not see them.
    */
   readonly integrity: {
     /** Returns the report to send with a heartbeat response. */
@@ -60,9 +61,11 @@ export interface PeerLinkDependencies {
   };
 }
 
-/** The newest known start of a sender. */
+/** The newest known incarnation (process start) of a member that sends to this member. */
 interface KnownSender {
-  /** The subject of its messages to this member. Cached, because every message is checked against it. */
+  /**
+   * The subject of the sender's messages to this member. Cached, because every message is checked against it.
+   */
   readonly subject: string;
   readonly incarnation: number;
   readonly bootNonce: number;
@@ -70,8 +73,8 @@ interface KnownSender {
 }
 
 /**
- * What an envelope tells its receiver about the receiver itself: that it was removed, or which of its starts
- * the sender knows.
+ * What a peer envelope tells its receiver about the receiver itself: that the receiver was removed, or which
+ * incarnation of the receiver the sender knows.
  */
 type ReceiverStatus = Pick<PeerEnvelope, "receiverRemoved" | "knownStart">;
 
@@ -79,27 +82,27 @@ type ReceiverStatus = Pick<PeerEnvelope, "receiverRemoved" | "knownStart">;
 const LEADER_SEARCH_KINDS: readonly Message["kind"][] = ["pre-vote", "vote", "read-index"];
 
 /**
- * Sends Raft messages over the broker, one publish per peer and turn. A received envelope is accepted only if
- * cluster, receiver and version fit. Its sender must match the `<from>` token of the subject, which the
- * broker's permissions guarantee. It must also come from the newest start of the sender that this member
- * knows.
+ * Sends Raft messages over the broker, with one publish per peer in each turn of the Raft loop. A received
+ * envelope is accepted only if its cluster, receiver and version match. The sender must match the `<from>`
+ * token of the subject, which the broker's permissions guarantee. The envelope must also come from the
+ * sender's newest known incarnation.
  */
 export class PeerLink {
   readonly traffic = new PeerTraffic();
   /** The subjects of the messages to other members. */
-  readonly #subjects = new Map<MemberId, string>();
+  readonly #subjectByReceiver = new Map<MemberId, string>();
   readonly #senders = new Map<MemberId, KnownSender>();
-  #removed: ReadonlySet<MemberId> = new Set();
+  #removedMembers: ReadonlySet<MemberId> = new Set();
   #clusterVersion = CLUSTER_VERSION_FIRST;
   #subscription: Subscription | undefined;
-  #dropped = 0;
+  #droppedMessageCount = 0;
 
   constructor(
     private readonly options: PeerLinkOptions,
     private readonly dependencies: PeerLinkDependencies,
   ) {}
 
-  /** The members to which messages go without a broker at the moment. */
+  /** The members that this member currently reaches over a direct connection, bypassing the broker. */
   get directPeers(): readonly MemberId[] {
     const { transport, subjects } = this.dependencies;
     const isDirect = (to: MemberId): boolean => transport.isDirect(subjects.raft(this.options.memberId, to));
@@ -118,7 +121,7 @@ export class PeerLink {
 
   /** @param members Removed members. They never come back under these ids. */
   setRemoved(members: readonly MemberId[]): void {
-    this.#removed = new Set(members);
+    this.#removedMembers = new Set(members);
   }
 
   /** @param version The applied cluster version. */
@@ -127,14 +130,17 @@ export class PeerLink {
   }
 
   /**
-   * Returns the highest cluster version that `member` can apply, from its newest start. `undefined` if no
-   * message of it has come yet.
+   * Returns the highest cluster version that the newest incarnation of `member` can apply. `undefined` if no
+   * message from that member has arrived yet.
    */
   clusterVersionMaxOf(member: MemberId): number | undefined {
     return this.#senders.get(member)?.clusterVersionMax;
   }
 
-  /** Asks `to` whether it has applied the removal of this member. If it has not, it ignores the message. */
+  /**
+   * Asks the member `to` whether it has applied the removal of this member. Only a member that has applied
+   * the removal responds.
+   */
   queryRemoval(to: MemberId): void {
     this.#publish(to, []);
   }
@@ -142,7 +148,7 @@ export class PeerLink {
   /**
    * Asks the broker whether `to` has a subscription. The request is an empty envelope, which `to` ignores.
    *
-   * @param settled `true`: it has none. `false`: it has one, or the broker did not answer within `withinMs`.
+   * @param settled Gets `true` if the broker reports "no responders", and `false` otherwise.
    */
   probe(to: MemberId, withinMs: number, settled: (hasNoResponders: boolean) => void): void {
     this.dependencies.transport.request(
@@ -159,13 +165,14 @@ export class PeerLink {
 
   send(envelopes: readonly Envelope[]): void {
     for (const [to, messages] of groupByReceiver(envelopes)) {
-      for (const part of split(messages, this.options.publishBytesMax)) {
-        // With each heartbeat response the leader learns the effect hash of a follower's state.
-        const hasHeartbeatResponse = part.some(({ kind }) => kind === "heartbeat-response");
+      for (const messageBatch of splitBySize(messages, this.options.publishBytesMax)) {
+        // Each heartbeat response carries the follower's effect hash (a hash of its applied changes), for the
+        // leader to compare.
+        const hasHeartbeatResponse = messageBatch.some(({ kind }) => kind === "heartbeat-response");
         if (
           !this.#publish(
             to,
-            part,
+            messageBatch,
             hasHeartbeatResponse ? this.dependencies.integrity.currentReport() : undefined,
           )
         )
@@ -175,10 +182,10 @@ export class PeerLink {
   }
 
   #subjectTo(to: MemberId): string {
-    let subject = this.#subjects.get(to);
+    let subject = this.#subjectByReceiver.get(to);
     if (subject === undefined) {
       subject = this.dependencies.subjects.raft(this.options.memberId, to);
-      this.#subjects.set(to, subject);
+      this.#subjectByReceiver.set(to, subject);
     }
     return subject;
   }
@@ -234,8 +241,8 @@ export class PeerLink {
     } catch (error) {
       return this.#drop(inbound.subject, `undecodable: ${messageOf(error)}`);
     }
-    const why = this.#findDropReason(envelope, inbound.subject);
-    if (why !== undefined) return this.#drop(inbound.subject, why);
+    const dropReason = this.#findDropReason(envelope, inbound.subject);
+    if (dropReason !== undefined) return this.#drop(inbound.subject, dropReason);
     this.traffic.of(envelope.from).receivedBytes += inbound.payload.length;
     const { from, incarnation, messages, integrity, clusterVersion = CLUSTER_VERSION_FIRST } = envelope;
     if (clusterVersion > this.options.clusterVersionMax)
@@ -244,12 +251,12 @@ export class PeerLink {
       return this.#drop(inbound.subject, "its format is unknown: the sender may run a newer build");
     if (envelope.knownStart !== undefined) return this.#checkForRollback(envelope, envelope.knownStart);
     if (envelope.receiverRemoved === true) return this.dependencies.onRemoved(from);
-    // A removed member that missed its removal looks for a leader. It must not disturb the cluster, and gets
-    // the reason why it finds none. Its other messages may still be useful, such as the last appends of a
-    // leader that removed itself.
+    // A removed member that missed its removal keeps looking for a leader. Such messages must not disturb the
+    // cluster, so the sender is only told that it was removed. Its other messages may still be useful, such
+    // as the last appends of a leader that removed itself.
     const seeksLeader =
       messages.length === 0 || messages.some(({ kind }) => LEADER_SEARCH_KINDS.includes(kind));
-    if (seeksLeader && this.#removed.has(from)) {
+    if (seeksLeader && this.#removedMembers.has(from)) {
       this.#publish(from, [], undefined, { receiverRemoved: true });
       return;
     }
@@ -260,8 +267,8 @@ export class PeerLink {
   }
 
   /**
-   * Returns why the envelope must be dropped, or `undefined` if it is accepted. Also records a newer start of
-   * its sender.
+   * Returns why the envelope must be dropped, or `undefined` if it is accepted. Also records the sender's
+   * incarnation if that is newer than the known incarnation.
    */
   #findDropReason(envelope: PeerEnvelope, subject: string): string | undefined {
     const { clusterId, memberId } = this.options;
@@ -281,8 +288,9 @@ export class PeerLink {
       return undefined;
     }
     if (incarnation === sender.incarnation && bootNonce === sender.bootNonce) return undefined;
-    // The envelope is not from the newest known start of its sender. It may just be late. But if that process
-    // still runs, it must learn why its messages are dropped, so it is told which start this member knows.
+    // The envelope is not from the sender's newest known incarnation. The envelope may just be late. But if
+    // the sending process still runs, it must learn why its messages are dropped, so it is told which
+    // incarnation this member knows.
     const knownStart = { incarnation: sender.incarnation, bootNonce: sender.bootNonce };
     if (envelope.knownStart === undefined) this.#publish(envelope.from, [], undefined, { knownStart });
     return incarnation < sender.incarnation
@@ -290,20 +298,20 @@ export class PeerLink {
       : "two processes use the identity of its sender";
   }
 
-  #checkForRollback({ from, mark }: PeerEnvelope, known: NonNullable<PeerEnvelope["knownStart"]>): void {
+  #checkForRollback({ from, mark }: PeerEnvelope, knownStart: NonNullable<PeerEnvelope["knownStart"]>): void {
     const { incarnation, bootNonce } = this.options;
-    const isThisStart = known.incarnation === incarnation && known.bootNonce === bootNonce;
-    // Only a sender with this cluster's nonce is trusted. Another one may remember a member with the same id
-    // from before a restore.
+    const isThisStart = knownStart.incarnation === incarnation && knownStart.bootNonce === bootNonce;
+    // Only a sender with this cluster's nonce is trusted. A sender with another nonce may remember a member
+    // with the same id from before a restore.
     const isTrusted = mark === (this.options.mark ?? mark);
-    if (known.incarnation >= incarnation && !isThisStart && isTrusted) this.dependencies.rolledBack?.(from);
+    if (knownStart.incarnation >= incarnation && !isThisStart && isTrusted) this.dependencies.rolledBack?.(from);
   }
 
   #drop(subject: string, why: string): void {
-    this.#dropped += 1;
+    this.#droppedMessageCount += 1;
     // Logs only at powers of two, because a misconfigured peer sends many messages a second.
-    if ((this.#dropped & (this.#dropped - 1)) === 0) {
-      this.dependencies.logger.warn("dropped a peer message", { subject, why, dropped: this.#dropped });
+    if ((this.#droppedMessageCount & (this.#droppedMessageCount - 1)) === 0) {
+      this.dependencies.logger.warn("dropped a peer message", { subject, why, dropped: this.#droppedMessageCount });
     }
   }
 }
@@ -314,21 +322,21 @@ function groupByReceiver(envelopes: readonly Envelope[]): Map<MemberId, Message[
   return groups;
 }
 
-function split(messages: readonly Message[], bytesMax: number): (readonly Message[])[] {
-  const parts: (readonly Message[])[] = [];
-  let start = 0;
+function splitBySize(messages: readonly Message[], bytesMax: number): (readonly Message[])[] {
+  const batches: (readonly Message[])[] = [];
+  let batchStart = 0;
   let bytes = 0;
   for (let index = 0; index < messages.length; index += 1) {
     const size = entryBytes(messages[index]!);
-    if (index > start && bytes + size > bytesMax) {
-      parts.push(messages.slice(start, index));
-      start = index;
+    if (index > batchStart && bytes + size > bytesMax) {
+      batches.push(messages.slice(batchStart, index));
+      batchStart = index;
       bytes = 0;
     }
     bytes += size;
   }
-  parts.push(start === 0 ? messages : messages.slice(start));
-  return parts;
+  batches.push(batchStart === 0 ? messages : messages.slice(batchStart));
+  return batches;
 }
 
 function entryBytes(message: Message): number {

@@ -5,7 +5,7 @@ import type { ApplierMessage } from "../messages/applier-messages";
 import { encodeRefusalResponse } from "../messages/node-responses";
 
 /** A read that waits for its read index. */
-interface UnconfirmedRead extends Requester {
+interface ReadAwaitingIndex extends Requester {
   readonly request: Uint8Array;
   readonly since: number;
 }
@@ -14,24 +14,27 @@ interface UnconfirmedRead extends Requester {
 interface DispatchedRead extends Requester {
   readonly request: Uint8Array;
   readonly raftTerm: Term;
-  /** The state must include this entry. */
+  /** The applier must have applied this index before it answers the read. */
   readonly minIndex: LogIndex;
 }
 
-/** A read that the applier already answers while the leader's heartbeat round is still under way. */
+/**
+ * A read that the applier answers speculatively, while the leader's heartbeat round is still confirming the
+ * read index.
+ */
 interface EarlyRead {
   readonly id: number;
   /**
-   * The id of the early request to the applier. It differs from `id`, under which the read may be sent again.
-   * Two threads may answer the early request, and the second response must not be taken for that of the
-   * repeated read.
+   * The id of the speculative request to the applier. It differs from `id`, which is used if the read must be
+   * repeated. Two threads may both answer the speculative request, and the second response must not be
+   * mistaken for the response to the repeated read.
    */
   readonly earlyRequestId: number;
-  /** The early response, and the applied index of the state from which it was read. */
+  /** The speculative response, and the applied index of the state from which it was read. */
   response: { readonly bytes: Uint8Array; readonly index: number } | undefined;
 }
 
-/** Counts since the start. Each request is a batch of reads. */
+/** Counters of slow and failed read requests since this member started. Each request is a batch of reads. */
 export interface ReadCounts {
   /** Requests that waited long for a majority. */
   slow: number;
@@ -40,7 +43,7 @@ export interface ReadCounts {
 }
 
 /** A read that waits longer than this for its read index counts as slow, as in etcd. */
-const SLOW_MS = 500;
+const SLOW_READ_INDEX_MS = 500;
 
 /**
  * Read requests that wait for their response. A linearizable read needs a read index from Raft, and then a
@@ -49,10 +52,10 @@ const SLOW_MS = 500;
  */
 export class PendingReads {
   readonly counts: ReadCounts = { slow: 0, failed: 0 };
-  readonly #unconfirmed = new Map<number, UnconfirmedRead>();
-  readonly #dispatched = new Map<number, DispatchedRead>();
-  #early: EarlyRead | undefined;
-  readonly #confirmations = new Map<number, (index: LogIndex | undefined) => void>();
+  readonly #unconfirmedReads = new Map<number, ReadAwaitingIndex>();
+  readonly #dispatchedReads = new Map<number, DispatchedRead>();
+  #earlyRead: EarlyRead | undefined;
+  readonly #readIndexCallbacks = new Map<number, (index: LogIndex | undefined) => void>();
   #nextId = 1;
 
   constructor(
@@ -60,7 +63,7 @@ export class PendingReads {
   ) {}
 
   get size(): number {
-    return this.#unconfirmed.size + this.#dispatched.size + this.#confirmations.size;
+    return this.#unconfirmedReads.size + this.#dispatchedReads.size + this.#readIndexCallbacks.size;
   }
 
   /**
@@ -70,7 +73,7 @@ export class PendingReads {
    */
   open(request: Uint8Array, requester: Requester): number {
     const id = this.#takeId();
-    this.#unconfirmed.set(id, {
+    this.#unconfirmedReads.set(id, {
       respond: requester.respond,
       span: requester.span,
       request,
@@ -83,12 +86,12 @@ export class PendingReads {
    * Lets the applier answer a read before its read index is known. If that response turns out to be from a
    * state before the read index, the read is sent to the applier again.
    *
-   * @param id The only read that waits.
+   * @param id The id of the read, which must be the only pending read.
    */
   respondEarly(id: number, raftTerm: Term): void {
-    const { request } = this.#unconfirmed.get(id)!;
+    const { request } = this.#unconfirmedReads.get(id)!;
     const earlyRequestId = this.#takeId();
-    this.#early = { id, earlyRequestId, response: undefined };
+    this.#earlyRead = { id, earlyRequestId, response: undefined };
     this.dependencies.applier.tell({
       kind: "read",
       id: earlyRequestId,
@@ -99,94 +102,98 @@ export class PendingReads {
   }
 
   /**
-   * Like `open`, for a caller that needs only the index.
+   * Like `open`, for a caller that needs only the read index and reads nothing.
    *
    * @param settled Called once, with the index, or with `undefined` if no quorum confirmed it.
    */
   openConfirmation(settled: (index: LogIndex | undefined) => void): number {
     const id = this.#takeId();
-    this.#confirmations.set(id, settled);
+    this.#readIndexCallbacks.set(id, settled);
     return id;
   }
 
   confirmed(ids: readonly number[], index: LogIndex, raftTerm: Term): void {
-    const slowSince = this.dependencies.clock.now() - SLOW_MS;
+    const slowIfStartedBefore = this.dependencies.clock.now() - SLOW_READ_INDEX_MS;
     for (const id of ids) {
       this.#settleConfirmation(id, index);
-      const waiting = this.#unconfirmed.get(id);
-      if (waiting === undefined) continue;
-      this.#unconfirmed.delete(id);
-      if (waiting.since < slowSince) this.counts.slow += 1;
-      waiting.span?.committed();
-      const reading = {
-        respond: waiting.respond,
-        span: waiting.span,
-        request: waiting.request,
+      const unconfirmedRead = this.#unconfirmedReads.get(id);
+      if (unconfirmedRead === undefined) continue;
+      this.#unconfirmedReads.delete(id);
+      if (unconfirmedRead.since < slowIfStartedBefore) this.counts.slow += 1;
+      unconfirmedRead.span?.committed();
+      const dispatchedRead = {
+        respond: unconfirmedRead.respond,
+        span: unconfirmedRead.span,
+        request: unconfirmedRead.request,
         minIndex: index,
         raftTerm,
       };
-      this.#dispatched.set(id, reading);
-      if (this.#early?.id === id) this.#settleEarly(this.#early);
-      else this.#sendToApplier(id, reading);
+      this.#dispatchedReads.set(id, dispatchedRead);
+      if (this.#earlyRead?.id === id) this.#settleEarlyRead(this.#earlyRead);
+      else this.#sendToApplier(id, dispatchedRead);
     }
   }
 
   failed(ids: readonly number[], reason: "not-confirmed" | "overloaded", view: LeadershipView): void {
     for (const id of ids) {
       this.#settleConfirmation(id, undefined);
-      const waiting = this.#unconfirmed.get(id);
-      if (waiting === undefined) continue;
-      this.#unconfirmed.delete(id);
-      if (this.#early?.id === id) this.#early = undefined;
+      const unconfirmedRead = this.#unconfirmedReads.get(id);
+      if (unconfirmedRead === undefined) continue;
+      this.#unconfirmedReads.delete(id);
+      if (this.#earlyRead?.id === id) this.#earlyRead = undefined;
       if (reason === "not-confirmed") this.counts.failed += 1;
-      waiting.span?.end(reason);
-      waiting.respond(encodeRefusalResponse(reason, view));
+      unconfirmedRead.span?.end(reason);
+      unconfirmedRead.respond(encodeRefusalResponse(reason, view));
     }
   }
 
   /** Reads the applied state of this member, without asking the leader. */
   serializable(request: Uint8Array, requester: Requester, raftTerm: Term): void {
     const id = this.#takeId();
-    const reading = {
+    const dispatchedRead = {
       respond: requester.respond,
       span: requester.span,
       request,
       minIndex: 0 as LogIndex,
       raftTerm,
     };
-    this.#dispatched.set(id, reading);
-    this.#sendToApplier(id, reading);
-  }
-
-  /** @param index The last entry that the state of this response includes. */
-  responded(id: number, bytes: Uint8Array, index: number): void {
-    if (this.#early?.earlyRequestId === id) {
-      this.#early.response = { bytes, index };
-      return this.#settleEarly(this.#early);
-    }
-    const reading = this.#dispatched.get(id);
-    if (reading === undefined) return;
-    this.#dispatched.delete(id);
-    reading.span?.end(undefined);
-    reading.respond(bytes);
+    this.#dispatchedReads.set(id, dispatchedRead);
+    this.#sendToApplier(id, dispatchedRead);
   }
 
   /**
-   * Completes an early read once both its response and its read index are there. If the response is too old,
-   * the read is sent again.
+   * Passes the applier's response on to the requester of the read.
+   *
+   * @param index The applied index of the state from which the response was read.
    */
-  #settleEarly({ id, response }: EarlyRead): void {
-    const reading = this.#dispatched.get(id);
-    if (reading === undefined || response === undefined) return;
-    this.#early = undefined;
-    if (response.index >= reading.minIndex) this.responded(id, response.bytes, response.index);
-    else this.#sendToApplier(id, reading);
+  responded(id: number, bytes: Uint8Array, index: number): void {
+    if (this.#earlyRead?.earlyRequestId === id) {
+      this.#earlyRead.response = { bytes, index };
+      return this.#settleEarlyRead(this.#earlyRead);
+    }
+    const dispatchedRead = this.#dispatchedReads.get(id);
+    if (dispatchedRead === undefined) return;
+    this.#dispatchedReads.delete(id);
+    dispatchedRead.span?.end(undefined);
+    dispatchedRead.respond(bytes);
+  }
+
+  /**
+   * Completes a speculative read once both its response and its read index have arrived. If the response is
+   * from a state before the read index, the read is sent to the applier again.
+   */
+  #settleEarlyRead({ id, response }: EarlyRead): void {
+    const dispatchedRead = this.#dispatchedReads.get(id);
+    if (dispatchedRead === undefined || response === undefined) return;
+    this.#earlyRead = undefined;
+    if (response.index >= dispatchedRead.minIndex) this.responded(id, response.bytes, response.index);
+    else this.#sendToApplier(id, dispatchedRead);
   }
 
   #settleConfirmation(id: number, index: LogIndex | undefined): void {
-    const settled = this.#confirmations.get(id);
+    const settled = this.#readIndexCallbacks.get(id);
     if (settled === undefined) return;
-    this.#confirmations.delete(id);
+    this.#readIndexCallbacks.delete(id);
     settled(index);
   }
 

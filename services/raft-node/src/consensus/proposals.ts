@@ -16,34 +16,35 @@ interface PendingProposal extends Requester {
  */
 export class Proposals {
   /** Proposals that Raft has neither accepted nor refused yet, by id. */
-  readonly #submitted = new Map<number, Requester>();
+  readonly #submittedById = new Map<number, Requester>();
   /**
-   * Accepted proposals by index, sorted by term. An index has several proposals if this member lost its entry
-   * and then led again. Until the index is committed, another member may still have the older entry and get
-   * it committed (thesis §3.6.2). So its outcome stays open.
+   * Accepted proposals by log index, sorted by term. An index has several proposals if this member's entry
+   * was overwritten and this member then led again. Until the index is committed, another member may still
+   * have the older entry and get it committed (Raft thesis §3.6.2). So the outcome of the older proposal is
+   * still unknown.
    */
-  readonly #pending = new Map<LogIndex, PendingProposal[]>();
-  /** Measured proposals that are not synced on this member's disk yet. */
-  #unsynced: { readonly index: LogIndex; readonly span: RequestSteps; persistId: number | undefined }[] = [];
+  readonly #pendingByIndex = new Map<LogIndex, PendingProposal[]>();
+  /** The proposals whose latency is being measured, and which are not synced on this member's disk yet. */
+  #unsyncedProposals: { readonly index: LogIndex; readonly span: RequestSteps; persistId: number | undefined }[] = [];
   #nextId = 1;
 
   get size(): number {
-    return this.#submitted.size + this.#pending.size;
+    return this.#submittedById.size + this.#pendingByIndex.size;
   }
 
   /** @returns The id for Raft's `propose` input. */
   open(requester: Requester): number {
     const id = this.#nextId;
     this.#nextId += 1;
-    this.#submitted.set(id, requester);
+    this.#submittedById.set(id, requester);
     return id;
   }
 
   accepted(id: number, index: LogIndex, term: Term): void {
-    const requester = this.#submitted.get(id);
+    const requester = this.#submittedById.get(id);
     if (requester === undefined) return;
-    this.#submitted.delete(id);
-    const sameIndex = this.#pending.get(index);
+    this.#submittedById.delete(id);
+    const proposalsAtIndex = this.#pendingByIndex.get(index);
     const pending: PendingProposal = {
       respond: requester.respond,
       span: requester.span,
@@ -51,52 +52,54 @@ export class Proposals {
       leavesUnread: requester.leavesUnread,
       term,
     };
-    if (sameIndex === undefined) this.#pending.set(index, [pending]);
-    else sameIndex.push(pending);
+    if (proposalsAtIndex === undefined) this.#pendingByIndex.set(index, [pending]);
+    else proposalsAtIndex.push(pending);
     if (requester.span === undefined) return;
     requester.span.appended(index);
-    this.#unsynced.push({ index, span: requester.span, persistId: undefined });
+    this.#unsyncedProposals.push({ index, span: requester.span, persistId: undefined });
   }
 
-  /** Called when the log writer receives the write `persistId`, which has entries up to `last`. */
-  syncBegins(persistId: number, last: LogIndex): void {
-    for (const waiting of this.#unsynced) {
-      if (waiting.persistId !== undefined || waiting.index > last) continue;
-      waiting.persistId = persistId;
-      waiting.span.syncBegins();
+  /** Called when the log writer receives the write `persistId`, which has entries up to `lastIndex`. */
+  syncBegins(persistId: number, lastIndex: LogIndex): void {
+    for (const proposal of this.#unsyncedProposals) {
+      if (proposal.persistId !== undefined || proposal.index > lastIndex) continue;
+      proposal.persistId = persistId;
+      proposal.span.syncBegins();
     }
   }
 
   /** Called when the write `persistId` and all before it are durable. */
   synced(persistId: number): void {
-    if (this.#unsynced.length === 0) return;
-    const isDone = (waiting: { readonly persistId: number | undefined }): boolean =>
-      waiting.persistId !== undefined && waiting.persistId <= persistId;
-    for (const waiting of this.#unsynced) if (isDone(waiting)) waiting.span.synced();
-    this.#unsynced = this.#unsynced.filter((waiting) => !isDone(waiting));
+    if (this.#unsyncedProposals.length === 0) return;
+    const isSynced = (proposal: { readonly persistId: number | undefined }): boolean =>
+      proposal.persistId !== undefined && proposal.persistId <= persistId;
+    for (const proposal of this.#unsyncedProposals) if (isSynced(proposal)) proposal.span.synced();
+    this.#unsyncedProposals = this.#unsyncedProposals.filter((proposal) => !isSynced(proposal));
   }
 
   refused(id: number, reason: RefusalReason, view: LeadershipView): void {
-    const requester = this.#submitted.get(id);
+    const requester = this.#submittedById.get(id);
     if (requester === undefined) return;
-    this.#submitted.delete(id);
+    this.#submittedById.delete(id);
     requester.span?.end(`refused: ${reason}`);
     requester.respond(encodeRefusal(reason, view));
   }
 
-  /** Returns the entries that this member must answer, of those that are about to be applied. */
+  /**
+   * Takes entries that are about to be applied, and returns those for which a requester waits at this member.
+   */
   pendingResponses(entries: readonly EntryId[]): PendingResponse[] {
     const pendingResponses: PendingResponse[] = [];
     for (const entry of entries) {
-      const sameIndex = this.#pending.get(entry.index);
-      if (sameIndex === undefined) continue;
-      const winner = sameIndex.find((pending) => pending.term === entry.term);
-      for (const pending of sameIndex) if (pending !== winner) supersede(pending);
-      if (winner === undefined) this.#pending.delete(entry.index);
+      const proposalsAtIndex = this.#pendingByIndex.get(entry.index);
+      if (proposalsAtIndex === undefined) continue;
+      const committedProposal = proposalsAtIndex.find((pending) => pending.term === entry.term);
+      for (const pending of proposalsAtIndex) if (pending !== committedProposal) supersede(pending);
+      if (committedProposal === undefined) this.#pendingByIndex.delete(entry.index);
       else {
-        winner.span?.committed();
-        if (sameIndex.length > 1) this.#pending.set(entry.index, [winner]);
-        const { answerAs, leavesUnread } = winner;
+        committedProposal.span?.committed();
+        if (proposalsAtIndex.length > 1) this.#pendingByIndex.set(entry.index, [committedProposal]);
+        const { answerAs, leavesUnread } = committedProposal;
         pendingResponses.push({ index: entry.index, answerAs, leavesUnread });
       }
     }
@@ -104,21 +107,21 @@ export class Proposals {
   }
 
   /**
-   * Drops the proposals up to `index`, which a snapshot includes. Their outcome is not known here, so the
-   * senders get no response.
+   * Drops the proposals up to `index`, because an installed snapshot covers these indexes. This member can't
+   * know their outcome, so the requesters get no response.
    */
   forgetUpTo(index: LogIndex): void {
-    for (const [pendingIndex, sameIndex] of this.#pending) {
+    for (const [pendingIndex, proposalsAtIndex] of this.#pendingByIndex) {
       if (pendingIndex > index) continue;
-      for (const { span } of sameIndex) span?.end("unknown: part of a snapshot");
-      this.#pending.delete(pendingIndex);
+      for (const { span } of proposalsAtIndex) span?.end("unknown: part of a snapshot");
+      this.#pendingByIndex.delete(pendingIndex);
     }
   }
 
   /** Returns the trace of one of these proposals, if any is sampled. */
   traceOf(proposals: readonly Pick<EntryResponse, "index">[]): TraceContext | undefined {
     for (const { index } of proposals) {
-      const context = this.#pending.get(index)?.at(-1)?.span?.context;
+      const context = this.#pendingByIndex.get(index)?.at(-1)?.span?.context;
       if (context !== undefined) return context;
     }
     return undefined;
@@ -126,11 +129,11 @@ export class Proposals {
 
   responded(responses: readonly EntryResponse[]): void {
     for (const { index, bytes } of responses) {
-      const winner = this.#pending.get(index)?.[0];
-      if (winner === undefined) continue;
-      this.#pending.delete(index);
-      winner.span?.end(undefined);
-      winner.respond(bytes);
+      const committedProposal = this.#pendingByIndex.get(index)?.[0];
+      if (committedProposal === undefined) continue;
+      this.#pendingByIndex.delete(index);
+      committedProposal.span?.end(undefined);
+      committedProposal.respond(bytes);
     }
   }
 }
@@ -140,12 +143,12 @@ function supersede(pending: PendingProposal): void {
   pending.respond(encodeRefusalResponse("superseded", { term: 0 as Term, leader: undefined }));
 }
 
-/** Translates the reasons of the Raft core for the gateway. */
+/** Encodes the Raft core's reason for refusing a proposal as a response for the gateway. */
 function encodeRefusal(reason: RefusalReason, view: LeadershipView): Uint8Array {
   switch (reason) {
     case "transferring":
-      // Another member is about to lead, and this one does not know whether it already does. So the gateway
-      // must ask the others.
+      // Another member is about to become leader, and this member does not know whether the transfer has
+      // finished. So the gateway must ask the other members.
       return encodeRefusalResponse("not-leader", { term: view.term, leader: undefined });
     case "not-established":
       return encodeRefusalResponse("configuration-pending", view);

@@ -29,11 +29,17 @@ type SnapshotInstalledReport = Extract<ApplierReport, { kind: "snapshot-installe
 export interface RaftActorOptions {
   readonly clusterId: bigint;
   readonly initialMembers: readonly ClusterMember[];
-  /** Committed entries that may wait to be applied before proposals are refused (5000 in etcd as well). */
+  /**
+   * How many committed entries may wait to be applied before new proposals are refused (5000 in etcd as
+   * well).
+   */
   readonly applyBacklogMax: number;
-  /** Reads that may wait at once. Further ones are refused. */
+  /** The maximum number of pending reads. Further reads are refused. */
   readonly readsMax: number;
-  /** If a sync of the leader takes more ticks, it transfers the leadership to a member whose disk works. */
+  /**
+   * If a disk sync takes more ticks than this, a leader transfers the leadership to a member whose disk
+   * works.
+   */
   readonly diskStallTicks: number;
 }
 
@@ -44,26 +50,32 @@ export interface RaftActorDependencies {
     fetch(effect: Extract<RaftEffect, { kind: "fetch-snapshot" }>): void;
     discard(transfer: number): void;
   };
-  /** Reads or claims the witness. The response comes as the message `witness-answered`. */
+  /**
+   * Reads the witness (the tie-breaker object in an external store), or claims it for the voters in `claim`.
+   * The response arrives as the message `witness-answered`.
+   */
   readonly queryWitness: (witnessKey: string, claim: readonly MemberId[] | undefined) => void;
   /** Called when a snapshot has replaced the state. */
   readonly stateReplaced: (position: AppliedPosition) => void;
   /** Called when the leader knows of entries that this member's log has lost. */
   readonly lossNoticed: (lost: EntryId) => void;
-  /** Called when the log again has all entries that it had lost. */
+  /** Called when this member's log has regained all entries that it had lost. */
   readonly repaired: (last: EntryId) => void;
   readonly logWriter: ActorRef<LogWriterMessage>;
   readonly applier: ActorRef<ApplierMessage>;
   /**
-   * Tracks lease expiry. It is called directly, without a mailbox: when a leadership ends, it must know
-   * before anything else happens.
+   * Tracks lease expiry. The lessor is called directly, without a mailbox, because it must learn that a
+   * leadership has ended before anything else happens.
    */
   readonly lessor: Pick<LeaseKeeper, "handle">;
   /** Enforces the space quota. It is called directly, because it checks each proposal. */
   readonly quota: Pick<SpaceAlarm, "leadershipChanged" | "conditionChanged" | "entryBefore" | "margin">;
-  /** Called on every change, in order. */
+  /** Called for every change of the role, term or leader, in order. */
   readonly leadershipChanged: (leadership: LeadershipChange) => void;
-  /** Called when a sync is stalled, and again while it goes on. `index`: the last index of the write. */
+  /**
+   * Called when a disk sync is stalled, and repeatedly while the stall lasts. `index` is the last log index
+   * of the stalled write.
+   */
   readonly diskStalled: (index: LogIndex) => void;
   /** Called when an entry about the membership was applied. */
   readonly membershipApplied: (membership: Membership) => void;
@@ -72,25 +84,29 @@ export interface RaftActorDependencies {
   readonly membership: Membership;
   readonly condition: StoreCondition;
   readonly clock: Clock;
-  /** Milliseconds since 1970, for a jump of the revision. */
+  /**
+   * Returns the milliseconds since 1970. The revision to which a restored cluster jumps is derived from this
+   * time.
+   */
   readonly wallClock: () => number;
   readonly traces?: EntryTraces | undefined;
 }
 
 /**
- * The Raft loop. It passes every message to the Raft core. Once the mailbox is empty it performs the effects
- * of the whole turn in order. It never waits, because disk and state belong to other actors.
+ * The Raft loop. It passes every message to the Raft core. Once the mailbox is empty, it performs the effects
+ * that the core has produced, in order. The loop never blocks, because other actors write the log and the
+ * applied state.
  */
 export class RaftActor implements Actor<RaftMessage> {
   readonly #proposals = new Proposals();
   readonly #reads: PendingReads;
   readonly #membershipChanges: MembershipChanges;
-  readonly #diskStall: DiskStallDetector;
-  /** The configuration to use until the state has one. */
+  readonly #diskStallDetector: DiskStallDetector;
+  /** The Raft configuration to use until the applied state contains a configuration. */
   readonly #bootstrapConfiguration: Configuration;
-  #position: AppliedPosition;
+  #appliedPosition: AppliedPosition;
   #databaseBytes = 0;
-  #condition: StoreCondition;
+  #storeCondition: StoreCondition;
   #lastIndexSentToApplier: number;
   #leadership: LeadershipView & { readonly established: boolean } = {
     term: 0 as Term,
@@ -108,13 +124,13 @@ export class RaftActor implements Actor<RaftMessage> {
       raft,
       membership,
       wallClock,
-      revision: () => this.#position.revision,
+      revision: () => this.#appliedPosition.revision,
       proposals: this.#proposals,
     });
-    this.#diskStall = new DiskStallDetector({ stallTicks: options.diskStallTicks });
+    this.#diskStallDetector = new DiskStallDetector({ stallTicks: options.diskStallTicks });
     this.#bootstrapConfiguration = raft.status().configuration;
-    this.#position = dependencies.position;
-    this.#condition = dependencies.condition;
+    this.#appliedPosition = dependencies.position;
+    this.#storeCondition = dependencies.condition;
     this.#lastIndexSentToApplier = dependencies.position.index;
   }
 
@@ -134,9 +150,9 @@ export class RaftActor implements Actor<RaftMessage> {
   view(): NodeView {
     return {
       raft: this.dependencies.raft.status(),
-      position: this.#position,
+      position: this.#appliedPosition,
       databaseBytes: this.#databaseBytes,
-      condition: this.#condition,
+      condition: this.#storeCondition,
     };
   }
 
@@ -146,7 +162,7 @@ export class RaftActor implements Actor<RaftMessage> {
       case "persisted":
         this.#proposals.synced(message.id);
         traces?.synced(message.id);
-        this.#diskStall.synced(message.id);
+        this.#diskStallDetector.synced(message.id);
         return raft.step(message);
       case "tick":
         raft.step(message);
@@ -164,7 +180,7 @@ export class RaftActor implements Actor<RaftMessage> {
       case "snapshot-wanted":
         return raft.step(message);
       case "applied-durably":
-        return raft.step({ ...message, stateBytes: this.#condition.storedBytes });
+        return raft.step({ ...message, stateBytes: this.#storeCondition.storedBytes });
       case "snapshot-opened":
         return this.#snapshotOpened(message);
       case "snapshot-installed":
@@ -194,7 +210,7 @@ export class RaftActor implements Actor<RaftMessage> {
           changes: message.changes,
         });
       case "apply-resumed":
-        this.#lastIndexSentToApplier = this.#position.index;
+        this.#lastIndexSentToApplier = this.#appliedPosition.index;
         return raft.step(message);
       case "lease-list":
       case "lease-keys":
@@ -214,10 +230,10 @@ export class RaftActor implements Actor<RaftMessage> {
   }
 
   #transferIfDiskStalled(): void {
-    const stuckAt = this.#diskStall.tick();
-    if (stuckAt === undefined) return;
-    this.dependencies.diskStalled(stuckAt);
-    this.#membershipChanges.transferLeadership(() => undefined, stuckAt);
+    const stalledIndex = this.#diskStallDetector.tick();
+    if (stalledIndex === undefined) return;
+    this.dependencies.diskStalled(stalledIndex);
+    this.#membershipChanges.transferLeadership(() => undefined, stalledIndex);
   }
 
   #receivePeer({ from, incarnation, messages }: Extract<RaftMessage, { kind: "peer" }>): void {
@@ -229,13 +245,13 @@ export class RaftActor implements Actor<RaftMessage> {
     const { to, transfer, position, membership } = message;
     const { index, term } = position;
     const configuration = membership.isBootstrapped ? membership.configuration : this.#bootstrapConfiguration;
-    const at = { index: index as LogIndex, term: term as Term, configuration };
-    this.dependencies.raft.step({ kind: "snapshot-opened", to, transfer, at });
+    const snapshotPosition = { index: index as LogIndex, term: term as Term, configuration };
+    this.dependencies.raft.step({ kind: "snapshot-opened", to, transfer, at: snapshotPosition });
   }
 
   #applied(message: Extract<RaftMessage, { kind: "applied" }>): void {
     const { position, databaseBytes, membership, condition, leases } = message;
-    this.#position = position;
+    this.#appliedPosition = position;
     this.#databaseBytes = databaseBytes;
     this.dependencies.traces?.applied(position.index);
     this.#appliedUpTo(position.index as LogIndex, membership);
@@ -254,7 +270,7 @@ export class RaftActor implements Actor<RaftMessage> {
   #snapshotInstalled({ position, membership, condition }: SnapshotInstalledReport): void {
     const { raft, lessor, stateReplaced } = this.dependencies;
     const index = position.index as LogIndex;
-    this.#position = position;
+    this.#appliedPosition = position;
     this.#lastIndexSentToApplier = index;
     this.#proposals.forgetUpTo(index);
     raft.step({ kind: "snapshot-installed", index });
@@ -274,29 +290,29 @@ export class RaftActor implements Actor<RaftMessage> {
     const { requester, expectedTerm, data, passesBacklog } = message;
     if (
       passesBacklog !== true &&
-      this.#lastIndexSentToApplier - this.#position.index > this.options.applyBacklogMax
+      this.#lastIndexSentToApplier - this.#appliedPosition.index > this.options.applyBacklogMax
     ) {
       requester.span?.end("overloaded");
       return requester.respond(encodeRefusalResponse("overloaded", this.#leadership));
     }
-    const alarm = this.dependencies.quota.entryBefore(data, expectedTerm);
-    if (alarm !== undefined) this.#submitProposal(expectedTerm, alarm);
+    const alarmEntry = this.dependencies.quota.entryBefore(data, expectedTerm);
+    if (alarmEntry !== undefined) this.#submitProposal(expectedTerm, alarmEntry);
     this.#submitProposal(expectedTerm, message);
   }
 
-  #submitProposal(expectedTerm: Term, proposed: ProposedEntry): void {
+  #submitProposal(expectedTerm: Term, proposedEntry: ProposedEntry): void {
     const { quota, raft } = this.dependencies;
-    const { data, requester } = quota.margin.admit(proposed, {
+    const { data, requester } = quota.margin.admit(proposedEntry, {
       term: this.#leadership.term,
       lastIndex: raft.lastIndex,
-      appliedIndex: this.#position.index,
-      condition: this.#condition,
+      appliedIndex: this.#appliedPosition.index,
+      condition: this.#storeCondition,
     });
     raft.step({ kind: "propose", id: this.#proposals.open(requester), expectedTerm, data });
   }
 
   #conditionChanged(condition: StoreCondition): void {
-    this.#condition = condition;
+    this.#storeCondition = condition;
     this.dependencies.quota.conditionChanged(condition);
   }
 
@@ -305,13 +321,13 @@ export class RaftActor implements Actor<RaftMessage> {
     // A serializable read must not show an older revision than its gateway has already answered with
     // (`minRevision`). If this member is behind that revision, the read asks for a read index like a
     // linearizable one.
-    if (serializable && minRevision <= this.#position.revision)
+    if (serializable && minRevision <= this.#appliedPosition.revision)
       return this.#reads.serializable(request, requester, this.#leadership.term);
     const id = this.#reads.open(request, requester);
     if (this.#reads.size > this.options.readsMax)
       return this.#reads.failed([id], "overloaded", this.#leadership);
     const { raft } = this.dependencies;
-    if (this.#reads.size === 1 && this.#position.index >= raft.commit)
+    if (this.#reads.size === 1 && this.#appliedPosition.index >= raft.commit)
       this.#reads.respondEarly(id, this.#leadership.term);
     raft.step({ kind: "read-index", id });
   }
@@ -332,11 +348,11 @@ export class RaftActor implements Actor<RaftMessage> {
         return peers.send(effect.envelopes);
       case "persist": {
         const { id, restart, truncateFrom, entries, hardState } = effect;
-        const last = entries.at(-1);
-        if (last !== undefined) {
-          this.#proposals.syncBegins(id, last.index);
-          traces?.syncBegins(id, last.index);
-          this.#diskStall.writeStarted(id, last.index);
+        const lastEntry = entries.at(-1);
+        if (lastEntry !== undefined) {
+          this.#proposals.syncBegins(id, lastEntry.index);
+          traces?.syncBegins(id, lastEntry.index);
+          this.#diskStallDetector.writeStarted(id, lastEntry.index);
         }
         return logWriter.tell({ kind: "write", id, write: { restart, truncateFrom, entries, hardState } });
       }
@@ -347,8 +363,8 @@ export class RaftActor implements Actor<RaftMessage> {
         this.#lastIndexSentToApplier = entries[entries.length - 1]!.index;
         traces?.applyBegins(this.#lastIndexSentToApplier);
         lessor.handle({ kind: "committed", entries });
-        const responded = this.#proposals.pendingResponses(entries);
-        return applier.tell({ kind: "apply", raftTerm: this.#leadership.term, entries, awaited: responded });
+        const awaited = this.#proposals.pendingResponses(entries);
+        return applier.tell({ kind: "apply", raftTerm: this.#leadership.term, entries, awaited });
       }
       case "compact":
         return logWriter.tell(effect);

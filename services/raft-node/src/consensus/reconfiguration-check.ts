@@ -14,45 +14,47 @@ import type { LeaderRefusal } from "@quorate/wire";
 const LEARNER_READY_FRACTION = 0.9;
 
 /**
- * The strict reconfiguration check: whether the voters after `change` have a healthy majority. A member that
- * was just added counts as down, so an unhealthy cluster gets no further voter. A change that is invalid in
- * itself passes here, because every member refuses it when it applies the entry.
+ * etcd's strict reconfiguration check: whether the voters after `change` have a healthy majority. A member
+ * that was just added counts as down, so an unhealthy cluster gets no further voter. An invalid change passes
+ * this check, because every member refuses such a change when it applies the entry.
  *
  * @param status The status of the leader.
- * @param started The members that have published their client URLs, which proves that they have run. A new
- *   leader can't tell that from its own contacts if such a member is down.
- * @param unnamed The added members that haven't published their names. They may not know yet that they are
- *   members.
+ * @param startedMembers The members that have published their client URLs, which proves that they have run.
+ *   If such a member is down, a new leader has no other way to know that.
+ * @param unnamedMembers The added members that haven't published their names. They may not know yet that they
+ *   are members.
  * @returns The reason to refuse the change, or `undefined`.
  */
 export function checkReconfiguration(
   change: MembershipChange,
   status: RaftStatus,
-  started: readonly MemberId[] = [],
-  unnamed: readonly MemberId[] = [],
+  startedMembers: readonly MemberId[] = [],
+  unnamedMembers: readonly MemberId[] = [],
 ): LeaderRefusal | undefined {
   if (change.kind === "promote" && isLaggingLearner(change.id, status)) return "learner-not-ready";
-  const step = toConfigurationChange(change);
-  if (step === undefined) return undefined;
+  const configChange = toConfigurationChange(change);
+  if (configChange === undefined) return undefined;
   const { configuration } = status;
-  const result = changeConfiguration(configuration, step);
+  const result = changeConfiguration(configuration, configChange);
   if (!result.ok) return undefined;
   // A cluster of one must be able to grow. A learner has no vote, so it may always be removed.
-  if (step.kind === "add-voter" && configuration.incoming.length === 1) return undefined;
-  if (step.kind === "remove" && !isVoter(configuration, step.member)) return undefined;
+  if (configChange.kind === "add-voter" && configuration.incoming.length === 1) return undefined;
+  if (configChange.kind === "remove" && !isVoter(configuration, configChange.member)) return undefined;
 
   const { memberId, peers, witness } = status;
-  const peerOf = (id: MemberId): PeerStatus | undefined => peers.find(({ member }) => member === id);
-  // A leader that leaves sends no more entries. A member without the entry that adds it never campaigns, and
-  // the others may be unable to.
+  const findPeer = (id: MemberId): PeerStatus | undefined => peers.find(({ member }) => member === id);
+  // A leader that removes itself sends no more entries. A new member that lacks the entry which added it
+  // never campaigns, and the other members may be unable to. So a new member must then have caught up to the
+  // commit index.
   const isLeaderLeaving = !result.configuration.incoming.includes(memberId);
-  const matchNeeded = (id: MemberId): number => (isLeaderLeaving && unnamed.includes(id) ? status.commit : 1);
+  const minMatchIndex = (id: MemberId): number => (isLeaderLeaving && unnamedMembers.includes(id) ? status.commit : 1);
   const isStarted = (id: MemberId): boolean =>
-    id === memberId || started.includes(id) || (peerOf(id)?.match ?? 0) >= matchNeeded(id);
-  const isActive = (id: MemberId): boolean => id === memberId || isHealthy(peerOf(id));
+    id === memberId || startedMembers.includes(id) || (findPeer(id)?.match ?? 0) >= minMatchIndex(id);
+  const isActive = (id: MemberId): boolean => id === memberId || isHealthy(findPeer(id));
   if (!isQuorum(result.configuration, isStarted, witness?.claims)) return "not-enough-started";
-  // Removing an unresponsive member can only help, unless the others lose their witness by it.
-  if (step.kind === "remove" && !isActive(step.member) && configuration.incomingObject === undefined)
+  // Removing an unresponsive member can only help, unless the removal costs the other voters their witness
+  // (the external tie-breaker).
+  if (configChange.kind === "remove" && !isActive(configChange.member) && configuration.incomingObject === undefined)
     return undefined;
   return isQuorum(result.configuration, isActive, witness?.claims) ? undefined : "unhealthy-cluster";
 }
@@ -64,14 +66,17 @@ function isLaggingLearner(id: MemberId, { configuration, peers, last }: RaftStat
 }
 
 /**
- * Whether a member answers and does not wait for a snapshot. Without the snapshot it acknowledges nothing,
- * and can't lead.
+ * Whether a peer is responsive and does not wait for a snapshot. A peer that waits for a snapshot
+ * acknowledges no entries, and can't lead.
  */
 function isHealthy(peer: PeerStatus | undefined): boolean {
   return peer !== undefined && peer.active && peer.state !== "snapshot";
 }
 
-/** Returns the change of the configuration. `undefined` if only attributes of a member change. */
+/**
+ * Converts a membership change to a Raft configuration change. `undefined` if only attributes of a member
+ * change.
+ */
 function toConfigurationChange(change: MembershipChange): ConfigurationChange | undefined {
   switch (change.kind) {
     case "add":

@@ -10,16 +10,16 @@ import { ID, parseStoredJson, tryReadJsonFile, writeJsonFile } from "@quorate/st
 import * as z from "zod";
 
 /**
- * The file with the expected number of voters. Files that begin with `recovery.` stay when a raft-node's data
- * are quarantined.
+ * The file with the expected number of voters. Files whose names begin with `recovery.` stay in place when a
+ * raft-node's data are quarantined.
  */
-const FILE = "recovery.voters.json";
+const EXPECTED_VOTERS_FILE = "recovery.voters.json";
 export const VOTERS_FORMAT = 1;
 const VOTERS_JSON = {
   format: VOTERS_FORMAT,
   schema: z.object({ clusterIds: z.array(ID), voters: z.int().positive() }),
 };
-const CHECK_MS = 1000;
+const POLL_INTERVAL_MS = 1000;
 
 /**
  * Returns how many voters the cluster had before its recovery, or `undefined` unless the cluster with this id
@@ -29,38 +29,41 @@ const CHECK_MS = 1000;
  */
 export function readExpectedVoters(directory: string, clusterId: bigint | undefined): number | undefined {
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start, or in a command
-  const stored = tryReadJsonFile(join(directory, FILE), VOTERS_JSON);
+  const stored = tryReadJsonFile(join(directory, EXPECTED_VOTERS_FILE), VOTERS_JSON);
   return stored?.clusterIds.some((id) => id === clusterId) === true ? stored.voters : undefined;
 }
 
 export function writeExpectedVoters(directory: string, clusterIds: bigint[], voters: number): void {
   // eslint-disable-next-line quorate/no-blocking-calls -- in a command
-  writeJsonFile(join(directory, FILE), VOTERS_JSON, { clusterIds, voters });
+  writeJsonFile(join(directory, EXPECTED_VOTERS_FILE), VOTERS_JSON, { clusterIds, voters });
 }
 
 /** Polls the expected-voters file of a running member, and removes it once the voters are back. */
 export class ExpectedVoters implements Disposable {
-  #expected: number | undefined;
+  #expectedVoterCount: number | undefined;
   readonly #timer: Timer | undefined;
   #isChecking = false;
 
   /**
-   * @param voters Their number, or `undefined` while the member's state still lists those from before the
-   *   recovery.
+   * @param dependencies `voters` returns the current number of voters, or `undefined` while the member's
+   *   state still lists the voters from before the recovery.
    */
   constructor(
     private readonly options: { readonly directory: string; readonly clusterId: bigint },
     private readonly dependencies: { readonly clock: Clock; readonly voters: () => number | undefined },
   ) {
-    this.#expected = readExpectedVoters(options.directory, options.clusterId);
-    if (this.#expected !== undefined)
-      this.#timer = setAlignedInterval(dependencies.clock, CHECK_MS, () => void this.#check());
+    this.#expectedVoterCount = readExpectedVoters(options.directory, options.clusterId);
+    if (this.#expectedVoterCount !== undefined)
+      this.#timer = setAlignedInterval(dependencies.clock, POLL_INTERVAL_MS, () => void this.#check());
   }
 
-  /** The number of voters that the cluster should have, while it has fewer. */
+  /**
+   * The number of voters that the cluster should have. `undefined` unless the cluster currently has fewer
+   * voters.
+   */
   get unmetVoterCount(): number | undefined {
-    const expected = this.#expected;
-    return expected !== undefined && (this.dependencies.voters() ?? 1) < expected ? expected : undefined;
+    const expectedCount = this.#expectedVoterCount;
+    return expectedCount !== undefined && (this.dependencies.voters() ?? 1) < expectedCount ? expectedCount : undefined;
   }
 
   [Symbol.dispose](): void {
@@ -70,24 +73,24 @@ export class ExpectedVoters implements Disposable {
   async #check(): Promise<void> {
     if (this.#isChecking) return;
     this.#isChecking = true;
-    const path = join(this.options.directory, FILE);
+    const path = join(this.options.directory, EXPECTED_VOTERS_FILE);
     try {
       const stored = parseStoredJson(await readFile(path, "utf8"), VOTERS_JSON, path);
-      // The file belongs to a later recovery.
+      // A file with another cluster id belongs to a later recovery.
       if (stored.clusterIds[0] !== this.options.clusterId) return;
-      this.#expected = stored.voters;
+      this.#expectedVoterCount = stored.voters;
       if (this.unmetVoterCount !== undefined) return;
       await rm(path);
-      this.#end();
+      this.#stopPolling();
     } catch (error) {
-      if (hasErrorCode(error, ["ENOENT"])) this.#end();
+      if (hasErrorCode(error, ["ENOENT"])) this.#stopPolling();
     } finally {
       this.#isChecking = false;
     }
   }
 
-  #end(): void {
-    this.#expected = undefined;
+  #stopPolling(): void {
+    this.#expectedVoterCount = undefined;
     this.#timer?.cancel();
   }
 }

@@ -26,34 +26,37 @@ import * as z from "zod";
 
 export const SOURCES_FORMAT = 1;
 /**
- * The most backup targets that the file keeps. It needs a limit because an agent without a confirmed backup
- * replaces no earlier report.
+ * The maximum number of backup targets in the file. The list needs a limit, because the report of an agent
+ * without a confirmed backup adds an entry and displaces none.
  */
 const TARGETS_MAX = 8;
 /**
- * The most entries in `seen`. Each agent and each `backup now --target` adds one, and the least recently
- * reported are dropped.
+ * The maximum number of entries in `seen`, the list of targets known to have had backups. Each agent and each
+ * `backup now --target` adds an entry. The least recently reported entries are dropped.
  */
 const SEEN_TARGETS_MAX = 24;
 /**
- * The shortest time between saves if only the revision has changed, which it does each second. A new target
- * is saved at once.
+ * The minimum time between saves of the file if only the backed-up revision has changed, as it does each
+ * second. A new backup target is saved at once.
  */
-const SAVE_REVISION_MS = 5000;
-const TEXT = z.string().max(4096);
+const REVISION_SAVE_INTERVAL_MS = 5000;
+const BOUNDED_STRING = z.string().max(4096);
 
 const KNOWN_BACKUPS = z.object({
   /** The agent's name. Agents on different machines may each have a directory of the same path. */
-  agent: TEXT,
-  target: TEXT,
+  agent: BOUNDED_STRING,
+  target: BOUNDED_STRING,
   /** The cluster name under which the backups are stored. */
-  cluster: TEXT,
-  encryptionKeyFile: TEXT.optional(),
+  cluster: BOUNDED_STRING,
+  encryptionKeyFile: BOUNDED_STRING.optional(),
   s3Files: S3_FILES.optional(),
-  /** The last revision that is known to be backed up there. */
+  /** The last revision that is known to be backed up in this target. */
   revision: z.int().optional(),
-  /** The id of the history of that backup. Another history in the target may have higher revisions. */
-  history: TEXT.optional(),
+  /**
+   * The id of the backup history (the series of backups of one cluster) that has this revision. Another
+   * history in the target may have higher revisions.
+   */
+  history: BOUNDED_STRING.optional(),
 });
 const SOURCES_JSON = {
   format: SOURCES_FORMAT,
@@ -61,23 +64,23 @@ const SOURCES_JSON = {
     backups: z.array(KNOWN_BACKUPS).readonly(),
     /** The targets in which a process has seen backups, the newest first. */
     seen: z
-      .array(KNOWN_TARGET.extend({ cluster: TEXT }))
+      .array(KNOWN_TARGET.extend({ cluster: BOUNDED_STRING }))
       .readonly()
       .optional(),
     witnessFiles: S3_FILES.optional(),
   }),
 };
 
-/** The part of an agent's status that matters here. */
+/** The schema of those fields of a backup agent's status report that `sources.json` needs. */
 const AGENT_REPORT = {
   format: 1,
   schema: KNOWN_BACKUPS.pick({ encryptionKeyFile: true, s3Files: true }).extend({
-    active: z.object({ name: TEXT }),
-    targetAddress: TEXT,
+    active: z.object({ name: BOUNDED_STRING }),
+    targetAddress: BOUNDED_STRING,
     lagMs: z.number().optional(),
     unconfirmed: z.string().optional(),
     last: z.object({ revision: z.int() }).optional(),
-    histories: z.object({ own: TEXT }).optional(),
+    histories: z.object({ own: BOUNDED_STRING }).optional(),
   }),
 };
 
@@ -92,24 +95,25 @@ export function readSources(directory: string): KnownSources {
 }
 
 /**
- * Returns the known backups after a report, the newest first. Others are forgotten only once this agent has
- * evidence of a backup that reaches as far. An agent that starts beside a stale survivor has none, and must
- * not hide the backups with the missing writes.
+ * Returns the list of known backups, updated with an agent's report, the newest first. Other entries are
+ * dropped only once this agent has a confirmed backup with at least their revision. An agent that starts
+ * beside a stale surviving member has no such backup, and must not hide the backups that hold the missing
+ * writes.
  */
 export function withReport(
-  known: readonly KnownBackups[],
+  knownBackups: readonly KnownBackups[],
   cluster: string,
   report: AgentReport,
 ): KnownBackups[] {
   const { active, targetAddress: target, encryptionKeyFile, s3Files, last, lagMs, unconfirmed } = report;
   const isConfirmed = last !== undefined && lagMs !== undefined && unconfirmed === undefined;
-  const previous = known.find((backups) => backups.agent === active.name && backups.target === target);
-  const revision = isConfirmed ? last.revision : Math.max(previous?.revision ?? 0, last?.revision ?? 0);
-  const history = revision === last?.revision ? report.histories?.own : previous?.history;
-  const others = known.filter(
-    (backups) => backups !== previous && !(isConfirmed && (backups.revision ?? 0) <= revision),
+  const previousEntry = knownBackups.find((backups) => backups.agent === active.name && backups.target === target);
+  const revision = isConfirmed ? last.revision : Math.max(previousEntry?.revision ?? 0, last?.revision ?? 0);
+  const history = revision === last?.revision ? report.histories?.own : previousEntry?.history;
+  const otherEntries = knownBackups.filter(
+    (backups) => backups !== previousEntry && !(isConfirmed && (backups.revision ?? 0) <= revision),
   );
-  const latest = {
+  const newEntry = {
     agent: active.name,
     target,
     cluster,
@@ -118,15 +122,15 @@ export function withReport(
     ...(encryptionKeyFile && { encryptionKeyFile }),
     ...(s3Files && { s3Files }),
   };
-  return [latest, ...others].slice(0, TARGETS_MAX);
+  return [newEntry, ...otherEntries].slice(0, TARGETS_MAX);
 }
 
-/** Keeps the file of a running member up to date. */
+/** Keeps `sources.json` up to date, the file in which a running member records where its backups are. */
 export class SourcesFile implements AsyncDisposable {
   #sources: KnownSources;
-  #saved: KnownSources;
+  #savedSources: KnownSources;
   #savedAt = -Infinity;
-  #saving: Promise<void> | undefined;
+  #pendingSave: Promise<void> | undefined;
 
   /** @param witnessFiles The credential files with which this process opens a witness. */
   constructor(
@@ -135,15 +139,15 @@ export class SourcesFile implements AsyncDisposable {
     private readonly clock: Clock,
   ) {
     try {
-      this.#saved = readSources(options.directory);
+      this.#savedSources = readSources(options.directory);
     } catch {
-      this.#saved = { backups: [] }; // the next report replaces the file
+      this.#savedSources = { backups: [] }; // the next report replaces the file
     }
-    // If the data were copied to form a cluster of another name, the old cluster's backups don't belong to
-    // it.
-    const isOwn = ({ cluster }: Pick<KnownBackups, "cluster">): boolean => cluster === options.cluster;
-    const backups = this.#saved.backups.filter(isOwn);
-    const seen = this.#saved.seen?.filter(isOwn);
+    // If the data directory was copied to form a cluster of another name, the old cluster's backups don't
+    // belong to the new cluster.
+    const isOfThisCluster = ({ cluster }: Pick<KnownBackups, "cluster">): boolean => cluster === options.cluster;
+    const backups = this.#savedSources.backups.filter(isOfThisCluster);
+    const seen = this.#savedSources.seen?.filter(isOfThisCluster);
     this.#sources = { backups, ...(seen && { seen }), ...(witnessFiles && { witnessFiles }) };
     this.#saveIfDue();
   }
@@ -175,47 +179,47 @@ export class SourcesFile implements AsyncDisposable {
   recordAndListTargets(query: string): KnownTarget[] {
     const { remember } = parseBackupMemoryQuery(query);
     if (remember !== undefined) {
-      const others = (this.#sources.seen ?? []).filter(
+      const otherTargets = (this.#sources.seen ?? []).filter(
         ({ target, agent, host }) =>
           target !== remember.target || agent !== remember.agent || host !== remember.host,
       );
-      const seen = [{ ...remember, cluster: this.options.cluster }, ...others].slice(0, SEEN_TARGETS_MAX);
+      const seen = [{ ...remember, cluster: this.options.cluster }, ...otherTargets].slice(0, SEEN_TARGETS_MAX);
       this.#sources = { ...this.#sources, seen };
       this.#saveIfDue();
     }
     const { backups, seen = [] } = this.#sources;
-    const reported = backups.filter(
+    const agentOnlyBackups = backups.filter(
       ({ agent, target, revision }) =>
         revision !== undefined && !seen.some((entry) => entry.agent === agent && entry.target === target),
     );
-    return [...seen, ...reported.map(({ agent, target }) => ({ agent, target, fulls: [] }))];
+    return [...seen, ...agentOnlyBackups.map(({ agent, target }) => ({ agent, target, fulls: [] }))];
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    while (this.#saving !== undefined) await this.#saving;
+    while (this.#pendingSave !== undefined) await this.#pendingSave;
     this.#savedAt = -Infinity;
     this.#saveIfDue();
-    await Promise.resolve(this.#saving);
+    await Promise.resolve(this.#pendingSave);
   }
 
   #saveIfDue(): void {
     const sources = this.#sources;
     const now = this.clock.now();
-    const comparedPart =
-      now - this.#savedAt < SAVE_REVISION_MS ? withoutRevisions : (all: KnownSources): unknown => all;
-    if (this.#saving !== undefined || isDeepStrictEqual(comparedPart(sources), comparedPart(this.#saved)))
+    const selectComparedFields =
+      now - this.#savedAt < REVISION_SAVE_INTERVAL_MS ? withoutRevisions : (allSources: KnownSources): unknown => allSources;
+    if (this.#pendingSave !== undefined || isDeepStrictEqual(selectComparedFields(sources), selectComparedFields(this.#savedSources)))
       return;
     this.#savedAt = now;
-    this.#saving = replaceFileAsync(
+    this.#pendingSave = replaceFileAsync(
       join(this.options.directory, SOURCES_FILE),
       formatStoredJson(SOURCES_JSON, sources),
     ).then(
       () => {
-        this.#saved = sources;
-        this.#saving = undefined;
-        this.#saveIfDue(); // a command reports its target only once
+        this.#savedSources = sources;
+        this.#pendingSave = undefined;
+        this.#saveIfDue(); // save changes made meanwhile: a command reports its target only once
       },
-      () => (this.#saving = undefined), // the disk is full, and the next report tries again
+      () => (this.#pendingSave = undefined), // the disk is full, and the next report tries again
     );
   }
 }

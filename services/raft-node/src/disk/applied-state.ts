@@ -37,15 +37,15 @@ export class AppliedState {
 
   /** Reads all cached state from the database again. */
   reload(): void {
-    // The reader thread could miss rows that an undo moves back. The applier answers all reads alone from
-    // then on.
+    // The reader thread could miss rows while the undo of a half-applied entry moves them back. So its access
+    // is closed, and the applier answers all reads from then on.
     if (isUnfinished(this.store)) this.dependencies.share?.close();
     this.#stateMachine = this.#load();
   }
 
   /**
-   * Creates the state machine. First it undoes the steps of an entry that a crash or an exception has
-   * interrupted.
+   * Creates the state machine. A large entry is written in several steps, so this method first undoes the
+   * steps of an entry that a crash or an exception has interrupted.
    */
   #load(): StateMachine {
     const { store } = this;
@@ -67,12 +67,13 @@ export class AppliedState {
   }
 
   /**
-   * Replaces the state by the sealed snapshot. Until `installed` is called nothing may be read or applied.
+   * Replaces the state by the completely received snapshot. Until `onInstalled` is called, nothing may be
+   * read or applied.
    */
-  install(index: LogIndex, installed: () => void): void {
+  install(index: LogIndex, onInstalled: () => void): void {
     this.storage.install(index, () => {
       this.reload();
-      installed();
+      onInstalled();
     });
   }
 }

@@ -1,17 +1,20 @@
 import type { Clock, Scheduler, Timer } from "@quorate/base";
 
-/** How long each request makes the member count as busy. So from 50 requests a second on it is never idle. */
-const BUSY_MS = 20;
 /**
- * The member counts as idle at the latest this long after its last request. That is longer than a follower
- * buffers entries: see `ApplyBatcher`.
+ * Each request makes the member count as busy for this long. So at 50 or more requests per second the member
+ * is never idle.
+ */
+const BUSY_MS_PER_REQUEST = 20;
+/**
+ * The member counts as idle at the latest this long after its last request. This time is longer than the time
+ * for which a follower buffers committed entries: see `ApplyBatcher`.
  */
 const BUSY_MS_MAX = 200;
 /**
- * While memory is full, all hashes, snapshots and backups together take one step in this time. The threads
- * collect its garbage meanwhile.
+ * While memory is nearly full, all hash, snapshot and backup jobs together take only one step per this
+ * interval. The pause lets the threads collect the step's garbage.
  */
-const SHARED_STEP_MS = 10;
+const LOW_MEMORY_STEP_INTERVAL_MS = 10;
 
 /**
  * Paces the applier's background work: hashes, scans, compaction, and the chunks of snapshots and backups.
@@ -22,7 +25,7 @@ const SHARED_STEP_MS = 10;
  */
 export class BackgroundPace {
   #busyUntil = -Infinity;
-  #lastSharedStepAt = -Infinity;
+  #lastReservedStepAt = -Infinity;
 
   constructor(
     private readonly options: { readonly stepPauseMs: number },
@@ -37,7 +40,7 @@ export class BackgroundPace {
   /** Called for the writes and reads that reach the applier. */
   recordRequests(count = 1): void {
     const now = this.dependencies.clock.now();
-    this.#busyUntil = Math.min(Math.max(this.#busyUntil, now) + count * BUSY_MS, now + BUSY_MS_MAX);
+    this.#busyUntil = Math.min(Math.max(this.#busyUntil, now) + count * BUSY_MS_PER_REQUEST, now + BUSY_MS_MAX);
   }
 
   get pauseMs(): number {
@@ -52,8 +55,8 @@ export class BackgroundPace {
     const { clock, isMemoryFull } = this.dependencies;
     if (isMemoryFull?.() !== true) return this.pauseMs;
     const now = clock.now();
-    this.#lastSharedStepAt = Math.max(this.#lastSharedStepAt, now) + SHARED_STEP_MS;
-    return this.#lastSharedStepAt - now;
+    this.#lastReservedStepAt = Math.max(this.#lastReservedStepAt, now) + LOW_MEMORY_STEP_INTERVAL_MS;
+    return this.#lastReservedStepAt - now;
   }
 
   /** Runs the next step of a job after a pause, in an event loop turn of its own. */

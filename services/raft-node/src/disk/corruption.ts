@@ -9,8 +9,8 @@ export interface DetectedCorruption {
 }
 
 /**
- * Codes of errors that mean that stored bytes have changed. The second one is the engine's own, in case it
- * was not translated.
+ * The error codes that mean that stored bytes are corrupt. "LEVEL_CORRUPTION" is the RocksDB binding's own
+ * code, in case an error was not translated.
  */
 const CORRUPTION_CODES: readonly unknown[] = ["storage-corruption", "LEVEL_CORRUPTION"];
 
@@ -26,7 +26,10 @@ export class CorruptStateError extends Error {
 
   constructor(
     message: string,
-    /** Whether no other member has this state. The fence marker records this too. */
+    /**
+     * Whether no other member has a copy of this state. The marker file that fences a corrupt member records
+     * this too.
+     */
     readonly isOnlyCopy: boolean,
   ) {
     super(message);
@@ -48,7 +51,8 @@ const FATAL_CODES: readonly unknown[] = [
 ];
 
 /**
- * Whether a request may have caused an exception while its entry was applied. If so, this member can go on.
+ * Whether an exception thrown while applying an entry may have been caused by one of the entry's requests. If
+ * so, this member can keep running.
  */
 export function isRequestFault(error: unknown): boolean {
   if (error instanceof StorageError || isCorruption(error)) return false;

@@ -22,14 +22,14 @@ export interface StateMemory {
 }
 
 /**
- * Returns the sizes for a store that may grow to `quotaBytes`. The memtables also set the size of the table
- * files, which RocksDB all keeps open: a full store of up to 48 GiB has about 3000 of them, and more with a
- * small budget.
+ * Returns the memtable and cache sizes for a store that may grow to `quotaBytes`. The memtable size also sets
+ * the size of the SST files, and RocksDB keeps all of these files open. A full store of up to 48 GiB has
+ * about 3000 files, and more with a small memory budget.
  */
 export function computeStateMemory(budget: MemoryBudget, quotaBytes: number): StateMemory {
-  // RocksDB keeps the blocks of deleted tables until its cache is full. So its cache of large values fills
-  // however small the store is. Unless the user has chosen a limit, it gets what the indexes of a full store
-  // need.
+  // RocksDB keeps the blocks of deleted SST files until its cache is full. So the block cache of the "event"
+  // column, which holds the large values, fills up however small the store is. Unless the user has set a
+  // memory limit, that cache is capped at what the indexes of a full store need.
   const eventCacheBytes =
     budget.limit.source === "machine" ? Math.max(Math.floor(quotaBytes / 256), 32 * MIB) : Infinity;
   return {
@@ -43,29 +43,29 @@ export function computeStateMemory(budget: MemoryBudget, quotaBytes: number): St
 }
 
 /**
- * Opens the state of the member in `directory`. The caller must close its storage.
+ * Opens the applied state of the member in `directory`. The caller must close the state's storage.
  *
- * @param compacted The index before the beginning of the log. It decides whether a snapshot that was being
- *   installed is the state.
+ * @param compactedIndex The last index that was compacted out of the Raft log. If a snapshot installation was
+ *   interrupted, this index decides whether the snapshot has become the state.
  */
 export async function openAppliedState(
   directory: string,
-  compacted: LogIndex,
+  compactedIndex: LogIndex,
   {
-    readLock: share,
+    readLock,
     store,
     rows,
   }: Pick<RocksSnapshotStorageOptions<StateColumn>, "readLock"> & Partial<StateMemory> = {},
 ): Promise<AppliedState> {
   const storage = await RocksSnapshotStorage.open<StateColumn>({
     directory,
-    compacted,
-    readLock: share,
+    compacted: compactedIndex,
+    readLock,
     ...store,
     columns: STATE_COLUMNS,
     smallColumns: SMALL_COLUMNS,
     keyBytesMax: ROW_KEY_BYTES_MAX,
     lookupColumns: ["latest"],
   });
-  return new AppliedState({ storage, share }, rows);
+  return new AppliedState({ storage, share: readLock }, rows);
 }

@@ -17,110 +17,121 @@ import { PAUSE_SUFFIX } from "@quorate/queue";
 import type { StateMachine } from "@quorate/state-machine";
 
 const SLASH = 0x2f;
-/** The path segments of keys that hold a job's payload. A job id follows, which begins with 16 digits. */
+/**
+ * `/jobs/` and `/dead/` are the path segments of keys that hold a job's payload. The segment is followed by a
+ * job id, which begins with 16 digits.
+ */
 const DEAD_SEGMENT = utf8("/dead/");
 const JOB_SEGMENTS = [utf8("/jobs/"), DEAD_SEGMENT];
 const PAUSE_SUFFIX_BYTES = utf8(PAUSE_SUFFIX);
-const SEGMENT_BYTES = 6;
-const ID_DIGITS = 16;
-const NAME_BYTES_MAX = 256;
+const JOB_SEGMENT_BYTES = 6;
+const JOB_ID_DIGITS = 16;
+const QUEUE_NAME_BYTES_MAX = 256;
 /**
  * How many jobs at the head of a queue are read to find the oldest. A retried job returns to the head, so the
  * first job may not have waited longest.
  */
-const HEAD_JOBS = 16;
+const HEAD_JOBS_TO_READ = 16;
 /**
- * The most names of queues with dead jobs that are remembered. Names are cheap, unlike counts and metrics, so
- * such a queue can wait in this set until others are cleaned up.
+ * The maximum number of remembered names of queues that have dead-lettered jobs. A name costs far less than a
+ * queue's counts and metrics. So a queue that doesn't fit into the metrics stays remembered until other
+ * queues are cleaned up.
  */
-const NAMES_WITH_DEAD_MAX = 10_000;
+const QUEUES_WITH_DEAD_JOBS_MAX = 10_000;
 const NO_REVISION = 0 as Revision;
 
 /** Knows the names of the work queues in the store, and counts their jobs. */
 export class QueueCensus {
   /** The names of the queues, as binary strings. */
-  readonly #names = new Set<string>();
-  /** The queues that have had a dead job, which must raise the alert however many other queues there are. */
-  readonly #namesWithDead = new Set<string>();
+  readonly #queueNames = new Set<string>();
   /**
-   * The prefix of the last job's key. A scan passes many jobs of one queue in a row, and these are skipped.
+   * The queues that have had a dead-lettered job. Such a job must raise the alert no matter how many other
+   * queues there are.
+   */
+  readonly #queuesWithDeadJobs = new Set<string>();
+  /**
+   * The key prefix of the last job seen. A scan meets many jobs of one queue in a row, so further keys with
+   * this prefix are skipped.
    */
   #lastJobPrefix: Uint8Array | undefined;
 
   readonly sawKey = (key: Uint8Array): void => {
     if (this.#lastJobPrefix !== undefined && matchesAt(key, 0, this.#lastJobPrefix)) return;
     const nameBytes = key.length - PAUSE_SUFFIX_BYTES.length;
-    if (nameBytes > 0 && nameBytes <= NAME_BYTES_MAX && matchesAt(key, nameBytes, PAUSE_SUFFIX_BYTES)) {
-      if (this.#names.size < QUEUES_MAX) this.#names.add(binaryString(key.subarray(0, nameBytes)));
+    if (nameBytes > 0 && nameBytes <= QUEUE_NAME_BYTES_MAX && matchesAt(key, nameBytes, PAUSE_SUFFIX_BYTES)) {
+      if (this.#queueNames.size < QUEUES_MAX) this.#queueNames.add(binaryString(key.subarray(0, nameBytes)));
       return;
     }
-    const last = Math.min(NAME_BYTES_MAX, key.length - SEGMENT_BYTES - ID_DIGITS);
-    for (let offset = 1; offset <= last; offset += 1) {
-      if (key[offset] !== SLASH || key[offset + SEGMENT_BYTES - 1] !== SLASH || !isJobAt(key, offset))
+    const lastOffset = Math.min(QUEUE_NAME_BYTES_MAX, key.length - JOB_SEGMENT_BYTES - JOB_ID_DIGITS);
+    for (let offset = 1; offset <= lastOffset; offset += 1) {
+      if (key[offset] !== SLASH || key[offset + JOB_SEGMENT_BYTES - 1] !== SLASH || !hasJobSegmentAt(key, offset))
         continue;
-      this.#lastJobPrefix = copyBytes(key.subarray(0, offset + SEGMENT_BYTES));
+      this.#lastJobPrefix = copyBytes(key.subarray(0, offset + JOB_SEGMENT_BYTES));
       const name = binaryString(key.subarray(0, offset));
-      if (this.#names.size < QUEUES_MAX) this.#names.add(name);
-      if (matchesAt(key, offset, DEAD_SEGMENT) && this.#namesWithDead.size < NAMES_WITH_DEAD_MAX)
-        this.#namesWithDead.add(name);
+      if (this.#queueNames.size < QUEUES_MAX) this.#queueNames.add(name);
+      if (matchesAt(key, offset, DEAD_SEGMENT) && this.#queuesWithDeadJobs.size < QUEUES_WITH_DEAD_JOBS_MAX)
+        this.#queuesWithDeadJobs.add(name);
       return;
     }
   };
 
   /**
-   * Counts the jobs of each queue. An empty queue stays listed, so that its metrics don't come and go, until
-   * the list is half full.
+   * Counts the jobs of each queue. An empty queue stays listed, so that its metrics don't come and go. Empty
+   * queues are dropped only once the list of queues is half full.
    */
   count(store: Pick<StateMachine, "inspect">): CountedQueue[] {
-    const isFull = this.#names.size >= QUEUES_MAX / 2;
-    return [...this.#names, ...this.#overflowQueuesWithDeadJobs(store)].sort().flatMap((name) => {
+    const isListHalfFull = this.#queueNames.size >= QUEUES_MAX / 2;
+    return [...this.#queueNames, ...this.#overflowQueuesWithDeadJobs(store)].sort().flatMap((name) => {
       const queue = countQueue(name, store);
       const jobs = queue.waiting + queue.delayed + queue.running + queue.dead;
-      if (!isFull || jobs > 0 || queue.isPaused === true) return queue;
-      this.#names.delete(name);
+      if (!isListHalfFull || jobs > 0 || queue.isPaused === true) return queue;
+      this.#queueNames.delete(name);
       this.#lastJobPrefix = undefined;
       return [];
     });
   }
 
-  /** Returns the queues with dead jobs that didn't fit into `#names`, at most `QUEUES_MAX` of them. */
+  /**
+   * Returns the queues with dead-lettered jobs that didn't fit into `#queueNames`, at most `QUEUES_MAX` of
+   * them.
+   */
   #overflowQueuesWithDeadJobs(store: Pick<StateMachine, "inspect">): string[] {
     const names: string[] = [];
-    for (const name of this.#namesWithDead) {
+    for (const name of this.#queuesWithDeadJobs) {
       if (names.length === QUEUES_MAX) break;
-      if (readPart(store, name, "dead").count === 0) {
-        this.#namesWithDead.delete(name);
+      if (readQueueSection(store, name, "dead").count === 0) {
+        this.#queuesWithDeadJobs.delete(name);
         this.#lastJobPrefix = undefined;
-      } else if (!this.#names.has(name)) names.push(name);
+      } else if (!this.#queueNames.has(name)) names.push(name);
     }
     return names;
   }
 }
 
-function matchesAt(key: Uint8Array, offset: number, part: Uint8Array): boolean {
-  for (let index = 0; index < part.length; index += 1) if (key[offset + index] !== part[index]) return false;
+function matchesAt(key: Uint8Array, offset: number, expectedBytes: Uint8Array): boolean {
+  for (let index = 0; index < expectedBytes.length; index += 1) if (key[offset + index] !== expectedBytes[index]) return false;
   return true;
 }
 
-function isJobAt(key: Uint8Array, offset: number): boolean {
+function hasJobSegmentAt(key: Uint8Array, offset: number): boolean {
   if (!JOB_SEGMENTS.some((part) => matchesAt(key, offset, part))) return false;
   return key
-    .subarray(offset + SEGMENT_BYTES, offset + SEGMENT_BYTES + ID_DIGITS)
+    .subarray(offset + JOB_SEGMENT_BYTES, offset + JOB_SEGMENT_BYTES + JOB_ID_DIGITS)
     .every((byte) => byte >= 0x30 && byte <= 0x39);
 }
 
 /**
- * Reads the keys under `name/part/`.
+ * Reads the keys under `queueName/section/`.
  *
- * @param limit 0 only counts.
+ * @param limit The maximum number of keys to return. With 0, the keys are only counted.
  */
-function readPart(
+function readQueueSection(
   store: Pick<StateMachine, "inspect">,
-  name: string,
-  part: string,
+  queueName: string,
+  section: string,
   limit = 0,
 ): RangeResponse {
-  const key = binaryStringToBytes(`${name}/${part}/`);
+  const key = binaryStringToBytes(`${queueName}/${section}/`);
   return readKeys(store, key, afterPrefix(key), limit);
 }
 
@@ -148,28 +159,28 @@ function readKeys(
 }
 
 function countQueue(name: string, store: Pick<StateMachine, "inspect">): CountedQueue {
-  const read = (part: string, limit = 0): RangeResponse => readPart(store, name, part, limit);
-  const ready = read("ready", HEAD_JOBS).kvs;
-  const delayed = read("delayed", 1);
-  // A delayed job has a key in `taken`, too.
-  const running = Math.max(0, read("taken").count - delayed.count);
-  const waiting = Math.max(0, read("jobs").count - running - delayed.count);
-  // If no worker is left, nobody makes a dead worker's jobs ready again. They have waited since about that
-  // worker's last take.
-  const abandoned = waiting > 0 && ready.length + running === 0 ? read("jobs", HEAD_JOBS).kvs : [];
-  const takenAt = abandoned.length === 0 ? undefined : maxOf(abandoned.map(({ modRevision }) => modRevision));
+  const readSection = (section: string, limit = 0): RangeResponse => readQueueSection(store, name, section, limit);
+  const readyJobs = readSection("ready", HEAD_JOBS_TO_READ).kvs;
+  const delayed = readSection("delayed", 1);
+  // A delayed job also has a key under `taken/`, so subtract the delayed jobs.
+  const running = Math.max(0, readSection("taken").count - delayed.count);
+  const waiting = Math.max(0, readSection("jobs").count - running - delayed.count);
+  // If no worker is left, nobody requeues the jobs of a dead worker. These jobs have waited since about the
+  // time that worker last took a job.
+  const abandonedJobs = waiting > 0 && readyJobs.length + running === 0 ? readSection("jobs", HEAD_JOBS_TO_READ).kvs : [];
+  const lastTakeRevision = abandonedJobs.length === 0 ? undefined : maxOf(abandonedJobs.map(({ modRevision }) => modRevision));
   const timeOffset = `${name}/delayed/`.length;
-  const [due] = delayed.kvs.map(({ key }) =>
-    Number(decodeUtf8(key.subarray(timeOffset, timeOffset + ID_DIGITS))),
+  const [nextDueTime] = delayed.kvs.map(({ key }) =>
+    Number(decodeUtf8(key.subarray(timeOffset, timeOffset + JOB_ID_DIGITS))),
   );
   return {
     name: keyText(binaryStringToBytes(name)),
     waiting,
     delayed: delayed.count,
     running,
-    dead: read("dead").count,
+    dead: readSection("dead").count,
     isPaused: readKeys(store, binaryStringToBytes(name + PAUSE_SUFFIX), undefined).count > 0 || undefined,
-    readyRevision: ready.length === 0 ? takenAt : minOf(ready.map(({ modRevision }) => modRevision)),
-    dueTime: Number.isNaN(due) ? undefined : due,
+    readyRevision: readyJobs.length === 0 ? lastTakeRevision : minOf(readyJobs.map(({ modRevision }) => modRevision)),
+    dueTime: Number.isNaN(nextDueTime) ? undefined : nextDueTime,
   };
 }

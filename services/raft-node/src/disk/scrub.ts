@@ -17,31 +17,34 @@ export interface ScrubPass {
 
 export interface ScrubOptions {
   readonly database: ScrubReport["database"];
-  /** Everything is read once within this many milliseconds. */
+  /** The scrub reads the whole database once within this many milliseconds. */
   readonly intervalMs: number;
 }
 
-/** Limit of one step. It blocks its thread for a few milliseconds. */
+/** The limits of one scrub step, which blocks its thread for a few milliseconds. */
 export const SCRUB_STEP_BYTES = 256 * 1024;
 export const SCRUB_STEP_ROWS = 500;
 /**
- * The estimated bytes of a step, for rows of the usual size. With smaller rows a pass has more steps than
- * planned, and takes longer than half of the interval.
+ * The estimated bytes of one scrub step, assuming rows of 256 bytes. With smaller rows a pass needs more
+ * steps than planned, and takes longer than half of the scrub interval.
  */
 const STEP_BYTES_PLANNED = SCRUB_STEP_ROWS * 256;
-/** Leaves time for the main work of the thread, even if there is much to read. */
+/**
+ * The minimum pause between scrub steps. It leaves time for the thread's main work, even if there is much to
+ * read.
+ */
 const PAUSE_MIN_MS = 5;
 
 /**
- * Reads everything once per interval. So corruption is found while other members still have a sound copy, and
- * not only when the row is needed. The steps are spread evenly over half of the interval. A restart begins
- * again. Corruption is thrown as an error.
+ * Reads a whole database once per interval. So corruption is found while other members still have a sound
+ * copy, and not only when the row is needed. The steps are spread evenly over half of the interval. After a
+ * restart, the scan starts from the beginning. Corruption is thrown as an error.
  */
 export class Scrub {
   #pass: ScrubPass | undefined;
   #startedAt = 0;
-  #rows = 0;
-  #bytes = 0;
+  #rowsRead = 0;
+  #bytesRead = 0;
   #isPaused = false;
 
   constructor(
@@ -54,7 +57,7 @@ export class Scrub {
       readonly clock: Clock;
     },
   ) {
-    this.#begin();
+    this.#beginPass();
   }
 
   /** Called before a snapshot replaces the database. */
@@ -68,30 +71,30 @@ export class Scrub {
     this.#isPaused = false;
   }
 
-  #begin(): void {
+  #beginPass(): void {
     this.#startedAt = this.dependencies.clock.now();
-    this.#rows = 0;
-    this.#bytes = 0;
+    this.#rowsRead = 0;
+    this.#bytesRead = 0;
     this.#scheduleStep(this.#pauseMs);
   }
 
   #step(): void {
-    if (this.#isPaused) return this.#begin();
+    if (this.#isPaused) return this.#beginPass();
     this.#pass ??= this.dependencies.begin();
-    const read = this.#pass.step();
-    if (read === undefined) return this.#end();
-    this.#rows += read.rows;
-    this.#bytes += read.bytes;
+    const amountRead = this.#pass.step();
+    if (amountRead === undefined) return this.#endPass();
+    this.#rowsRead += amountRead.rows;
+    this.#bytesRead += amountRead.bytes;
     this.#scheduleStep(this.#pauseMs);
   }
 
-  #end(): void {
+  #endPass(): void {
     const { clock, reports } = this.dependencies;
     const { database, intervalMs } = this.options;
     const tookMs = clock.now() - this.#startedAt;
     this.#pass = undefined;
-    reports.tell({ kind: "scrubbed", database, rows: this.#rows, bytes: this.#bytes, tookMs });
-    clock.setTimer(Math.max(PAUSE_MIN_MS, intervalMs - tookMs), () => this.#begin());
+    reports.tell({ kind: "scrubbed", database, rows: this.#rowsRead, bytes: this.#bytesRead, tookMs });
+    clock.setTimer(Math.max(PAUSE_MIN_MS, intervalMs - tookMs), () => this.#beginPass());
   }
 
   get #pauseMs(): number {
@@ -104,7 +107,7 @@ export class Scrub {
   }
 }
 
-/** Appended to a key, it gives the smallest key after that one. */
+/** Appending this byte to a key gives the smallest key that sorts after it. */
 const ZERO_BYTE = new Uint8Array(1);
 
 /**
@@ -113,41 +116,41 @@ const ZERO_BYTE = new Uint8Array(1);
  */
 export class StatePass implements ScrubPass {
   readonly #store: KeyValueStore<StateColumn>;
-  #column = 0;
-  #from = EMPTY_BYTES;
+  #columnIndex = 0;
+  #nextKey = EMPTY_BYTES;
 
   constructor(store: KeyValueStore<StateColumn>) {
     this.#store = store;
   }
 
   step(): { readonly rows: number; readonly bytes: number } | undefined {
-    const column = STATE_COLUMNS[this.#column];
+    const column = STATE_COLUMNS[this.#columnIndex];
     if (column === undefined) return undefined;
-    using iterator = this.#store.scan(column, this.#from, undefined);
+    using iterator = this.#store.scan(column, this.#nextKey, undefined);
     let rows = 0;
     let bytes = 0;
     while (rows < SCRUB_STEP_ROWS && bytes < SCRUB_STEP_BYTES) {
       const row = iterator.next();
       if (row === undefined) {
-        this.#column += 1;
-        this.#from = EMPTY_BYTES;
+        this.#columnIndex += 1;
+        this.#nextKey = EMPTY_BYTES;
         break;
       }
       rows += 1;
       bytes += row.key.length + row.value.length;
-      this.#from = concatBytes([row.key, ZERO_BYTE]);
+      this.#nextKey = concatBytes([row.key, ZERO_BYTE]);
     }
     return { rows, bytes };
   }
 }
 
 /**
- * Reads every entry of the log. Checks its checksum, and that its chain hash continues that of the entry
- * before it.
+ * Reads every entry of the log. Verifies each entry's checksum, and verifies that the entry's chain hash
+ * follows from the previous entry's chain hash.
  */
 export class LogPass implements ScrubPass {
   readonly #storage: Pick<LogStorage, "extent" | "read">;
-  #next = 1;
+  #nextIndex = 1;
 
   constructor(storage: Pick<LogStorage, "extent" | "read">) {
     this.#storage = storage;
@@ -155,7 +158,7 @@ export class LogPass implements ScrubPass {
 
   step(): { readonly rows: number; readonly bytes: number } | undefined {
     const { compacted, chain, last } = this.#storage.extent;
-    const from = Math.max(compacted.index + 1, this.#next);
+    const from = Math.max(compacted.index + 1, this.#nextIndex);
     if (from > last) return undefined;
     // The previous chain hash is read again, because the log may have been truncated and rewritten since the
     // last step.
@@ -171,7 +174,7 @@ export class LogPass implements ScrubPass {
       previousChain = entry.chain;
       bytes += entry.data.length;
     }
-    this.#next = from + entries.length;
+    this.#nextIndex = from + entries.length;
     return { rows: entries.length, bytes };
   }
 

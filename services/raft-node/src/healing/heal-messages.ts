@@ -6,8 +6,8 @@ import { jsonWithIds } from "@quorate/storage";
 import type { PlacementAnnouncement } from "../sites/placements";
 
 /**
- * Healing requests are JSON on the receiver's `Subjects.founding`. Only raft-nodes may publish there, so only
- * a process that could be a peer can send one. Builds without healing don't answer.
+ * Healing requests are JSON messages on the receiver's `Subjects.bootstrap`. Only raft-nodes may publish
+ * there, so only a process that could be a peer can send such a request. Builds without healing don't answer.
  */
 
 /** A process without usable data that asks to become a member. */
@@ -17,54 +17,60 @@ export interface Applicant {
    * after a crash.
    */
   readonly id: MemberId;
-  /** The applicant's name. An existing member of this name counts as its earlier identity. */
+  /** The applicant's name. An existing member with this name counts as the applicant's earlier identity. */
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
-  /** The requested role. The field has this name because other builds read it. */
+  /**
+   * The role that the applicant requests. The field is transmitted to other builds, so it can't be renamed.
+   */
   readonly wish: RequestedRole;
   /**
-   * Set for the pod of a StatefulSet. It never replaces a member with another name, because that pod will
-   * come back.
+   * Set if the applicant is a pod of a StatefulSet. Such an applicant never replaces a member with another
+   * name, because that member's pod will come back.
    */
   readonly onlyAdds?: boolean | undefined;
-  /** The highest cluster version that it can apply. */
+  /** The highest cluster version that the applicant can apply. */
   readonly clusterVersionMax: number;
-  /** The cluster to which it belongs, if it knows that. */
+  /** The id of the applicant's cluster, if the applicant knows it. */
   readonly clusterId?: bigint | undefined;
   /**
-   * The member id in the data that it still has. A member that an operator has removed must not come back by
-   * itself.
+   * The member id in the applicant's old data, if any. The leader checks this id, because a member that an
+   * operator has removed must not rejoin by itself.
    */
   readonly formerId?: MemberId | undefined;
-  /** The last entry that those data know to be committed. */
+  /** The last committed entry according to the applicant's old data. */
   readonly committed?: LogEnd | undefined;
 }
 
 /** A request to the leader. */
 export type HealRequest =
   /**
-   * Asks for admission. With `isTrial` it is a dry run: nothing changes, and "granted" says that the
-   * applicant would be admitted now.
+   * Asks the leader to add the applicant to the cluster. With `isTrial` the request is a dry run: nothing
+   * changes, and "granted" means that the applicant would be added now.
    */
   | { readonly kind: "admit"; readonly applicant: Applicant; readonly isTrial: boolean }
   /** Asks whether this id is still a member. The verdict is "expired" if it was removed. */
   | { readonly kind: "check"; readonly id: MemberId; readonly clusterId: bigint }
   /**
-   * The member leaves for good, and the cluster gets smaller. With `ifSilent`, only once it is unresponsive.
+   * Asks the leader to remove the member permanently, without a replacement. With `ifSilent`, the member is
+   * removed only once it is unresponsive.
    */
   | { readonly kind: "leave"; readonly id: MemberId; readonly ifSilent?: boolean };
 
 /**
- * Names the cluster of a message's sender. Two clusters of one name can share a member id, and so its
- * subject.
+ * Identifies the cluster of a message's sender. Two clusters with the same name can have the same member id,
+ * and so receive each other's messages on that member's subject.
  */
 export interface ClusterScoped {
   /** The identity of the sender's cluster, if it knows that. */
   readonly history?: ClusterIdentity | undefined;
 }
 
-/** A health survey. The receiver pings the members in `about`, and responds with a report. */
+/**
+ * A health survey: the receiver pings the members in `about`, and responds with a report on them and on
+ * itself.
+ */
 export interface Survey extends ClusterScoped {
   readonly kind: "survey";
   readonly about: readonly MemberId[];
@@ -75,18 +81,18 @@ export interface SurveyReport extends ClusterScoped {
   readonly incarnation: number;
   readonly applied: number;
   readonly isServing: boolean;
-  /** True if the sender's disk hangs, or it is held at an entry that it can't apply. */
+  /** True if the sender's disk hangs, or if the sender is stopped at an entry that it can't apply. */
   readonly isStuck: boolean;
   /** The peer URLs that the sender advertises. */
   readonly peerUrls?: readonly string[] | undefined;
   readonly leaderPriority: number;
-  /** The members of the survey that have answered the sender. */
+  /** The members named in the survey that have answered the sender's ping. */
   readonly answering: readonly MemberId[];
-  /** Whether each member has run, by its id in hexadecimal. */
+  /** Whether each member has ever started, keyed by member id in hexadecimal. */
   readonly hasRun: Readonly<Record<string, boolean>>;
   /**
-   * The initial members in the sender's bootstrap agreement. They may have voted before the log says that
-   * they have run.
+   * The initial members with which the sender agreed to bootstrap the cluster. These members may have voted
+   * before the log records that they have started.
    */
   readonly founders?: readonly bigint[] | undefined;
 }
@@ -113,13 +119,13 @@ export function decodeHealMessage(payload: Uint8Array): HealMessage | undefined 
       if (ID_FIELDS.includes(field)) return parseHexId(value as string);
       return ID_LIST_FIELDS.includes(field) ? (value as string[]).map((id) => parseHexId(id)) : value;
     }) as HealMessage;
-    return isComplete(message) ? message : undefined;
+    return isWellFormed(message) ? message : undefined;
   } catch {
     return undefined;
   }
 }
 
-function isComplete(message: HealMessage): boolean {
+function isWellFormed(message: HealMessage): boolean {
   switch (message.kind) {
     case "admit": {
       const { id, name, peerUrls, clientUrls, wish, clusterVersionMax } = message.applicant;

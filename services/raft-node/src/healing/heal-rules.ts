@@ -45,18 +45,22 @@ import type { Applicant, HealRequest, SurveyReport } from "./heal-messages";
 /** The time limits and rate limits of healing. Times are in milliseconds. */
 export interface HealLimits {
   /**
-   * How long a member must be unresponsive before a process of its name or at its peer URL may replace it.
+   * How long a member must be unresponsive before a new process with the same name or peer URL may replace
+   * it.
    */
   readonly lostAfterMs: number;
-  /** How long a voter must be unresponsive before a spare, or a new machine elsewhere, replaces it. */
+  /**
+   * How long a voter must be unresponsive before a spare (a learner kept in reserve), or a new machine at
+   * another address, replaces it.
+   */
   readonly spareAfterMs: number;
   /** How long a learner must have kept up before it gets a vote. */
   readonly stableAfterMs: number;
   /** How often members of one name may be replaced within an hour. */
   readonly replacementsPerHourMax: number;
   /**
-   * If set, an applicant is admitted only as the replacement of the member that it was before. No process can
-   * add itself as a further member.
+   * If set, a process is admitted to the cluster only as the replacement of the member that it was before. No
+   * process can add itself as a further member.
    */
   readonly admitsNoOthers?: boolean;
 }
@@ -65,13 +69,16 @@ export interface MemberHealth {
   /** True if the member serves, follows the leader, and has the leader's hash. */
   readonly isHealthy: boolean;
   /**
-   * How long no member has reached it, or it has answered without being able to take part. `undefined` if it
-   * is responsive.
+   * How long the member has been unresponsive: unreachable for all members, or reachable but unable to take
+   * part in Raft. `undefined` if the member is responsive.
    */
   readonly unresponsiveMs: number | undefined;
-  /** How long it has been healthy and kept up, without a restart. */
+  /** How long the member has been healthy and has kept up with the leader, without a restart. */
   readonly stableMs: number;
-  /** The peer URLs that the member advertises, if it has reported them. The member list may have others. */
+  /**
+   * The peer URLs that the member advertises, if it has reported them. They may differ from the URLs in the
+   * member list.
+   */
   readonly peerUrls?: readonly string[];
   /** The member's leader priority, if it has reported one. */
   readonly leaderPriority?: number;
@@ -80,10 +87,10 @@ export interface MemberHealth {
 /** Everything that the leader knows when it applies the healing rules. */
 export interface HealInput {
   readonly membership: Membership;
-  /** The leader's own data. */
+  /** Describes the leader's own copy of the data: its cluster and its log. */
   readonly copy: Copy;
   readonly healthOf: (member: MemberId) => MemberHealth;
-  /** Default: no site is known. */
+  /** Returns the site of a member. Default: no site is known. */
   readonly siteOf?: (member: MemberId) => string | undefined;
   /** True if the members' hashes differ, and no majority agrees. */
   readonly isDisputed: boolean;
@@ -92,7 +99,7 @@ export interface HealInput {
   readonly limits: HealLimits;
 }
 
-/** A change to propose. `text` says what it does. */
+/** A membership change that healing should propose. `text` describes the change for the operator. */
 export interface HealStep {
   readonly kind: "step";
   readonly change: MembershipChange;
@@ -101,19 +108,19 @@ export interface HealStep {
 
 type WaitVerdict = Extract<AdmissionVerdict, { kind: "wait" }>;
 
-/** The most learners that healing admits. Each costs the leader as much as a voter. */
+/** The maximum number of learners that healing admits. Each learner costs the leader as much as a voter. */
 export const LEARNERS_MAX = 8;
 const HOUR_MS = 3_600_000;
 /**
- * How long a new member may be unresponsive while it starts. The kubelet may take as long to show its file to
- * the leader.
+ * How long a new member may be unresponsive while it starts. On Kubernetes, the kubelet may take this long to
+ * make the new pod's member file visible to the leader.
  */
 const STARTUP_GRACE_MS = 120_000;
 
 /**
- * Returns whether a learner gets a vote once it is stable. A spare with `replaces` asked for a vote while
- * that voter was unhealthy. It replaces the voter like any spare, or becomes one more voter if that voter
- * comes back.
+ * Returns whether a learner will be promoted to a voter once it is stable. That includes a spare (a learner
+ * kept in reserve) with `replaces` set, which asked to become a voter while the voter in `replaces` was
+ * unhealthy. Such a spare replaces that voter, or becomes an additional voter if that voter comes back.
  */
 export function isJoining({ standing, replaces }: ClusterMember): boolean {
   return standing === "joining" || replaces !== undefined;
@@ -128,36 +135,37 @@ export function hasRunByMember({ members }: Membership): SurveyReport["hasRun"] 
  * Decides on a request to the leader. Returns a verdict for the sender, or a membership change to propose
  * first.
  */
-export function evaluateHealRequest(request: HealRequest, situation: HealInput): AdmissionVerdict | HealStep {
-  const immediate = immediateVerdict(request, situation.membership);
-  if (immediate !== undefined) return immediate;
-  if (request.kind !== "admit") return evaluateLeaveRequest(request, situation);
-  const outcome = evaluateApplicant(withListedPeerUrls(request.applicant, situation), situation);
+export function evaluateHealRequest(request: HealRequest, input: HealInput): AdmissionVerdict | HealStep {
+  const verdict = immediateVerdict(request, input.membership);
+  if (verdict !== undefined) return verdict;
+  if (request.kind !== "admit") return evaluateLeaveRequest(request, input);
+  const outcome = evaluateApplicant(withListedPeerUrls(request.applicant, input), input);
   const isAdmission = outcome.kind === "step" && outcome.change.kind === "admit";
   if (!request.isTrial || !isAdmission) return outcome;
-  const lacksEntry = hasEntriesLeaderLacks(request.applicant, situation);
-  return { ...granted(situation.membership), ...(lacksEntry && { lacksEntry }) };
+  const leaderLacksEntry = hasEntriesLeaderLacks(request.applicant, input);
+  return { ...grantedVerdict(input.membership), ...(leaderLacksEntry && { lacksEntry: leaderLacksEntry }) };
 }
 
 /**
- * Returns the applicant with the peer URLs under which it must be listed. Two members that have got each
- * other's volumes run at each other's listed peer URLs. If one of them loses its data, the list has its
- * address for the other one. Its successor then inherits the entry of the member with its name, so the list
- * keeps one entry for each address.
+ * Returns the joining process with the peer URLs under which it must be listed. If the volumes of two members
+ * were swapped, each member runs at the other's listed peer URLs. If one of the two then loses its data, the
+ * address of the new process is listed for the other member. So the new process takes the listed URLs of the
+ * member with its own name, and the member list keeps one entry per address.
  */
-function withListedPeerUrls(applicant: Applicant, situation: HealInput): Applicant {
-  const last = findLastMovedMember(applicant.peerUrls, situation);
-  const sameNameMember = situation.membership.members.find(({ name }) => name === applicant.name);
-  const isSwap =
-    last !== undefined && sameNameMember !== undefined && overlap(last.runsAt, sameNameMember.peerUrls);
-  return isSwap ? { ...applicant, peerUrls: sameNameMember.peerUrls } : applicant;
+function withListedPeerUrls(applicant: Applicant, input: HealInput): Applicant {
+  const lastMovedMember = findLastMovedMember(applicant.peerUrls, input);
+  const sameNameMember = input.membership.members.find(({ name }) => name === applicant.name);
+  const wereVolumesSwapped =
+    lastMovedMember !== undefined && sameNameMember !== undefined && shareAnyUrl(lastMovedMember.runsAt, sameNameMember.peerUrls);
+  return wereVolumesSwapped ? { ...applicant, peerUrls: sameNameMember.peerUrls } : applicant;
 }
 
 /**
- * Finds the member that is listed at these peer URLs but runs elsewhere, then the one that is listed there,
- * and so on.
+ * Follows a chain of members that don't run at their listed peer URLs. The chain starts with the member that
+ * is listed at `peerUrls` but runs elsewhere. The next link is the member that is listed at that other
+ * address, and so on.
  *
- * @returns The last one of them. No member that runs has its address in the list.
+ * @returns The last member of the chain. No running member is listed at the address where that member runs.
  */
 function findLastMovedMember(
   peerUrls: readonly string[],
@@ -167,12 +175,12 @@ function findLastMovedMember(
   for (;;) {
     const urls = chain.at(-1)?.runsAt ?? peerUrls;
     const member = members.find(
-      (candidate) => overlap(candidate.peerUrls, urls) && healthOf(candidate.id).peerUrls !== undefined,
+      (candidate) => shareAnyUrl(candidate.peerUrls, urls) && healthOf(candidate.id).peerUrls !== undefined,
     );
     if (member === undefined) return chain.at(-1);
-    const runsAt = healthOf(member.id).peerUrls!;
-    if (overlap(runsAt, urls) || chain.some((link) => link.member === member)) return undefined;
-    chain.push({ member, runsAt });
+    const actualPeerUrls = healthOf(member.id).peerUrls!;
+    if (shareAnyUrl(actualPeerUrls, urls) || chain.some((link) => link.member === member)) return undefined;
+    chain.push({ member, runsAt: actualPeerUrls });
   }
 }
 
@@ -184,130 +192,133 @@ function hasEntriesLeaderLacks({ committed }: Applicant, { copy }: HealInput): b
   );
 }
 
-/** Returns the verdict if it doesn't depend on anybody's health. */
+/** Returns the leader's verdict on a healing request if the verdict doesn't depend on any member's health. */
 export function immediateVerdict(request: HealRequest, membership: Membership): AdmissionVerdict | undefined {
   const { members, removed, departures = [], clusterId } = membership;
-  if (!membership.isBootstrapped) return wait("the cluster is still being founded");
+  if (!membership.isBootstrapped) return waitBecause("the cluster is still being founded");
   const isMember = (member: MemberId): boolean => members.some(({ id }) => id === member);
   if (request.kind === "check")
     return request.clusterId === clusterId && removed.includes(request.id)
-      ? expired(request.id)
-      : granted(membership);
-  if (request.kind === "leave") return isMember(request.id) ? undefined : granted(membership);
-  const { id, formerId, clusterId: expected = clusterId, clusterVersionMax } = request.applicant;
-  if (expected !== clusterId) return refused({ kind: "other-cluster", expected, found: clusterId });
-  if (isMember(id)) return granted(membership);
-  if (removed.includes(id)) return expired(id);
-  if (clusterVersionMax < membership.clusterVersion) return refused({ kind: "build-too-old" });
+      ? expiredVerdict(request.id)
+      : grantedVerdict(membership);
+  if (request.kind === "leave") return isMember(request.id) ? undefined : grantedVerdict(membership);
+  const { id, formerId, clusterId: expectedClusterId = clusterId, clusterVersionMax } = request.applicant;
+  if (expectedClusterId !== clusterId) return refusedVerdict({ kind: "other-cluster", expected: expectedClusterId, found: clusterId });
+  if (isMember(id)) return grantedVerdict(membership);
+  if (removed.includes(id)) return expiredVerdict(id);
+  if (clusterVersionMax < membership.clusterVersion) return refusedVerdict({ kind: "build-too-old" });
   if (
     formerId !== undefined &&
     removed.includes(formerId) &&
     !departures.some((departure) => departure.id === formerId)
   )
-    return refused({ kind: "removed-by-person", id: formerId });
+    return refusedVerdict({ kind: "removed-by-person", id: formerId });
   return undefined;
 }
 
 /**
- * Returns the change that the leader makes on its own initiative, or what it waits for. `undefined`: there is
- * nothing to heal.
+ * Returns the membership change that the leader should propose without being asked, or the reason why healing
+ * waits. Returns `undefined` if there is nothing to heal.
  */
-export function nextHealStep(situation: HealInput): HealStep | WaitVerdict | undefined {
-  const { members, configuration } = situation.membership;
+export function nextHealStep(input: HealInput): HealStep | WaitVerdict | undefined {
+  const { members, configuration } = input.membership;
   const outcomes = [
-    ...members.filter(isJoining).map((learner) => evaluateJoiningLearner(learner, situation)),
+    ...members.filter(isJoining).map((learner) => evaluateJoiningLearner(learner, input)),
     ...members
       .filter(({ id }) => configuration.incoming.includes(id))
-      .map((voter) => evaluateVoter(voter, situation)),
-    evaluateInterimVoter(situation),
+      .map((voter) => evaluateVoter(voter, input)),
+    evaluateInterimVoter(input),
   ].filter((outcome) => outcome !== undefined);
   const step = outcomes.find(({ kind }) => kind === "step");
-  return step === undefined ? outcomes[0] : (findBlocker(situation) ?? step);
+  return step === undefined ? outcomes[0] : (findReasonToWait(input) ?? step);
 }
 
-function evaluateApplicant(applicant: Applicant, situation: HealInput): AdmissionVerdict | HealStep {
-  const { membership, healthOf, limits, now } = situation;
+function evaluateApplicant(applicant: Applicant, input: HealInput): AdmissionVerdict | HealStep {
+  const { membership, healthOf, limits, now } = input;
   const { id, name, peerUrls, clientUrls } = applicant;
-  // While a successor replaces a voter, both are voters of one name.
-  if (isJoint(membership.configuration)) return findBlocker(situation)!;
-  const formerMembers = findFormerMembers(applicant, situation);
-  if ("kind" in formerMembers) return refused(formerMembers);
-  // After an unfinished healing the name has a voter and a learner. The new learner inherits from the old
-  // one. Otherwise a voter comes before a learner, so that the voter gets a successor.
-  const former =
+  // Wait during a joint configuration: a voter and its replacement are then both voters with the same name.
+  if (isJoint(membership.configuration)) return findReasonToWait(input)!;
+  const formerMembers = findFormerMembers(applicant, input);
+  if ("kind" in formerMembers) return refusedVerdict(formerMembers);
+  // Choose the member whose role the new process inherits. After an unfinished replacement, the name has both
+  // a voter and a learner, and the new process takes over from the learner. Otherwise a voter is preferred to
+  // a learner, so that the voter gets a replacement.
+  const formerMember =
     formerMembers.find(({ replaces }) => formerMembers.some((member) => member.id === replaces)) ??
     formerMembers.find((member) => !isLearner(membership, member.id)) ??
     formerMembers[0];
   const role =
-    former === undefined
-      ? roleForNewcomer(applicant, situation)
-      : inheritedRole(former, applicant, membership);
-  if ("kind" in role) return refused(role);
-  if (former === undefined && limits.admitsNoOthers === true) return refused({ kind: "needs-auto-heal" });
+    formerMember === undefined
+      ? roleForNewcomer(applicant, input)
+      : inheritedRole(formerMember, applicant, membership);
+  if ("kind" in role) return refusedVerdict(role);
+  if (formerMember === undefined && limits.admitsNoOthers === true) return refusedVerdict({ kind: "needs-auto-heal" });
   for (const member of formerMembers) {
     const { unresponsiveMs, stableMs } = healthOf(member.id);
     // A member that runs steadily is not lost, so an applicant with its name or peer URL is refused. If the
     // applicant waited instead, it would replace that member as soon as the member restarts.
     const isRunningSteadily = stableMs >= limits.lostAfterMs;
     if (isRunningSteadily && hasOtherName(member, name))
-      return refused(urlConflictRefusal(member, situation));
+      return refusedVerdict(urlConflictRefusal(member, input));
     if (isRunningSteadily && member.peerUrls.join() !== peerUrls.join())
-      return refused({ kind: "name-taken", holder: member, peerUrls: member.peerUrls });
+      return refusedVerdict({ kind: "name-taken", holder: member, peerUrls: member.peerUrls });
     if (unresponsiveMs === undefined)
-      return wait(
+      return waitBecause(
         `${memberLabel(member)} still answers, so it is not replaced. Two processes may have the same name or peer URL`,
       );
     if (unresponsiveMs < limits.lostAfterMs)
-      return wait(`the members make sure that ${memberLabel(member)} is gone`);
+      return waitBecause(`the members make sure that ${memberLabel(member)} is gone`);
   }
-  const blocker =
-    findBlocker(situation) ?? (former && checkReplacementRate(former, ["lost", "silent"], situation));
-  if (blocker !== undefined) return blocker;
+  const waitVerdict =
+    findReasonToWait(input) ?? (formerMember && checkReplacementRate(formerMember, ["lost", "silent"], input));
+  if (waitVerdict !== undefined) return waitVerdict;
   const joiningMember = membership.members.find(
     (other) => other.standing === "joining" && healthOf(other.id).unresponsiveMs === undefined,
   );
-  // A learner whose voter answers again makes no progress, and must not hold up the others.
+  // A learner makes no progress if the voter that it should replace is responsive again. Such a learner must
+  // not keep other members from joining.
   if (
     joiningMember !== undefined &&
-    (joiningMember.replaces === undefined || !isResponsive(joiningMember.replaces, situation))
+    (joiningMember.replaces === undefined || !isResponsive(joiningMember.replaces, input))
   )
-    return wait(`one member joins at a time, and ${memberLabel(joiningMember)} is not a voter yet`);
+    return waitBecause(`one member joins at a time, and ${memberLabel(joiningMember)} is not a voter yet`);
   const member = { id, name, peerUrls, clientUrls, ...role };
   return {
     kind: "step",
-    change: { kind: "admit", member, ...(former && { former: former.id }), at: now },
-    text: `${memberLabel(member)} joins as ${describeRole(member, former, applicant)}`,
+    change: { kind: "admit", member, ...(formerMember && { former: formerMember.id }), at: now },
+    text: `${memberLabel(member)} joins as ${describeRole(member, formerMember, applicant)}`,
   };
 }
 
-function describeRole(member: ClusterMember, former: ClusterMember | undefined, { wish }: Applicant): string {
+function describeRole(member: ClusterMember, formerMember: ClusterMember | undefined, { wish: requestedRole }: Applicant): string {
   const isSpare = member.standing === "spare" && !isJoining(member);
   let role = "a learner";
   if (isSpare) role = "a spare";
   else if (isStandby(member)) role = "a standby";
-  // After a failover, the former voters return as standbys that have quarantined their data.
-  const emptied = isStandby(member) ? "has lost its data or quarantined them" : "has lost its data";
-  if (former !== undefined)
-    return `${role}, because ${memberLabel(former)} ${hasOtherName(former, member.name) ? "is gone from this peer URL" : emptied}`;
-  return isSpare && wish !== "spare"
+  // After a failover, the former voters return as standbys, with their old data quarantined.
+  const dataLossText = isStandby(member) ? "has lost its data or quarantined them" : "has lost its data";
+  if (formerMember !== undefined)
+    return `${role}, because ${memberLabel(formerMember)} ${hasOtherName(formerMember, member.name) ? "is gone from this peer URL" : dataLossText}`;
+  return isSpare && requestedRole !== "spare"
     ? `${role}, because a spare has taken its place. \`member promote\` makes it one more voter`
     : role;
 }
 
 /**
- * Returns the members that the applicant was before, or whose peer URL it takes over. Returns a refusal if
- * that is ambiguous or forbidden.
+ * Returns the members that the joining process was before, or whose peer URL it takes over. Returns a refusal
+ * if the match is ambiguous or the takeover is forbidden.
  */
-function findFormerMembers(applicant: Applicant, situation: HealInput): ClusterMember[] | AdmissionRefusal {
-  const { membership, limits } = situation;
+function findFormerMembers(applicant: Applicant, input: HealInput): ClusterMember[] | AdmissionRefusal {
+  const { membership, limits } = input;
   const { name, peerUrls } = applicant;
   const { members } = membership;
-  // A raft-node without peer URLs shows those of its brokers, which all members share.
+  // Compare only etcd-style peer URLs. A raft-node without peer URLs advertises the URLs of its brokers,
+  // which all members share.
   const ownUrls = peerUrls.filter((url) => /^(?:https?|unixs?):/.test(url));
   const sameNameMembers = members.filter((member) => member.name === name);
-  const sameUrlMembers = members.filter((member) => overlap(member.peerUrls, ownUrls));
-  // A recovery lists its source at the address where it runs. After a swap of volumes, another member is
-  // listed there too.
+  const sameUrlMembers = members.filter((member) => shareAnyUrl(member.peerUrls, ownUrls));
+  // A recovery lists the member that it started from at the address where that member runs. If volumes were
+  // swapped, another member is listed at the same address too.
   const exactMatch = sameUrlMembers.find((member) => member.name === name);
   const isUnrelated = (member: ClusterMember): boolean =>
     exactMatch !== undefined &&
@@ -316,40 +327,40 @@ function findFormerMembers(applicant: Applicant, situation: HealInput): ClusterM
     (member.replaces ?? member.id) !== (exactMatch.replaces ?? exactMatch.id);
   const urlOwners = sameUrlMembers.filter((member) => !isUnrelated(member));
   const otherNamedOwner = urlOwners.find((holder) => hasOtherName(holder, name));
-  const mayTakeOver =
-    mayReplace(applicant) &&
+  const mayTakeOverUrl =
+    mayReplaceOtherMember(applicant) &&
     limits.admitsNoOthers !== true &&
     sameNameMembers.every((member) => urlOwners.includes(member));
-  if (otherNamedOwner !== undefined && !mayTakeOver) return urlConflictRefusal(otherNamedOwner, situation);
+  if (otherNamedOwner !== undefined && !mayTakeOverUrl) return urlConflictRefusal(otherNamedOwner, input);
   const formerMembers = urlOwners.length > 0 ? urlOwners : sameNameMembers;
   const unreplacedMembers = formerMembers.filter(
     ({ replaces }) => !formerMembers.some(({ id }) => id === replaces),
   );
   if (unreplacedMembers.length <= 1) return formerMembers;
-  const other = unreplacedMembers.find((member) => member.name !== name);
-  if (other !== undefined) return urlConflictRefusal(other, situation);
-  // Entries with both its name and its address can only be its own. It inherits from one, and the operator
-  // removes the other.
+  const otherNamedMember = unreplacedMembers.find((member) => member.name !== name);
+  if (otherNamedMember !== undefined) return urlConflictRefusal(otherNamedMember, input);
+  // If several members have both the name and the address of the joining process, all of them must be its
+  // earlier identities. The process inherits from one of these members, and the operator removes the other.
   return urlOwners.length > 0 ? formerMembers : { kind: "name-ambiguous", name };
 }
 
-function mayReplace({ wish, onlyAdds }: Applicant): boolean {
-  return wish === "voter" && onlyAdds !== true;
+function mayReplaceOtherMember({ wish: requestedRole, onlyAdds }: Applicant): boolean {
+  return requestedRole === "voter" && onlyAdds !== true;
 }
 
 function hasOtherName(member: ClusterMember, name: string): boolean {
   return member.name !== name && member.name !== "";
 }
 
-function urlConflictRefusal(holder: ClusterMember, situation: HealInput): AdmissionRefusal {
-  const last = findLastMovedMember(holder.peerUrls, situation);
-  return last === undefined
-    ? { kind: "url-taken", holder, isUnresponsive: !isResponsive(holder.id, situation) }
-    : { kind: "url-outdated", holder, first: { id: last.member.id, runsAt: last.runsAt } };
+function urlConflictRefusal(urlOwner: ClusterMember, input: HealInput): AdmissionRefusal {
+  const lastMovedMember = findLastMovedMember(urlOwner.peerUrls, input);
+  return lastMovedMember === undefined
+    ? { kind: "url-taken", holder: urlOwner, isUnresponsive: !isResponsive(urlOwner.id, input) }
+    : { kind: "url-outdated", holder: urlOwner, first: { id: lastMovedMember.member.id, runsAt: lastMovedMember.runsAt } };
 }
 
-function overlap(some: readonly string[], others: readonly string[]): boolean {
-  return some.some((url) => others.includes(url));
+function shareAnyUrl(urls: readonly string[], otherUrls: readonly string[]): boolean {
+  return urls.some((url) => otherUrls.includes(url));
 }
 
 /** The role with which an applicant joins as a learner, and the voter that it is to replace. */
@@ -357,125 +368,128 @@ type LearnerRole = Pick<ClusterMember, "standing" | "replaces">;
 
 function inheritedRole(
   { id, standing, replaces }: ClusterMember,
-  { wish }: Applicant,
+  { wish: requestedRole }: Applicant,
   membership: Membership,
 ): LearnerRole {
   if (!isLearner(membership, id)) return { standing: "joining", replaces: id };
   if (standing !== undefined) return { standing, ...(replaces !== undefined && { replaces }) };
-  if (wish === "return") return {};
-  return { standing: wish === "voter" ? "joining" : wish };
+  if (requestedRole === "return") return {};
+  return { standing: requestedRole === "voter" ? "joining" : requestedRole };
 }
 
 /** Returns the role of an applicant that was not a member before, or why it is refused. */
-function roleForNewcomer(applicant: Applicant, situation: HealInput): LearnerRole | AdmissionRefusal {
-  const { name, wish } = applicant;
-  const { members, departures, configuration } = situation.membership;
+function roleForNewcomer(applicant: Applicant, input: HealInput): LearnerRole | AdmissionRefusal {
+  const { name, wish: requestedRole } = applicant;
+  const { members, departures, configuration } = input.membership;
   if (configuration.learners.length >= LEARNERS_MAX)
     return { kind: "too-many-learners", learnersMax: LEARNERS_MAX };
-  if (wish === "standby") return { standing: "standby" };
-  // If a spare has replaced an unresponsive voter of this name, the applicant returns as a spare. As a voter
-  // it would enlarge the cluster.
-  const wasDisplaced = departures?.findLast((departure) => departure.name === name)?.why === "silent";
-  if (wasDisplaced || wish === "spare") return { standing: "spare" };
-  const suspectedVoter = mayReplace(applicant) ? findSuspectedVoter(situation) : undefined;
+  if (requestedRole === "standby") return { standing: "standby" };
+  // If a spare has replaced an unresponsive voter of this name, the process rejoins as a spare (a learner
+  // kept in reserve). Rejoining as a voter would enlarge the cluster.
+  const wasReplacedBySpare = departures?.findLast((departure) => departure.name === name)?.why === "silent";
+  if (wasReplacedBySpare || requestedRole === "spare") return { standing: "spare" };
+  const suspectedVoter = mayReplaceOtherMember(applicant) ? findSuspectedVoter(input) : undefined;
   if (suspectedVoter !== undefined) return { standing: "spare", replaces: suspectedVoter };
-  if (wish === "voter") return { standing: "joining" };
-  // Disks that went back in time may have lost the entry with its name. Another start under the listed id
-  // would only retire again.
-  const listed = members.find((member) => member.id === applicant.formerId && member.name === "");
-  return listed === undefined ? { kind: "unknown-name", name } : { kind: "unnamed", listed, name };
+  if (requestedRole === "voter") return { standing: "joining" };
+  // If disks were rolled back, the log may have lost the entry that published this member's name, so the
+  // member is listed without a name. Starting it again under the listed id would not help: it would give up
+  // that id again.
+  const unnamedMember = members.find((member) => member.id === applicant.formerId && member.name === "");
+  return unnamedMember === undefined ? { kind: "unknown-name", name } : { kind: "unnamed", listed: unnamedMember, name };
 }
 
 /**
- * Returns the voter that is most likely dead and has no successor yet. One that has just died doesn't count
- * as unresponsive yet, only as unhealthy.
+ * Returns the voter that is most likely dead and has no replacement yet. A voter that has just died counts
+ * only as unhealthy, not yet as unresponsive.
  */
-function findSuspectedVoter(situation: HealInput): MemberId | undefined {
-  const { membership, healthOf } = situation;
+function findSuspectedVoter(input: HealInput): MemberId | undefined {
+  const { membership, healthOf } = input;
   return membership.configuration.incoming
     .filter((voter) => !healthOf(voter).isHealthy)
     .filter(
       (voter) =>
-        !membership.members.some(({ id, replaces }) => replaces === voter && isResponsive(id, situation)),
+        !membership.members.some(({ id, replaces }) => replaces === voter && isResponsive(id, input)),
     )
     .sort((a, b) => (healthOf(b).unresponsiveMs ?? -1) - (healthOf(a).unresponsiveMs ?? -1))[0];
 }
 
 function evaluateJoiningLearner(
   learner: ClusterMember,
-  situation: HealInput,
+  input: HealInput,
 ): HealStep | WaitVerdict | undefined {
-  const { membership, healthOf, limits } = situation;
-  const replaced = membership.members.find(({ id }) => id === learner.replaces);
+  const { membership, healthOf, limits } = input;
+  const memberToReplace = membership.members.find(({ id }) => id === learner.replaces);
   const isSpare = learner.standing === "spare";
   // `evaluateVoter` decides when a spare replaces an unresponsive voter.
-  if (isSpare && replaced !== undefined && !isResponsive(replaced.id, situation)) return undefined;
-  const voter = isSpare ? undefined : replaced;
+  if (isSpare && memberToReplace !== undefined && !isResponsive(memberToReplace.id, input)) return undefined;
+  const voterToReplace = isSpare ? undefined : memberToReplace;
   const { stableMs, unresponsiveMs = 0 } = healthOf(learner.id);
-  if (voter !== undefined && isResponsive(voter.id, situation)) {
+  if (voterToReplace !== undefined && isResponsive(voterToReplace.id, input)) {
     if (unresponsiveMs < limits.spareAfterMs)
-      return wait(`${memberLabel(voter)} answers again, so ${memberLabel(learner)} does not replace it`);
-    const text = `${memberLabel(learner)} is removed, because ${memberLabel(voter)} is back with its data`;
+      return waitBecause(`${memberLabel(voterToReplace)} answers again, so ${memberLabel(learner)} does not replace it`);
+    const text = `${memberLabel(learner)} is removed, because ${memberLabel(voterToReplace)} is back with its data`;
     return { kind: "step", change: { kind: "remove", id: learner.id }, text };
   }
   if (stableMs < limits.stableAfterMs)
-    return wait(`${memberLabel(learner)} must catch up and be stable before it gets a vote`);
-  if (voter === undefined)
+    return waitBecause(`${memberLabel(learner)} must catch up and be stable before it gets a vote`);
+  if (voterToReplace === undefined)
     return {
       kind: "step",
       change: { kind: "promote", id: learner.id },
       text: `${memberLabel(learner)} becomes a voter`,
     };
-  if (!isUnresponsiveFor(voter.id, limits.lostAfterMs, situation))
-    return wait(`the members make sure that ${memberLabel(voter)} is gone`);
-  const text = `${memberLabel(learner)} becomes a voter in place of ${memberLabel(voter)}`;
-  return { kind: "step", change: { kind: "replace", id: voter.id, by: learner }, text };
+  if (!isUnresponsiveFor(voterToReplace.id, limits.lostAfterMs, input))
+    return waitBecause(`the members make sure that ${memberLabel(voterToReplace)} is gone`);
+  const text = `${memberLabel(learner)} becomes a voter in place of ${memberLabel(voterToReplace)}`;
+  return { kind: "step", change: { kind: "replace", id: voterToReplace.id, by: learner }, text };
 }
 
 /**
- * After a failover from another site, the source of the data is an interim voter. It gives up its vote once
- * all responsive members have theirs.
+ * After a failover, the member whose data the new cluster started from may be at a site that is not meant to
+ * vote. That member is an interim voter. It becomes a standby once all responsive joining members have become
+ * voters.
  */
-function evaluateInterimVoter(situation: HealInput): HealStep | undefined {
-  const { members, configuration, interimVoter } = situation.membership;
-  const source = members.find(({ id }) => id === interimVoter && configuration.incoming.includes(id));
+function evaluateInterimVoter(input: HealInput): HealStep | undefined {
+  const { members, configuration, interimVoter } = input.membership;
+  const interimMember = members.find(({ id }) => id === interimVoter && configuration.incoming.includes(id));
   const voters = configuration.incoming.filter((id) => id !== interimVoter);
-  const isWaiting = members.some((member) => isJoining(member) && isResponsive(member.id, situation));
-  if (source === undefined || isWaiting || checkHealthyMajority(voters, situation) !== undefined)
+  const isAnyMemberJoining = members.some((member) => isJoining(member) && isResponsive(member.id, input));
+  if (interimMember === undefined || isAnyMemberJoining || checkHealthyMajority(voters, input) !== undefined)
     return undefined;
-  const text = `${memberLabel(source)} has passed its data on to the voting site, and becomes a standby`;
+  const text = `${memberLabel(interimMember)} has passed its data on to the voting site, and becomes a standby`;
   return { kind: "step", change: { kind: "switch", voters }, text };
 }
 
-function evaluateVoter(voter: ClusterMember, situation: HealInput): HealStep | WaitVerdict | undefined {
-  const { membership, healthOf, limits, now } = situation;
-  const successors = membership.members.filter(
-    ({ id, replaces }) => replaces === voter.id && isResponsive(id, situation),
+function evaluateVoter(voter: ClusterMember, input: HealInput): HealStep | WaitVerdict | undefined {
+  const { membership, healthOf, limits, now } = input;
+  const replacements = membership.members.filter(
+    ({ id, replaces }) => replaces === voter.id && isResponsive(id, input),
   );
-  const isSuccessorJoining = successors.some(({ standing }) => standing === "joining");
-  // A machine that has joined to replace this voter goes first, so that the spare stays available.
+  const isReplacementJoining = replacements.some(({ standing }) => standing === "joining");
+  // A machine that has joined to replace this voter is preferred, so that the general-purpose spares stay
+  // available.
   const spares =
-    successors.length > 0
-      ? successors
+    replacements.length > 0
+      ? replacements
       : membership.members.filter(
           (member) =>
-            member.standing === "spare" && !isJoining(member) && !isAtStandbySite(member, situation),
+            member.standing === "spare" && !isJoining(member) && !isAtStandbySite(member, input),
         );
-  if (spares.length === 0 || isSuccessorJoining || isResponsive(voter.id, situation)) return undefined;
-  const replacementLabel = successors.map(memberLabel)[0] ?? "A spare";
-  if (!isUnresponsiveFor(voter.id, limits.spareAfterMs, situation))
-    return wait(
+  if (spares.length === 0 || isReplacementJoining || isResponsive(voter.id, input)) return undefined;
+  const replacementLabel = replacements.map(memberLabel)[0] ?? "A spare";
+  if (!isUnresponsiveFor(voter.id, limits.spareAfterMs, input))
+    return waitBecause(
       `${memberLabel(voter)} is silent. ${replacementLabel} takes its place after ${limits.spareAfterMs / 1000} s`,
     );
-  const spare = sortSparesBySite(spares, voter, situation).find(
+  const spare = sortSparesBySite(spares, voter, input).find(
     ({ id }) => healthOf(id).stableMs >= limits.stableAfterMs,
   );
-  if (spare === undefined) return wait(`${memberLabel(voter)} is silent, and no spare is stable`);
+  if (spare === undefined) return waitBecause(`${memberLabel(voter)} is silent, and no spare is stable`);
   const text = `${isJoining(spare) ? "" : "the spare "}${memberLabel(spare)} becomes a voter in place of ${memberLabel(voter)}, which is silent`;
   // The hourly limit counts only the earlier replacements by spares. A voter that has lost its disk too often
   // to be healed again must still be replaced by a spare.
   return (
-    checkReplacementRate(voter, ["silent"], situation) ?? {
+    checkReplacementRate(voter, ["silent"], input) ?? {
       kind: "step",
       change: { kind: "displace", id: voter.id, by: spare.id, at: now },
       text,
@@ -484,18 +498,19 @@ function evaluateVoter(voter: ClusterMember, situation: HealInput): HealStep | W
 }
 
 /**
- * Whether a spare is at a standby site. Such a spare waits until its site votes. If it replaced a voter of
- * another site, a switch to its own site would give that site one voter more than the operator has chosen.
+ * Whether a spare (a learner kept in reserve) is at a standby site. Such a spare is not used until its site
+ * becomes a voting site. If the spare replaced a voter of another site, a later switchover to the spare's
+ * site would give that site one voter more than the operator has chosen.
  */
-function isAtStandbySite({ site }: ClusterMember, situation: HealInput): boolean {
+function isAtStandbySite({ site }: ClusterMember, input: HealInput): boolean {
   if (site === undefined) return false;
-  const { members, configuration } = situation.membership;
-  // A standby that has just returned under a new id has not published its site yet, and may be the only one
-  // of this site.
+  const { members, configuration } = input.membership;
+  // A standby that has just rejoined under a new id has not published its site yet. It may be the only
+  // standby of this site, so assume that it belongs here.
   const membersWithSites = members.map((member) =>
     member.clusterVersionMax === undefined &&
     isStandby(member) &&
-    !isUnresponsiveFor(member.id, STARTUP_GRACE_MS, situation)
+    !isUnresponsiveFor(member.id, STARTUP_GRACE_MS, input)
       ? { site, ...member }
       : member,
   );
@@ -503,62 +518,63 @@ function isAtStandbySite({ site }: ClusterMember, situation: HealInput): boolean
 }
 
 /**
- * Sorts the spares that could replace a voter. One at the voter's site keeps the spread of the voters, so it
- * comes first. One that another unresponsive voter needs for the same reason comes last.
+ * Sorts the spares that could replace a voter, best first. A spare at the voter's site comes first, because
+ * it preserves the distribution of voters over the sites. A spare at the site of another unresponsive voter
+ * comes last, because that voter needs it.
  */
 function sortSparesBySite(
   spares: readonly ClusterMember[],
   voter: ClusterMember,
-  situation: HealInput,
+  input: HealInput,
 ): ClusterMember[] {
-  const { membership, siteOf } = situation;
+  const { membership, siteOf } = input;
   const rank = ({ id }: ClusterMember): number => {
     const site = siteOf?.(id);
     if (site === undefined) return 1;
     if (site === siteOf?.(voter.id)) return 0;
-    const isNeeded = (other: MemberId): boolean =>
-      siteOf?.(other) === site && !isResponsive(other, situation);
-    return membership.configuration.incoming.some(isNeeded) ? 2 : 1;
+    const isUnresponsiveAtSite = (otherVoter: MemberId): boolean =>
+      siteOf?.(otherVoter) === site && !isResponsive(otherVoter, input);
+    return membership.configuration.incoming.some(isUnresponsiveAtSite) ? 2 : 1;
   };
   return spares.toSorted((a, b) => rank(a) - rank(b));
 }
 
 function evaluateLeaveRequest(
   { id, ifSilent }: { readonly id: MemberId; readonly ifSilent?: boolean },
-  situation: HealInput,
+  input: HealInput,
 ): AdmissionVerdict | HealStep {
-  const { membership, limits, now } = situation;
+  const { membership, limits, now } = input;
   const member = membership.members.find((candidate) => candidate.id === id)!;
   const label = memberLabel(member);
   // A joining member may be unresponsive because it is still starting. It has no vote yet, so waiting longer
   // for it does no harm.
   const graceMs = Math.max(limits.lostAfterMs, isJoining(member) ? STARTUP_GRACE_MS : 0);
-  if (ifSilent === true && !isUnresponsiveFor(id, graceMs, situation))
-    return wait(`${label} leaves the cluster once it is silent`);
+  if (ifSilent === true && !isUnresponsiveFor(id, graceMs, input))
+    return waitBecause(`${label} leaves the cluster once it is silent`);
   const remainingVoters = membership.configuration.incoming.filter((voter) => voter !== id);
-  if (remainingVoters.length === 0) return refused({ kind: "only-voter" });
-  const blocker = findBlocker(situation) ?? checkHealthyMajority(remainingVoters, situation);
-  if (blocker !== undefined) return blocker;
+  if (remainingVoters.length === 0) return refusedVerdict({ kind: "only-voter" });
+  const waitVerdict = findReasonToWait(input) ?? checkHealthyMajority(remainingVoters, input);
+  if (waitVerdict !== undefined) return waitVerdict;
   const text = `${label} leaves the cluster`;
   return { kind: "step", change: { kind: "leave", id, at: now }, text };
 }
 
-/** Returns why no step at all may be taken now. */
-function findBlocker(situation: HealInput): WaitVerdict | undefined {
-  const { configuration } = situation.membership;
-  if (isJoint(configuration)) return wait("another change of the members is not finished");
-  if (situation.isDisputed) return wait("the members' data differ, and no majority agrees");
-  // The new voters have no witness key at first. They need none, because a healthy half and one healthy
-  // successor are a majority.
-  if (couldBeQuorum(configuration, (id) => situation.healthOf(id).isHealthy)) return undefined;
-  return checkHealthyMajority(configuration.incoming, situation);
+/** Returns the reason why healing must not change the membership now, if there is such a reason. */
+function findReasonToWait(input: HealInput): WaitVerdict | undefined {
+  const { configuration } = input.membership;
+  if (isJoint(configuration)) return waitBecause("another change of the members is not finished");
+  if (input.isDisputed) return waitBecause("the members' data differ, and no majority agrees");
+  // Half of the voters suffice if the cluster has a witness (an external tie-breaker). The new set of voters
+  // has no witness at first, but needs none: the healthy half plus one healthy replacement is a majority.
+  if (couldBeQuorum(configuration, (id) => input.healthOf(id).isHealthy)) return undefined;
+  return checkHealthyMajority(configuration.incoming, input);
 }
 
 function checkHealthyMajority(voters: readonly MemberId[], { healthOf }: HealInput): WaitVerdict | undefined {
-  const healthy = voters.filter((id) => healthOf(id).isHealthy).length;
-  if (isMajority(healthy, voters.length)) return undefined;
-  return wait(
-    `only ${healthy} of ${voters.length} voters are healthy and have equal hashes, which is no majority`,
+  const healthyCount = voters.filter((id) => healthOf(id).isHealthy).length;
+  if (isMajority(healthyCount, voters.length)) return undefined;
+  return waitBecause(
+    `only ${healthyCount} of ${voters.length} voters are healthy and have equal hashes, which is no majority`,
   );
 }
 
@@ -567,17 +583,17 @@ function checkReplacementRate(
   countedReasons: readonly Departure["why"][],
   { membership, now, limits }: HealInput,
 ): WaitVerdict | undefined {
-  // An earlier leader's clock may have been far ahead.
-  const recent = (membership.departures ?? []).filter(
+  // Use the absolute time difference, because an earlier leader's clock may have been far ahead.
+  const recentDepartures = (membership.departures ?? []).filter(
     (departure) =>
       departure.name === name &&
       countedReasons.includes(departure.why) &&
       Math.abs(now - departure.at) < HOUR_MS,
   );
-  if (recent.length < limits.replacementsPerHourMax) return undefined;
-  const until = new Date(recent.at(-limits.replacementsPerHourMax)!.at + HOUR_MS).toISOString();
-  return wait(
-    `${name} was replaced ${recent.length} times within an hour (--auto-heal-limit), and not again before ${until}. ` +
+  if (recentDepartures.length < limits.replacementsPerHourMax) return undefined;
+  const blockedUntil = new Date(recentDepartures.at(-limits.replacementsPerHourMax)!.at + HOUR_MS).toISOString();
+  return waitBecause(
+    `${name} was replaced ${recentDepartures.length} times within an hour (--auto-heal-limit), and not again before ${blockedUntil}. ` +
       "Check that its volume is mounted and sound",
   );
 }
@@ -586,22 +602,22 @@ function isResponsive(member: MemberId, { healthOf }: HealInput): boolean {
   return healthOf(member).unresponsiveMs === undefined;
 }
 
-function isUnresponsiveFor(member: MemberId, ms: number, { healthOf }: HealInput): boolean {
-  return (healthOf(member).unresponsiveMs ?? -1) >= ms;
+function isUnresponsiveFor(member: MemberId, durationMs: number, { healthOf }: HealInput): boolean {
+  return (healthOf(member).unresponsiveMs ?? -1) >= durationMs;
 }
 
-function granted({ clusterId }: Membership): Extract<AdmissionVerdict, { kind: "granted" }> {
+function grantedVerdict({ clusterId }: Membership): Extract<AdmissionVerdict, { kind: "granted" }> {
   return { kind: "granted", clusterId };
 }
 
-function wait(why: string): WaitVerdict {
+function waitBecause(why: string): WaitVerdict {
   return { kind: "wait", why };
 }
 
-function expired(id: MemberId): AdmissionVerdict {
+function expiredVerdict(id: MemberId): AdmissionVerdict {
   return { kind: "expired", why: `member ${hexId(id)} was removed` };
 }
 
-function refused(cause: AdmissionRefusal): AdmissionVerdict {
+function refusedVerdict(cause: AdmissionRefusal): AdmissionVerdict {
   return { kind: "refused", cause, why: admissionRefusalText(cause) };
 }

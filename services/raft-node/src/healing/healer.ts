@@ -40,7 +40,7 @@ export interface HealerOptions extends Pick<
   readonly incarnation: number;
   /** The peer URLs that this member advertises. */
   readonly peerUrls?: readonly string[];
-  /** The initial members in this member's bootstrap agreement. */
+  /** The initial members with which this member agreed to bootstrap the cluster. */
   readonly initialMembers?: readonly bigint[];
   readonly electionTimeoutMs: number;
   readonly placement?: Placement | undefined;
@@ -58,11 +58,12 @@ export interface HealerDependencies {
   /** The membership in the applied state at the start. */
   readonly membership: Membership;
   readonly isServing: () => boolean;
+  /** Whether this member is stopped at an entry that it can't apply. */
   readonly isHeld: () => boolean;
   /** Whether this member's log certainly lacks an entry. */
   readonly lacks: (entry: LogEnd) => boolean;
   readonly timeline?: { healed(text: string): void; healingWaits(why: string): void };
-  /** Whether a member has the same effect hash as this one. */
+  /** Whether a member has the same effect hash (the hash of all applied changes) as this member. */
   readonly agrees: (member: MemberId) => boolean;
 }
 
@@ -72,8 +73,8 @@ interface PendingHealRequest {
 }
 
 /**
- * After how many election timeouts an unresponsive member counts as lost, and a learner that keeps up as
- * stable.
+ * An unresponsive member counts as lost after this many election timeouts. A learner that keeps up counts as
+ * stable after `STABLE_AFTER_ELECTION_TIMEOUTS`.
  */
 const LOST_AFTER_ELECTION_TIMEOUTS = 3;
 const STABLE_AFTER_ELECTION_TIMEOUTS = 5;
@@ -81,44 +82,47 @@ const STABLE_AFTER_ELECTION_TIMEOUTS = 5;
 const PING_TIMEOUT_MS = 500;
 const INACTIVE_SURVEY_TIMEOUT_MS = 2 * PING_TIMEOUT_MS;
 /**
- * A member that is active in Raft gets longer for its report. It pings the inactive members first, and its
- * machine may be slow.
+ * The health survey's timeout for a member that is active in Raft. It is longer than for an inactive member,
+ * because the active member first pings the inactive members, and its machine may be slow.
  */
 const ACTIVE_SURVEY_TIMEOUT_MS = 5 * PING_TIMEOUT_MS;
-/** Surveys go on for this long after a request, because the applicant will ask again. */
+/**
+ * Health surveys continue for this long after a healing request, because the sender will repeat the request.
+ */
 const SURVEY_AFTER_REQUEST_MS = 3000;
 const SURVEY_GAP_MS_MAX = 2000;
 /**
- * A cluster with a spare is surveyed at least this often, because only its report tells that a member is
- * held.
+ * A cluster with a spare (a learner kept in reserve) gets a health survey at least this often. Only a
+ * member's survey report reveals that the member is stopped at an entry that it can't apply.
  */
-const ROUTINE_SURVEY_MS = 10_000;
+const ROUTINE_SURVEY_INTERVAL_MS = 10_000;
 /**
- * The most requests that may wait for a survey. Further ones get no response, and their senders repeat them.
+ * The maximum number of healing requests that may wait for a health survey. Further requests get no response,
+ * and their senders repeat them.
  */
-const REQUESTS_MAX = 64;
+const PENDING_REQUESTS_MAX = 64;
 
 /**
- * Runs the rules of healing while this member leads, and answers surveys at all times. The same surveys tell
- * when to transfer the leadership to a preferred leader. Without spares, sites and priorities it sends
- * nothing while there is nothing to heal. All state that must outlive a leader is in the replicated
- * membership.
+ * Replaces lost members by the healing rules while this member leads, and answers health surveys at all
+ * times. The same surveys show when to transfer the leadership to a preferred leader. In a cluster without
+ * spares, sites and leader priorities, the healer sends nothing while there is nothing to heal. All state
+ * that must outlive a leader is in the replicated membership.
  */
 export class Healer {
   readonly #health = new HealthTracker(SURVEY_GAP_MS_MAX);
-  readonly #stalls: LogStalls;
+  readonly #logStalls: LogStalls;
   readonly #limits: HealLimits;
   readonly #placements: Placements;
   readonly #preferredLeader: PreferredLeader;
   #membership: Membership;
   #subscription: Subscription | undefined;
-  #requests: PendingHealRequest[] = [];
+  #pendingRequests: PendingHealRequest[] = [];
   #lastRequestAt = -Infinity;
   #surveyedAt = -Infinity;
   #leaderTerm: Term | undefined;
   #isSurveying = false;
   #isProposing = false;
-  #status: string | undefined;
+  #statusText: string | undefined;
 
   constructor(
     private readonly options: HealerOptions,
@@ -126,44 +130,47 @@ export class Healer {
   ) {
     const {
       spareAfterMs,
-      replacementsPerHourMax: perHourMax,
+      replacementsPerHourMax,
       admitsNoOthers = false,
       electionTimeoutMs,
     } = options;
     const lostAfterMs = LOST_AFTER_ELECTION_TIMEOUTS * electionTimeoutMs;
     this.#limits = {
       spareAfterMs,
-      replacementsPerHourMax: perHourMax,
+      replacementsPerHourMax,
       admitsNoOthers,
       lostAfterMs,
       stableAfterMs: STABLE_AFTER_ELECTION_TIMEOUTS * electionTimeoutMs,
     };
-    this.#stalls = new LogStalls(electionTimeoutMs);
+    this.#logStalls = new LogStalls(electionTimeoutMs);
     const { memberId, placement = { leaderPriority: DEFAULT_LEADER_PRIORITY } } = options;
     this.#placements = new Placements(memberId, placement);
     this.#preferredLeader = new PreferredLeader(placement.leaderPriority, this.#limits.stableAfterMs);
     this.#membership = dependencies.membership;
   }
 
-  /** What healing does or waits for. */
+  /** Describes what healing is doing or waiting for. `undefined` if healing is idle. */
   get status(): string | undefined {
-    return this.#status;
+    return this.#statusText;
   }
 
-  /** The ids of the spares, in hexadecimal. */
+  /** The ids of the spares (learners kept in reserve to replace a voter), in hexadecimal. */
   get spares(): string[] {
     return this.#membership.members
       .filter((member) => member.standing === "spare" && !isJoining(member))
       .map(({ id }) => hexId(id));
   }
 
-  /** The members that would acknowledge no write of this leader now, by their ids in hexadecimal. */
+  /**
+   * The members that can't acknowledge this leader's writes at the moment, with the reason for each. The keys
+   * are member ids in hexadecimal.
+   */
   get absences(): Record<string, Absence> {
     const absences: Record<string, Absence> = {};
     for (const { member, active, state } of this.#statusIfLeader()?.peers ?? []) {
       if (!active) absences[hexId(member)] = "unheard";
       else if (state === "snapshot") absences[hexId(member)] = "snapshot";
-      else if (this.#stalls.isStalled(member)) absences[hexId(member)] = "stalled";
+      else if (this.#logStalls.isStalled(member)) absences[hexId(member)] = "stalled";
     }
     return absences;
   }
@@ -174,8 +181,8 @@ export class Healer {
   }
 
   /**
-   * An operator moves the leadership to `id`. It stays there until the next election, whatever the priorities
-   * say.
+   * Records that an operator is moving the leadership to the member `id`. That member stays leader until the
+   * next election, regardless of the leader priorities.
    */
   leaderChosen(id: MemberId): void {
     const status = this.#statusIfLeader();
@@ -207,31 +214,34 @@ export class Healer {
 
   tick(): void {
     const { raft } = this.dependencies.view();
-    this.#stalls.recordProgress(raft, this.dependencies.clock.now());
+    this.#logStalls.recordProgress(raft, this.dependencies.clock.now());
     this.#announcePlacement(raft);
     const status = this.#statusIfLeader();
     if (status === undefined || this.#isSurveying) return;
-    if (this.#hasWork(status) || this.#betterLeaders(status).length > 0) void this.#survey(status);
-    else this.#status = undefined;
+    if (this.#needsSurvey(status) || this.#higherPriorityVoters(status).length > 0) void this.#survey(status);
+    else this.#statusText = undefined;
   }
 
-  /** Returns Raft's status if this member leads. Forgets what it knew in another term. */
+  /**
+   * Returns Raft's status if this member leads. Resets the health records and the pending requests when the
+   * leader's term has changed.
+   */
   #statusIfLeader(): RaftStatus | undefined {
     const { raft } = this.dependencies.view();
-    const leads = raft.role === "leader" && raft.established && this.#subscription !== undefined;
-    const term = leads ? raft.term : undefined;
+    const isLeader = raft.role === "leader" && raft.established && this.#subscription !== undefined;
+    const term = isLeader ? raft.term : undefined;
     if (term !== this.#leaderTerm) {
       this.#leaderTerm = term;
       this.#health.reset();
       this.#isProposing = false;
-      this.#status = undefined;
-      for (const { respond } of this.#requests.splice(0))
+      this.#statusText = undefined;
+      for (const { respond } of this.#pendingRequests.splice(0))
         respond({ kind: "wait", why: "the leader has changed" });
     }
-    return leads ? raft : undefined;
+    return isLeader ? raft : undefined;
   }
 
-  #hasWork({ peers, configuration }: RaftStatus): boolean {
+  #needsSurvey({ peers, configuration }: RaftStatus): boolean {
     const { members, interimVoter } = this.#membership;
     if (
       this.#hasRecentRequest() ||
@@ -240,31 +250,31 @@ export class Healer {
     )
       return true;
     const hasSpare = members.some(({ standing }) => standing === "spare");
-    if (hasSpare && this.dependencies.clock.now() - this.#surveyedAt >= ROUTINE_SURVEY_MS) return true;
+    if (hasSpare && this.dependencies.clock.now() - this.#surveyedAt >= ROUTINE_SURVEY_INTERVAL_MS) return true;
     const isVoterSuspected = peers.some(
       ({ member, active }) =>
         configuration.incoming.includes(member) &&
         (!active ||
-          this.#stalls.isStalled(member) ||
+          this.#logStalls.isStalled(member) ||
           this.#health.healthOf(member).unresponsiveMs !== undefined),
     );
-    // Unresponsiveness is measured only while surveys run. So they begin before a new machine asks to replace
-    // the voter.
+    // Unresponsiveness is measured only while health surveys run. So surveys begin as soon as a voter is
+    // suspected, before a new machine asks to replace that voter.
     return isVoterSuspected && (hasSpare || this.#limits.admitsNoOthers !== true);
   }
 
   /** Sends this member's site and leader priority to the other members, if that is due. */
   #announcePlacement({ memberId, term }: RaftStatus): void {
     const { transport, subjects, clock } = this.dependencies;
-    const introduction = this.#placements.takeAnnouncement(term, clock.now());
-    if (introduction === undefined) return;
-    const payload = encodeHealMessage({ ...introduction, history: this.options.clusterIdentity });
+    const announcement = this.#placements.takeAnnouncement(term, clock.now());
+    if (announcement === undefined) return;
+    const payload = encodeHealMessage({ ...announcement, history: this.options.clusterIdentity });
     for (const { id } of this.#membership.members)
       if (id !== memberId) transport.publish(subjects.bootstrap(id), payload);
   }
 
-  /** Returns the voters that answer, and that should lead rather than this member. */
-  #betterLeaders({ term, peers, configuration }: RaftStatus): MemberId[] {
+  /** Returns the responsive voters whose leader priority is higher than this member's. */
+  #higherPriorityVoters({ term, peers, configuration }: RaftStatus): MemberId[] {
     if (this.#placements.isChosenIn(term) || isJoint(configuration)) return [];
     const now = this.dependencies.clock.now();
     return peers
@@ -275,20 +285,20 @@ export class Healer {
 
   #transferLeadershipIfDue(status: RaftStatus): void {
     const { raft, clock, logger } = this.dependencies;
-    const voters = this.#betterLeaders(status).map((id) => {
+    const voters = this.#higherPriorityVoters(status).map((id) => {
       const { stableMs, leaderPriority: priority = DEFAULT_LEADER_PRIORITY } = this.#health.healthOf(id);
       return { id, priority, stableMs };
     });
-    const successor = this.#preferredLeader.takeTransferTarget(voters, clock.now());
-    if (successor === undefined) return;
-    const { id, priority } = successor;
+    const transferTarget = this.#preferredLeader.takeTransferTarget(voters, clock.now());
+    if (transferTarget === undefined) return;
+    const { id, priority } = transferTarget;
     logger.info("handing the leadership to a member with a higher priority", { to: hexId(id), priority });
     raft.tell({ kind: "hand-over", to: id, settled: () => undefined });
   }
 
   #hasRecentRequest(): boolean {
     return (
-      this.#requests.length > 0 ||
+      this.#pendingRequests.length > 0 ||
       this.dependencies.clock.now() - this.#lastRequestAt < SURVEY_AFTER_REQUEST_MS
     );
   }
@@ -304,18 +314,18 @@ export class Healer {
       return void this.#buildReport(message.about).then(respond);
     if (message.kind !== "admit" && message.kind !== "leave" && message.kind !== "check") return;
     if (this.#statusIfLeader() === undefined) return respond({ kind: "wait", why: "the leader has changed" });
-    const immediate = immediateVerdict(message, this.#membership);
-    if (immediate !== undefined) return respond(immediate);
+    const verdict = immediateVerdict(message, this.#membership);
+    if (verdict !== undefined) return respond(verdict);
     this.#lastRequestAt = this.dependencies.clock.now();
-    if (this.#requests.length < REQUESTS_MAX) this.#requests.push({ request: message, respond });
+    if (this.#pendingRequests.length < PENDING_REQUESTS_MAX) this.#pendingRequests.push({ request: message, respond });
   };
 
-  async #buildReport(about: readonly MemberId[]): Promise<SurveyReport> {
+  async #buildReport(membersToPing: readonly MemberId[]): Promise<SurveyReport> {
     const { view, isServing, isHeld } = this.dependencies;
-    const pings = await Promise.all(about.map((member) => this.#requestReport(member, [], PING_TIMEOUT_MS)));
-    const responding = about.filter((_, index) => pings[index] !== undefined);
+    const pings = await Promise.all(membersToPing.map((member) => this.#requestReport(member, [], PING_TIMEOUT_MS)));
+    const respondingMembers = membersToPing.filter((_, index) => pings[index] !== undefined);
     const { memberId, clusterIdentity, incarnation, peerUrls, initialMembers } = this.options;
-    const isStuck = isHeld() || this.#stalls.isStalled(memberId);
+    const isStuck = isHeld() || this.#logStalls.isStalled(memberId);
     const applied = view().position.index;
     const hasRun = hasRunByMember(this.#membership);
     return {
@@ -327,7 +337,7 @@ export class Healer {
       isStuck,
       peerUrls,
       leaderPriority: this.#placements.own.leaderPriority,
-      answering: responding,
+      answering: respondingMembers,
       hasRun,
       founders: initialMembers,
     };
@@ -335,42 +345,42 @@ export class Healer {
 
   async #requestReport(
     member: MemberId,
-    about: readonly MemberId[],
+    membersToPing: readonly MemberId[],
     withinMs: number,
   ): Promise<SurveyReport | undefined> {
     if (member === this.options.memberId) return this.#buildReport([]);
-    const survey = { kind: "survey", history: this.options.clusterIdentity, about } as const;
+    const survey = { kind: "survey", history: this.options.clusterIdentity, about: membersToPing } as const;
     const response = await sendHealMessage(member, survey, withinMs, this.dependencies);
     return response?.kind === "report" && this.#isOfThisCluster(response) ? response : undefined;
   }
 
   /**
-   * Asks all members for their health, and whether they reach those that are inactive for this leader. Then
-   * applies the rules.
+   * Asks all members for their health, and whether they can reach the members that this leader sees as
+   * inactive. Then applies the healing rules.
    */
   async #survey({ term, peers, applied }: RaftStatus): Promise<void> {
     const { clock } = this.dependencies;
     const membership = this.#membership;
     const members = membership.members.map(({ id }) => id);
-    const inactive = peers.filter(({ active }) => !active).map(({ member }) => member);
+    const inactiveMembers = peers.filter(({ active }) => !active).map(({ member }) => member);
     const beganAt = clock.now();
     this.#surveyedAt = beganAt;
     this.#isSurveying = true;
     const reports = await Promise.all(
       members.map((id) =>
-        inactive.includes(id)
+        inactiveMembers.includes(id)
           ? this.#requestReport(id, [], INACTIVE_SURVEY_TIMEOUT_MS)
-          : this.#requestReport(id, inactive, ACTIVE_SURVEY_TIMEOUT_MS),
+          : this.#requestReport(id, inactiveMembers, ACTIVE_SURVEY_TIMEOUT_MS),
       ),
     );
     this.#isSurveying = false;
     const status = this.#statusIfLeader();
     if (status?.term !== term) return;
     const observations = members.map((id, index) =>
-      this.#observe(id, reports[index], !inactive.includes(id), status),
+      this.#observe(id, reports[index], !inactiveMembers.includes(id), status),
     );
     this.#health.recordSurvey({ observations, beganAt, endedAt: clock.now(), applied });
-    if (!this.#isProposing && membership === this.#membership) this.#decide();
+    if (!this.#isProposing && membership === this.#membership) this.#applyHealingRules();
     if (!this.#isProposing) this.#transferLeadershipIfDue(status);
   }
 
@@ -382,24 +392,27 @@ export class Healer {
   ): MemberObservation {
     const { agrees } = this.dependencies;
     const isSelf = member === this.options.memberId;
-    const follows = peers.some((peer) => peer.member === member && peer.state !== "snapshot");
-    const isConsistent = !this.#hasCorruptAlarm(member) && (isSelf || (follows && agrees(member)));
-    return { member, report, isActive, isStalled: this.#stalls.isStalled(member), isConsistent };
+    const needsNoSnapshot = peers.some((peer) => peer.member === member && peer.state !== "snapshot");
+    const isConsistent = !this.#hasCorruptAlarm(member) && (isSelf || (needsNoSnapshot && agrees(member)));
+    return { member, report, isActive, isStalled: this.#logStalls.isStalled(member), isConsistent };
   }
 
-  /** Whether a CORRUPT alarm names the member. It names member 0 if no majority agrees. */
+  /**
+   * Whether a CORRUPT alarm names the member. The alarm names member 0 if the members' hashes differ and no
+   * majority agrees.
+   */
   #hasCorruptAlarm(member: bigint): boolean {
     const { alarms } = this.dependencies.view().condition;
     return alarms.some(({ type, memberId }) => type === "corrupt" && memberId === member);
   }
 
   /**
-   * Applies the healing rules, and proposes one change at most. A request that is not answered stays for the
-   * next survey.
+   * Applies the healing rules, and proposes at most one membership change. A request that gets no verdict
+   * stays pending until the next health survey.
    */
-  #decide(): void {
+  #applyHealingRules(): void {
     const { view, lacks } = this.dependencies;
-    const situation: HealInput = {
+    const input: HealInput = {
       membership: this.#membership,
       copy: {
         lineage: { ...this.options.clusterIdentity, ancestors: [] },
@@ -412,27 +425,27 @@ export class Healer {
       now: this.dependencies.wallClock(),
       limits: this.#limits,
     };
-    const ownOutcome = nextHealStep(situation);
-    let step = ownOutcome?.kind === "step" ? ownOutcome : undefined;
-    let why = ownOutcome?.kind === "wait" ? ownOutcome.why : undefined;
-    this.#requests = this.#requests.filter(({ request, respond }) => {
-      const outcome = evaluateHealRequest(request, situation);
+    const unpromptedOutcome = nextHealStep(input);
+    let step = unpromptedOutcome?.kind === "step" ? unpromptedOutcome : undefined;
+    let waitReason = unpromptedOutcome?.kind === "wait" ? unpromptedOutcome.why : undefined;
+    this.#pendingRequests = this.#pendingRequests.filter(({ request, respond }) => {
+      const outcome = evaluateHealRequest(request, input);
       if (outcome.kind === "step") step ??= outcome;
       else respond(outcome);
-      if (outcome.kind === "wait") why ??= outcome.why;
+      if (outcome.kind === "wait") waitReason ??= outcome.why;
       return outcome.kind === "step";
     });
     if (step !== undefined) return this.#propose(step);
-    if (why === undefined && !this.#hasRecentRequest()) this.#status = undefined;
-    if (why === undefined || `waits: ${why}` === this.#status) return;
-    this.#status = `waits: ${why}`;
-    this.dependencies.logger.info(`healing ${this.#status}`);
-    this.dependencies.timeline?.healingWaits(why);
+    if (waitReason === undefined && !this.#hasRecentRequest()) this.#statusText = undefined;
+    if (waitReason === undefined || `waits: ${waitReason}` === this.#statusText) return;
+    this.#statusText = `waits: ${waitReason}`;
+    this.dependencies.logger.info(`healing ${this.#statusText}`);
+    this.dependencies.timeline?.healingWaits(waitReason);
   }
 
   #propose({ change, text }: HealStep): void {
     const { raft, logger } = this.dependencies;
-    this.#status = text;
+    this.#statusText = text;
     if (change.kind === "raise-version")
       return raft.tell({ kind: "raise-cluster-version", version: change.version });
     this.#isProposing = true;

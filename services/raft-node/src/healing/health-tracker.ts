@@ -2,7 +2,7 @@ import type { MemberId, RaftStatus } from "@quorate/raft";
 import type { SurveyReport } from "./heal-messages";
 import type { MemberHealth } from "./heal-rules";
 
-/** What the leader has learned about one member in a survey. */
+/** What the leader has learned about one member in a health survey. */
 export interface MemberObservation {
   readonly member: MemberId;
   /** The member's report, or `undefined` if it has not answered the survey. */
@@ -19,7 +19,7 @@ export interface SurveyResult {
   readonly observations: readonly MemberObservation[];
   readonly beganAt: number;
   readonly endedAt: number;
-  /** The leader's applied index at the beginning. */
+  /** The leader's applied index when the survey began. */
   readonly applied: number;
 }
 
@@ -30,7 +30,7 @@ interface HealthHistory {
   readonly incarnation: number | undefined;
 }
 
-const UNKNOWN: MemberHealth = { isHealthy: false, unresponsiveMs: undefined, stableMs: 0 };
+const UNKNOWN_HEALTH: MemberHealth = { isHealthy: false, unresponsiveMs: undefined, stableMs: 0 };
 
 /**
  * Derives the health of each member from an unbroken run of surveys. Time without surveys counts neither as
@@ -40,34 +40,37 @@ export class HealthTracker {
   #histories = new Map<MemberId, HealthHistory>();
   #lastSurvey: SurveyResult | undefined;
 
-  /** @param gapMsMax A longer pause between two surveys begins a new run. */
+  /**
+   * @param gapMsMax The maximum pause between two health surveys. After a longer pause, the measured
+   *   durations restart.
+   */
   constructor(private readonly gapMsMax: number) {}
 
   healthOf(member: MemberId): MemberHealth {
-    return this.#histories.get(member)?.health ?? UNKNOWN;
+    return this.#histories.get(member)?.health ?? UNKNOWN_HEALTH;
   }
 
   recordSurvey(survey: SurveyResult): void {
     const { observations, beganAt, endedAt } = survey;
-    const last =
+    const previousSurvey =
       this.#lastSurvey !== undefined && beganAt - this.#lastSurvey.endedAt <= this.gapMsMax
         ? this.#lastSurvey
         : undefined;
     const reachedByPeers = new Set(observations.flatMap(({ report }) => report?.answering ?? []));
     const histories = observations.map(({ member, report, isActive, isStalled, isConsistent }) => {
-      const before = last && this.#histories.get(member);
+      const previousHistory = previousSurvey && this.#histories.get(member);
       const isUnreachable = report === undefined && !isActive && !reachedByPeers.has(member);
-      // Its report proves that the network works. So if it is inactive in Raft, its Raft messages are being
-      // dropped.
+      // The member's survey report proves that the network works. So if the member is inactive in Raft, its
+      // Raft messages are being dropped.
       const cannotParticipate = report !== undefined && (!isActive || isStalled === true || report.isStuck);
       const isUnresponsive = isUnreachable || cannotParticipate;
       const isHealthy = report?.isServing === true && !isUnresponsive && isConsistent;
-      // Under load nobody is ever level with the leader. It is enough to be where the leader was one survey
-      // ago.
-      const keepsUp = isHealthy && report.applied >= (last ?? survey).applied;
-      const isSameStart = before?.incarnation === report?.incarnation;
-      const unresponsiveSince = isUnresponsive ? (before?.unresponsiveSince ?? endedAt) : undefined;
-      const stableSince = keepsUp ? ((isSameStart ? before?.stableSince : undefined) ?? endedAt) : undefined;
+      // Under load no follower is ever fully caught up. A member keeps up if it has reached the leader's
+      // applied index of the previous survey.
+      const keepsUp = isHealthy && report.applied >= (previousSurvey ?? survey).applied;
+      const isSameIncarnation = previousHistory?.incarnation === report?.incarnation;
+      const unresponsiveSince = isUnresponsive ? (previousHistory?.unresponsiveSince ?? endedAt) : undefined;
+      const stableSince = keepsUp ? ((isSameIncarnation ? previousHistory?.stableSince : undefined) ?? endedAt) : undefined;
       const health = {
         isHealthy,
         unresponsiveMs:
@@ -90,38 +93,39 @@ export class HealthTracker {
 }
 
 /**
- * Finds the logs that lack entries and don't grow. A member whose disk hangs still answers heartbeats, so
- * Raft calls it active.
+ * Finds the members whose logs are behind and don't grow. A member whose disk hangs still answers heartbeats,
+ * so Raft considers it active.
  */
 export class LogStalls {
-  #behind = new Map<MemberId, { readonly synced: number; readonly since: number }>();
+  #laggingLogs = new Map<MemberId, { readonly synced: number; readonly since: number }>();
   #now = 0;
 
-  /** @param stallMs How long a log may stand still. */
+  /** @param stallMs A lagging log counts as stalled if it hasn't grown for this long. */
   constructor(private readonly stallMs: number) {}
 
   /**
-   * Records the progress of the logs. Every member knows its own log, and a leader also those of the others.
-   * A snapshot may take long, so its receiver is left out.
+   * Records the progress of the logs. Every member knows its own log's progress, and a leader also knows the
+   * followers' progress. A follower that is receiving a snapshot is left out, because the transfer may take
+   * long.
    */
   recordProgress(
     { memberId, durable, last, peers }: Pick<RaftStatus, "memberId" | "durable" | "last" | "peers">,
     now: number,
   ): void {
     const followers = peers.filter(({ active, state }) => active && state !== "snapshot");
-    const behind = [{ member: memberId, match: durable }, ...followers].filter(
+    const laggingMembers = [{ member: memberId, match: durable }, ...followers].filter(
       ({ match }) => match < last.index,
     );
-    this.#behind = new Map(
-      behind.map(({ member, match }) => {
-        const before = this.#behind.get(member);
-        return [member, before?.synced === match ? before : { synced: match, since: now }];
+    this.#laggingLogs = new Map(
+      laggingMembers.map(({ member, match }) => {
+        const previousProgress = this.#laggingLogs.get(member);
+        return [member, previousProgress?.synced === match ? previousProgress : { synced: match, since: now }];
       }),
     );
     this.#now = now;
   }
 
   isStalled(member: MemberId): boolean {
-    return this.#now - (this.#behind.get(member)?.since ?? Infinity) >= this.stallMs;
+    return this.#now - (this.#laggingLogs.get(member)?.since ?? Infinity) >= this.stallMs;
   }
 }

@@ -25,7 +25,7 @@ export interface PeerAccess {
   readonly clusterIdentity?: ClusterIdentity | undefined;
 }
 
-/** How long members may take to say who leads, in milliseconds. */
+/** How long to collect the members' leader notices, in milliseconds. */
 const COLLECT_NOTICES_MS = 300;
 /**
  * How long to wait for the first leader notice. A member sends its notice at once. Gateways listen on the
@@ -37,7 +37,8 @@ const RETRY_MS = 200;
 const LOG_REPEAT_MS = 30_000;
 
 /**
- * Repeats a request until it is granted or refused, and logs why it waits. Changes of the leader do no harm.
+ * Repeats a healing request until the leader grants or refuses it, and logs the reasons for waiting. The
+ * leader may change meanwhile.
  */
 export async function awaitVerdict(
   request: HealRequest,
@@ -75,13 +76,13 @@ export async function queryKnownLeader(
   return { kind: "wait", why: `the leader ${leader.name} does not answer. Its build may be too old to heal` };
 }
 
-/** Asks members whether a raft-node has run before. */
+/** Asks the other members whether this raft-node has ever started before. */
 export async function queryRunHistory(
-  { self, peerIds: asked, clusterIdentity }: Extract<HostQuery, { about: "runHistory" }>,
+  { self, peerIds, clusterIdentity }: Extract<HostQuery, { about: "runHistory" }>,
   access: PeerAccess,
 ): Promise<QueryResponses["runHistory"]> {
   const responses = await Promise.all(
-    asked.map((member) =>
+    peerIds.map((member) =>
       sendHealMessage(
         member,
         { kind: "survey", history: clusterIdentity, about: [] },
@@ -97,8 +98,8 @@ export async function queryRunHistory(
 }
 
 /**
- * Returns what the members' reports say about whether this raft-node has run before. One report of a first
- * start is enough, because a member that lags may not know of it yet.
+ * Concludes from the members' survey reports whether this raft-node has ever started before. A single report
+ * that says so is enough, because a lagging member may not know of that start yet.
  */
 export function runHistoryFromReports(
   self: bigint,
@@ -125,8 +126,8 @@ export function sendHealMessage(
 }
 
 /**
- * Returns the leader notices of the members on these brokers. It waits for all of them, because the quickest
- * one may have lost its leader.
+ * Returns the leader notices of all members on the connected brokers. It doesn't stop at the first notice,
+ * because the quickest member may have lost contact with its leader.
  */
 export async function collectNotices({
   transport,
@@ -151,8 +152,9 @@ export async function collectNotices({
     });
   });
   if (notices.size === 0) return [];
-  // A notice can make a member quarantine its data, so it must be trusted. Only members may publish to a
-  // member's inbox, whereas all services may publish on the common subject.
+  // A leader notice can make a member quarantine its data, so the notice must come from a trusted sender.
+  // Only members may publish to a member's inbox, whereas all services may publish on the common leader
+  // subject.
   const inbox = transport.openInbox(onNotice);
   transport.publish(subjects.leader, EMPTY_BYTES, { reply: inbox.subject });
   await pause(COLLECT_NOTICES_MS, clock);

@@ -5,8 +5,8 @@ import { queryLeader, type PeerAccess } from "./query-leader";
 const LEADERLESS_MS = 10_000;
 
 /**
- * Finds out that healing has removed this member while it was away. Raft doesn't tell a learner, which never
- * campaigns, nor a voter whose peers have other ids by now.
+ * Detects that healing has removed this member while it was down or cut off. Raft alone doesn't reveal the
+ * removal to a learner, which never campaigns, or to a voter whose peers all have new ids by now.
  */
 export class RemovalCheck {
   #lastContactAt: number;

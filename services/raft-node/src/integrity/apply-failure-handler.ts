@@ -7,20 +7,26 @@ import { encodeApplyReport, type IntegrityMessage } from "@quorate/wire";
 import { ownProposal, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import type { ResponseFailedReport, ApplyFailureReport } from "../messages/applier-messages";
 
-/** How long the leader waits before it repeats a report or a transfer, in milliseconds. */
+/**
+ * How long the leader waits before it proposes a failure report or tries a leadership transfer again, in
+ * milliseconds.
+ */
 const RETRY_MS = 1000;
 
 /**
- * Handles an entry that the applier can't apply. This member gets its report into the log, and looks for a
- * member that has applied the entry, to get its state. The leader writes the reports of all members to the
- * log.
+ * Handles an entry that the applier can't apply. This member gets its failure report into the Raft log. It
+ * also looks for a member that has applied the entry, in order to fetch a snapshot from that member. The
+ * leader appends the failure reports of all members to the log.
  */
 export class ApplyFailureHandler {
   #heldEntry: { readonly index: number; readonly report: ApplyReport | undefined } | undefined;
-  #voidedRequests = 0;
-  /** Reports and transfers that this leader has begun, with the time of the last attempt. */
+  #voidedRequestCount = 0;
+  /** The time of this leader's last attempt at each failure report or leadership transfer. */
   readonly #lastAttemptAt = new Map<string, number>();
-  /** The voters that have applied the entry, in the order in which this leader will try them. */
+  /**
+   * The voters that have applied the failing entry, in the order in which this leader will try to transfer
+   * the leadership to them.
+   */
   readonly #transferTargets = new Set<MemberId>();
   #isTransferring = false;
 
@@ -35,29 +41,31 @@ export class ApplyFailureHandler {
     },
   ) {}
 
-  /** The entry at which this member is held. 0: none. */
+  /** The index of the entry at which this member is stopped because it can't apply it, or 0. */
   get heldIndex(): number {
     return this.#heldEntry?.index ?? 0;
   }
 
   get voidedRequests(): number {
-    return this.#voidedRequests;
+    return this.#voidedRequestCount;
   }
 
   /**
-   * Returns the active alarms, with CORRUPT for this member while it is held. A held member can't activate an
-   * alarm in the log, so it shows the alarm only in its own status, until it applies entries again.
+   * Returns the active alarms, plus a CORRUPT alarm for this member while it is stopped at an entry that it
+   * can't apply. Such a member can't activate an alarm through the log. So the alarm appears only in its own
+   * status, until it applies entries again.
    */
-  alarms(active: readonly Alarm[]): readonly Alarm[] {
+  alarms(activeAlarms: readonly Alarm[]): readonly Alarm[] {
     const { memberId } = this.options;
-    const isShown = active.some((alarm) => alarm.type === "corrupt" && alarm.memberId === memberId);
-    if (this.heldIndex === 0 || isShown) return active;
-    return [...active, { type: "corrupt", memberId }];
+    const hasOwnCorruptAlarm = activeAlarms.some((alarm) => alarm.type === "corrupt" && alarm.memberId === memberId);
+    if (this.heldIndex === 0 || hasOwnCorruptAlarm) return activeAlarms;
+    return [...activeAlarms, { type: "corrupt", memberId }];
   }
 
   /**
-   * Sent to the leader with each heartbeat response: the report for the log, and the question whether the
-   * leader has applied the entry.
+   * What this member adds to each heartbeat response while it is stopped at a failing entry: its failure
+   * report for the log, and a request for the leader's hash at that entry. The reply shows whether the leader
+   * has applied the entry.
    */
   get integrityReport(): IntegrityMessage {
     if (this.#heldEntry === undefined) return {};
@@ -86,7 +94,7 @@ export class ApplyFailureHandler {
           { index: report.index, why: report.why, requests: report.requests },
         );
       case "requests-voided":
-        this.#voidedRequests += report.count;
+        this.#voidedRequestCount += report.count;
         return logger.error("requests that no member could apply are void; their clients were told", {
           index: report.index,
           requests: report.count,
@@ -103,7 +111,7 @@ export class ApplyFailureHandler {
   receiveReport(from: MemberId, { applyReport, effects }: IntegrityMessage): void {
     if (applyReport !== undefined && this.#isLeader) this.#proposeReport(applyReport);
     if (effects !== undefined && this.#heldEntry !== undefined && effects.index >= this.#heldEntry.index)
-      this.#appliedElsewhere(from);
+      this.#onEntryAppliedElsewhere(from);
   }
 
   tick(): void {
@@ -117,13 +125,14 @@ export class ApplyFailureHandler {
   }
 
   /**
-   * Another member has applied the entry, so its requests must not be voided. This member can take over the
-   * state of the other one.
+   * Called when another member has applied the entry that fails here. The entry's requests must then not be
+   * skipped, and this member can fetch a snapshot of the other member's state.
    */
-  #appliedElsewhere(member: MemberId): void {
+  #onEntryAppliedElsewhere(member: MemberId): void {
     const { raft, view } = this.dependencies;
     const { leader, configuration } = view().raft;
-    // Until its report is in the log, this member doesn't know whether the entry is decided already.
+    // Until its own failure report is in the log, this member doesn't know whether the members have already
+    // decided to skip the entry's requests.
     if (this.#heldEntry?.report?.memberId === this.options.memberId) return;
     if (!this.#isLeader) {
       if (member === leader) raft.tell({ kind: "snapshot-wanted" });
@@ -131,36 +140,37 @@ export class ApplyFailureHandler {
     }
     if (!votersOf(configuration).includes(member)) return;
     this.#transferTargets.add(member);
-    this.#transferToNext();
+    this.#transferToNextTarget();
   }
 
   /**
-   * The voters take turns, because an entry that this leader can't apply yet may have removed some of them.
-   * Those don't campaign.
+   * Tries to transfer the leadership to the next voter that has applied the failing entry. The voters are
+   * tried round-robin, because an entry that this leader can't apply yet may have removed some of them, and a
+   * removed voter doesn't campaign.
    */
-  #transferToNext(): void {
+  #transferToNextTarget(): void {
     const { raft, logger } = this.dependencies;
-    const [to] = this.#transferTargets;
-    if (to === undefined || this.#isTransferring || !this.#isDue(`transfer to ${to}`)) return;
+    const [target] = this.#transferTargets;
+    if (target === undefined || this.#isTransferring || !this.#recordAttemptIfDue(`transfer to ${target}`)) return;
     this.#isTransferring = true;
-    logger.warn("transferring the leadership to a member that has applied the entry", { to: hexId(to) });
-    const settled = (): void => {
+    logger.warn("transferring the leadership to a member that has applied the entry", { to: hexId(target) });
+    const onTransferEnded = (): void => {
       this.#isTransferring = false;
-      this.#transferTargets.delete(to); // its next heartbeat response puts it at the end
+      this.#transferTargets.delete(target); // its next heartbeat response adds the target again, at the end
     };
-    raft.tell({ kind: "hand-over", to, settled });
+    raft.tell({ kind: "hand-over", to: target, settled: onTransferEnded });
   }
 
   #proposeReport(report: ApplyReport): void {
     const { memberId, index, attempt } = report;
     const { raft, view } = this.dependencies;
-    if (!this.#isDue(`report ${memberId} ${index} ${attempt}`)) return;
+    if (!this.#recordAttemptIfDue(`report ${memberId} ${index} ${attempt}`)) return;
     const bytes = encodeApplyReport(report);
     const proposal = ownProposal(view().raft.term, [{ kind: "apply-report", bytes }], () => undefined);
     raft.tell({ ...proposal, passesBacklog: true });
   }
 
-  #isDue(action: string): boolean {
+  #recordAttemptIfDue(action: string): boolean {
     const now = this.dependencies.clock.now();
     if (now - (this.#lastAttemptAt.get(action) ?? -Infinity) < RETRY_MS) return false;
     this.#lastAttemptAt.set(action, now);

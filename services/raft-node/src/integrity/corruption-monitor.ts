@@ -12,7 +12,7 @@ import type { HashVerdict } from "./hash-verdict";
 
 export interface CorruptionMonitorOptions {
   readonly memberId: MemberId;
-  /** The number of this start. */
+  /** The number of this process start, which increases with each start of the member. */
   readonly incarnation: number;
   /** "manual": CORRUPT stays until an operator disarms it, even if the member is healthy again. */
   readonly alarmClearing: AlarmClearing;
@@ -20,20 +20,23 @@ export interface CorruptionMonitorOptions {
 
 export interface CorruptionMonitorDependencies {
   readonly raft: ActorRef<RaftMessage>;
-  readonly peers: { sendIntegrityReport(to: MemberId, note: IntegrityMessage): void };
+  readonly peers: { sendIntegrityReport(to: MemberId, report: IntegrityMessage): void };
   readonly view: () => NodeView;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Called when other members have found that this member's state is wrong. It must then fence itself. */
+  /**
+   * Called when other members have found that this member's state is wrong. This member must then fence
+   * itself (stop voting and serving).
+   */
   readonly onCorrupt: (why: string) => void;
 }
 
 /**
- * How long members may differ without a majority before writes are stopped. Long enough for several
- * heartbeats.
+ * How long the members' hashes may differ, with no majority for any hash, before writes are stopped. The time
+ * is long enough for several heartbeats.
  */
-const UNDECIDED_MS = 3000;
-/** The member id in an alarm when no majority agrees. */
+const HASH_DISPUTE_TIMEOUT_MS = 3000;
+/** The member id in a CORRUPT alarm when the hashes differ and no majority agrees. */
 const NO_MEMBER = 0n;
 
 /**
@@ -42,23 +45,25 @@ const NO_MEMBER = 0n;
  * keeps the CORRUPT alarms in the log up to date.
  */
 export class CorruptionMonitor {
-  readonly #history = new EffectHistory();
+  readonly #effectHistory = new EffectHistory();
   readonly #comparison: EffectComparison;
   readonly #corruptMembers = new Map<MemberId, Corruption>();
-  /** The newest start of each member from which a message has come. */
+  /** The newest incarnation of each member from which a message has arrived. */
   readonly #incarnations = new Map<MemberId, number>();
-  /** The members whose hash has equalled this member's since it became leader. */
+  /** The members whose hash has matched this member's hash since this member became leader. */
   readonly #consistentMembers = new Set<MemberId>();
   #leaderTerm: Term | undefined;
   /**
-   * The state of a hash mismatch. "stopped": no majority agrees, so writes must stop. "raised": the alarm for
-   * that is proposed or active, or an operator has disarmed it, which must be respected. "settled": a
-   * majority agrees.
+   * The state of a hash mismatch between members:
+   *
+   * - "stopped": no majority agrees, so writes must stop.
+   * - "raised": the alarm that stops writes was proposed. It isn't raised again if an operator disarms it.
+   * - "settled": a majority agrees.
    */
   #mismatchState: "none" | "stopped" | "raised" | "settled" = "none";
-  #removed: readonly MemberId[] = [];
-  /** The members that the alarms named at the last tick. */
-  #alarmed: readonly bigint[] = [];
+  #removedMembers: readonly MemberId[] = [];
+  /** The members that had a CORRUPT alarm at the last tick. */
+  #membersWithAlarm: readonly bigint[] = [];
   /** A proposal about alarms has no response yet. */
   #isProposing = false;
 
@@ -66,7 +71,7 @@ export class CorruptionMonitor {
     private readonly options: CorruptionMonitorOptions,
     private readonly dependencies: CorruptionMonitorDependencies,
   ) {
-    this.#comparison = new EffectComparison(options, { history: this.#history });
+    this.#comparison = new EffectComparison(options, { history: this.#effectHistory });
   }
 
   /**
@@ -74,7 +79,7 @@ export class CorruptionMonitor {
    * state is incomplete.
    */
   get digest(): EffectDigest | undefined {
-    return this.dependencies.view().raft.isStateIntact ? this.#history.newest : undefined;
+    return this.dependencies.view().raft.isStateIntact ? this.#effectHistory.newest : undefined;
   }
 
   /** On the leader: whether the last hash that `member` has reported equals this member's. */
@@ -82,15 +87,15 @@ export class CorruptionMonitor {
     return this.#consistentMembers.has(member);
   }
 
-  /** Called with the hashes of the entries up to `position`. */
+  /** Records the effect hash (the hash of all applied changes) after each newly applied entry. */
   applied({ index }: AppliedPosition, effectHashes: readonly number[]): void {
-    this.#history.applied(index, effectHashes);
+    this.#effectHistory.applied(index, effectHashes);
     for (const [member, digest] of this.#comparison.takeComparable()) this.#compare(member, digest);
   }
 
   /** Called after the state was opened or replaced. */
   opened({ index, effectHash }: AppliedPosition): void {
-    this.#history.restart({ index, hash: effectHash });
+    this.#effectHistory.restart({ index, hash: effectHash });
   }
 
   receiveReport(from: MemberId, incarnation: number, report: IntegrityMessage): void {
@@ -106,11 +111,11 @@ export class CorruptionMonitor {
 
   /** @param removed Removed members. They never come back under these ids. */
   membershipApplied(removed: readonly MemberId[]): void {
-    this.#removed = removed;
+    this.#removedMembers = removed;
     for (const member of removed) this.#corruptMembers.delete(member);
   }
 
-  /** Handles the result of a comparison of all members, on the leader. */
+  /** On the leader, handles the result of comparing the hashes of all members. */
   handleVerdict(verdict: HashVerdict, why: string): void {
     if (verdict.kind === "undecided") this.#stopWrites(why);
     if (verdict.kind !== "minority") return;
@@ -124,7 +129,7 @@ export class CorruptionMonitor {
   }
 
   /**
-   * Notifies the other members that this one is corrupt and about to exit, so that the leader raises the
+   * Notifies the other members that this member is corrupt and about to exit, so that the leader raises the
    * alarm.
    */
   announceCorruption(why: string): void {
@@ -137,25 +142,25 @@ export class CorruptionMonitor {
 
   tick(): void {
     const { raft } = this.dependencies.view();
-    const leads = raft.role === "leader" && raft.established;
+    const isLeader = raft.role === "leader" && raft.established;
     this.#trackClearedAlarms();
-    if (!leads || raft.term !== this.#leaderTerm) this.#resetForTerm(leads ? raft.term : undefined);
-    if (!leads) return;
+    if (!isLeader || raft.term !== this.#leaderTerm) this.#resetForTerm(isLeader ? raft.term : undefined);
+    if (!isLeader) return;
     this.#resolveDispute(raft, true);
     this.#notifyCorruptMembers();
     this.#adjustAlarms(raft);
   }
 
   /**
-   * On a follower, forgets a corruption whose alarm another leader has cleared. If this member leads next, it
-   * must not raise that alarm again.
+   * On a follower, forgets a member's corruption once the leader has cleared that member's alarm. If this
+   * follower becomes leader later, it must not raise the alarm again.
    */
   #trackClearedAlarms(): void {
-    const active = this.#corruptAlarms();
+    const alarmedIds = this.#corruptAlarmMemberIds();
     if (this.#leaderTerm === undefined) {
-      for (const id of this.#alarmed) if (!active.includes(id)) this.#corruptMembers.delete(id as MemberId);
+      for (const id of this.#membersWithAlarm) if (!alarmedIds.includes(id)) this.#corruptMembers.delete(id as MemberId);
     }
-    this.#alarmed = active;
+    this.#membersWithAlarm = alarmedIds;
   }
 
   /**
@@ -163,10 +168,10 @@ export class CorruptionMonitor {
    * until the leader or an operator disarms it.
    */
   removedWithAlarm(): bigint[] {
-    return this.#corruptAlarms().filter((id) => this.#removed.includes(id as MemberId));
+    return this.#corruptAlarmMemberIds().filter((id) => this.#removedMembers.includes(id as MemberId));
   }
 
-  #corruptAlarms(): bigint[] {
+  #corruptAlarmMemberIds(): bigint[] {
     const { alarms } = this.dependencies.view().condition;
     return alarms.filter(({ type }) => type === "corrupt").map(({ memberId }) => memberId);
   }
@@ -181,9 +186,9 @@ export class CorruptionMonitor {
 
   #compare(from: MemberId, digest: EffectDigest): void {
     if (this.#leaderTerm === undefined) return;
-    // A member that has applied other entries is not corrupt. It may hold writes that this leader lacks, and
-    // Raft finds that out.
-    if (this.#history.at(digest.index)?.hash !== digest.hash && this.#isUnmatched(from, digest.index)) return;
+    // A different hash doesn't mean corruption if the member's log doesn't match the leader's log at that
+    // index. The member may hold writes that this leader lacks, which Raft detects.
+    if (this.#effectHistory.at(digest.index)?.hash !== digest.hash && this.#isMatchIndexBelow(from, digest.index)) return;
     const agrees = this.#comparison.compare(from, digest, this.dependencies.clock.now());
     if (agrees === undefined) return;
     this.#resolveDispute(this.dependencies.view().raft, !agrees);
@@ -198,40 +203,41 @@ export class CorruptionMonitor {
     this.#consistentMembers.add(from);
   }
 
-  #isUnmatched(member: MemberId, index: number): boolean {
+  #isMatchIndexBelow(member: MemberId, index: number): boolean {
     return this.dependencies.view().raft.peers.some((peer) => peer.member === member && peer.match < index);
   }
 
-  #resolveDispute({ configuration }: RaftStatus, shouldQuery: boolean): void {
-    const since = this.#comparison.disputedSince;
-    if (since === undefined) return;
+  #resolveDispute({ configuration }: RaftStatus, shouldRequestHashes: boolean): void {
+    const disputedSince = this.#comparison.disputedSince;
+    if (disputedSince === undefined) return;
     const { peers, clock } = this.dependencies;
     const voters = configuration.incoming;
     const verdict = this.#comparison.judge(voters);
-    const isOverdue = clock.now() - since >= UNDECIDED_MS;
+    const isOverdue = clock.now() - disputedSince >= HASH_DISPUTE_TIMEOUT_MS;
     if (verdict.kind === "minority" || isOverdue) {
       const why = `states differ at log index ${this.#comparison.disputedIndex}: their effect hashes are not equal`;
       this.#comparison.close();
       return this.handleVerdict(verdict, why);
     }
-    if (!shouldQuery) return;
+    if (!shouldRequestHashes) return;
     for (const [member, effectsWanted] of this.#comparison.missingHashes(voters)) {
       peers.sendIntegrityReport(member, { effectsWanted });
     }
   }
 
   #sendEffectHash(to: MemberId, index: number): void {
-    // A member that can't apply an entry asks whether this one has, however long ago that was.
-    const newest = this.digest;
-    const hasApplied = newest !== undefined && newest.index >= index;
-    if (newest === undefined) return;
-    const effects = this.#history.at(index) ?? (hasApplied ? newest : undefined);
+    // A member that can't apply an entry asks whether this member has applied it. If the hash at that index
+    // is no longer kept, the newest hash answers the question.
+    const newestDigest = this.digest;
+    const hasApplied = newestDigest !== undefined && newestDigest.index >= index;
+    if (newestDigest === undefined) return;
+    const effects = this.#effectHistory.at(index) ?? (hasApplied ? newestDigest : undefined);
     if (effects !== undefined) this.dependencies.peers.sendIntegrityReport(to, { effects });
   }
 
   #recordCorruption(member: MemberId, corruption: Corruption): void {
-    const known = this.#corruptMembers.get(member);
-    if (known !== undefined && known.incarnation >= corruption.incarnation) return;
+    const knownCorruption = this.#corruptMembers.get(member);
+    if (knownCorruption !== undefined && knownCorruption.incarnation >= corruption.incarnation) return;
     this.#corruptMembers.set(member, corruption);
     this.#consistentMembers.delete(member);
     this.dependencies.logger.error("the data of a member are corrupt: it must stop", {
@@ -257,12 +263,12 @@ export class CorruptionMonitor {
   #adjustAlarms(raft: RaftStatus): void {
     if (this.#isProposing) return;
     const members = membersOf(raft.configuration);
-    const active = this.#corruptAlarms();
+    const alarmedIds = this.#corruptAlarmMemberIds();
     const neededAlarms: bigint[] = [...this.#corruptMembers.keys()].filter((id) => members.includes(id));
     if (this.#mismatchState === "stopped") neededAlarms.push(NO_MEMBER);
     const requests = [
-      ...neededAlarms.filter((id) => !active.includes(id)).map((id) => alarmRequest("activate", id)),
-      ...active.filter((id) => this.#isAlarmObsolete(id, raft)).map((id) => alarmRequest("deactivate", id)),
+      ...neededAlarms.filter((id) => !alarmedIds.includes(id)).map((id) => alarmRequest("activate", id)),
+      ...alarmedIds.filter((id) => this.#isAlarmObsolete(id, raft)).map((id) => alarmRequest("deactivate", id)),
     ];
     if (requests.length === 0) return;
     if (this.#mismatchState === "stopped") this.#mismatchState = "raised";
@@ -270,16 +276,16 @@ export class CorruptionMonitor {
   }
 
   /**
-   * Whether an alarm is no longer true. An alarm that was raised for another reason is left to the client
-   * that raised it.
+   * Whether the leader should clear a member's CORRUPT alarm because its cause is gone. An alarm that a
+   * client raised for another reason is left to that client.
    */
   #isAlarmObsolete(id: bigint, { configuration }: RaftStatus): boolean {
     if (this.options.alarmClearing === "manual") return false;
     if (id === NO_MEMBER) return this.#mismatchState === "settled";
-    if (this.#removed.includes(id as MemberId)) return true;
+    if (this.#removedMembers.includes(id as MemberId)) return true;
     if (id !== this.options.memberId) return this.#consistentMembers.has(id as MemberId);
-    const agreeing = configuration.incoming.filter((voter) => this.#consistentMembers.has(voter)).length + 1;
-    return configuration.incoming.length > 1 && isMajority(agreeing, configuration.incoming.length);
+    const agreeingVoterCount = configuration.incoming.filter((voter) => this.#consistentMembers.has(voter)).length + 1;
+    return configuration.incoming.length > 1 && isMajority(agreeingVoterCount, configuration.incoming.length);
   }
 
   #propose(term: Term, requests: readonly AlarmRequest[]): void {

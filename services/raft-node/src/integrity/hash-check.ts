@@ -15,7 +15,7 @@ import { judgeHashes, type HashVerdict } from "./hash-verdict";
 
 export interface HashCheckOptions {
   readonly memberId: MemberId;
-  /** How often the leader compares all members. `undefined`: never. */
+  /** How often the leader compares the hashes of all members. `undefined` turns the check off. */
   readonly everyMs: number | undefined;
 }
 
@@ -25,19 +25,23 @@ const HASH_TIMEOUT_MS = 15 * 60_000;
  * The hash timeout of the check at startup. A starting member must not let its clients wait for members that
  * don't answer.
  */
-const INITIAL_TIMEOUT_MS = 10_000;
-const INITIAL_RETRY_MS = 2000;
+const STARTUP_CHECK_TIMEOUT_MS = 10_000;
+const STARTUP_CHECK_RETRY_MS = 2000;
 const NOTHING_COMPARED_MESSAGE = "the corruption check compared nothing: fewer than two members gave a hash";
 
 /**
- * Compares the stored data of the members. This finds rows that have changed on disk after they were written,
- * which the effect hash can't show. Every member hashes its key-values up to one revision in the background.
+ * Compares the stored data of the members. Every member hashes its key-values up to the same revision in the
+ * background. This check finds rows that have changed on disk after they were written, which the running hash
+ * of applied changes can't show.
  */
 export class HashCheck {
   #nextCheckAt: number;
   #isRunning = false;
-  #rounds = 0;
-  /** The position of the store at the last check. Members that keep up have applied it by now. */
+  #completedChecks = 0;
+  /**
+   * The revision and compact revision of the store at the previous tick. Members that keep up have applied
+   * that revision by now.
+   */
   #lastPosition: HashRange | undefined;
 
   constructor(
@@ -55,9 +59,9 @@ export class HashCheck {
     this.#nextCheckAt = dependencies.clock.now() + (options.everyMs ?? Infinity);
   }
 
-  /** Comparisons that were completed since the start. */
+  /** The number of hash comparisons completed since this member started. */
   get rounds(): number {
-    return this.#rounds;
+    return this.#completedChecks;
   }
 
   tick(): void {
@@ -66,25 +70,26 @@ export class HashCheck {
     const range = this.#lastPosition;
     this.#lastPosition = position;
     if (raft.role !== "leader" || !raft.established || range === undefined) return;
-    const isUsable =
+    const canCompare =
       range.compactRevision === position.compactRevision && raft.configuration.incoming.length > 1;
-    if (this.#isRunning || !isUsable || clock.now() < this.#nextCheckAt) return;
+    if (this.#isRunning || !canCompare || clock.now() < this.#nextCheckAt) return;
     this.#nextCheckAt = clock.now() + (this.options.everyMs ?? Infinity);
     this.#startCheck(range);
   }
 
   /**
-   * Compares the state of this member with the others before it serves. Repeats this while some members
-   * differ and no majority agrees.
+   * Compares the state of this member with the other members' states before it serves. The comparison is
+   * repeated while some members differ and no majority agrees.
    *
-   * @param done Called once, with the fault if a majority has another state.
+   * @param done Called once. Gets a description of the mismatch if a majority differs from this member, and
+   *   otherwise `undefined`.
    */
   checkAtStartup(done: (why: string | undefined) => void): void {
     const { logger, view, clock } = this.dependencies;
     const { raft, position } = view();
     const { memberId } = this.options;
     const members = [...new Set([...raft.configuration.incoming, memberId])];
-    this.#compare(members, position, INITIAL_TIMEOUT_MS, ({ verdict, unchecked, isCompared }) => {
+    this.#compare(members, position, STARTUP_CHECK_TIMEOUT_MS, ({ verdict, unchecked, isCompared }) => {
       const logFields = { revision: position.revision, unchecked: unchecked.map(hexId).join(" ") };
       if (isCompared)
         logger.info("compared the state with the other members before serving", {
@@ -93,16 +98,16 @@ export class HashCheck {
         });
       else logger.info(NOTHING_COMPARED_MESSAGE, logFields);
       if (verdict.kind === "undecided") {
-        clock.setTimer(INITIAL_RETRY_MS, () => this.checkAtStartup(done));
+        clock.setTimer(STARTUP_CHECK_RETRY_MS, () => this.checkAtStartup(done));
         return;
       }
-      const isWrong = verdict.kind === "minority" && verdict.members.includes(memberId);
-      done(isWrong ? describeMismatch(position) : undefined);
+      const isSelfInMinority = verdict.kind === "minority" && verdict.members.includes(memberId);
+      done(isSelfInMinority ? describeMismatch(position) : undefined);
     });
   }
 
   #startCheck(range: HashRange): void {
-    const { logger, view, onMismatch: judged } = this.dependencies;
+    const { logger, view, onMismatch } = this.dependencies;
     const { incoming, learners } = view().raft.configuration;
     this.#isRunning = true;
     this.#compare(
@@ -111,19 +116,22 @@ export class HashCheck {
       HASH_TIMEOUT_MS,
       ({ verdict, unchecked, isCompared }) => {
         this.#isRunning = false;
-        this.#rounds += 1;
+        this.#completedChecks += 1;
         const logFields = { revision: range.revision, unchecked: unchecked.map(hexId).join(" ") };
         if (!isCompared) return logger.info(NOTHING_COMPARED_MESSAGE, logFields);
         if (verdict.kind === "equal")
           return logger.info("all compared members hold the same key-values", logFields);
         logger.error("members hold different key-values", { ...logFields, verdict: verdict.kind });
-        // A new leader compares again.
-        if (view().raft.role === "leader") judged(verdict, describeMismatch(range));
+        // If this member no longer leads, the new leader repeats the comparison.
+        if (view().raft.role === "leader") onMismatch(verdict, describeMismatch(range));
       },
     );
   }
 
-  /** Compares the current key-values. If they are equal, it also compares the history before them. */
+  /**
+   * Compares the members' hashes of the current key-values. If these are equal, compares the hashes of the
+   * MVCC history too.
+   */
   #compare(
     members: readonly MemberId[],
     range: HashRange,
@@ -131,16 +139,16 @@ export class HashCheck {
     done: (comparison: Comparison) => void,
   ): void {
     let isCompared = false;
-    const compare = (kind: HashKind, onCompared: (comparison: Comparison) => void): void => {
+    const compareHashes = (kind: HashKind, onCompared: (comparison: Comparison) => void): void => {
       requestHashes(members, kind, range, this.dependencies, timeoutMs, (hashes) => {
         const verdict = judgeHashes(this.dependencies.view().raft.configuration.incoming, hashes);
         isCompared ||= hashes.size > 1;
         onCompared({ verdict, unchecked: members.filter((member) => !hashes.has(member)), isCompared });
       });
     };
-    compare("hash-state", (state) => {
-      if (state.verdict.kind === "equal") compare("hash-kv", done);
-      else done(state);
+    compareHashes("hash-state", (stateComparison) => {
+      if (stateComparison.verdict.kind === "equal") compareHashes("hash-kv", done);
+      else done(stateComparison);
     });
   }
 }
@@ -188,14 +196,14 @@ export function requestHashes(
       : { kind, bytes: etcdserverpb.HashKVRequest.encode({ revision }).finish() };
   const payload = encodeMaintenanceRequest(query, timeoutMs);
   const hashes = new Map<MemberId, number>();
-  let outstanding = members.length;
+  let outstandingRequests = members.length;
   for (const member of members) {
     transport.request(subjects.node(member, "maintenance"), payload, { timeoutMs }, (result) => {
-      const reported = result.kind === "answer" ? tryDecode(decodeHashResponse, result.payload) : undefined;
-      const hasSameHistory = kind === "hash-state" || reported?.compactRevision === range.compactRevision;
-      if (reported?.revision === revision && hasSameHistory) hashes.set(member, reported.hash);
-      outstanding -= 1;
-      if (outstanding === 0) done(hashes);
+      const hashResponse = result.kind === "answer" ? tryDecode(decodeHashResponse, result.payload) : undefined;
+      const hasSameHistory = kind === "hash-state" || hashResponse?.compactRevision === range.compactRevision;
+      if (hashResponse?.revision === revision && hasSameHistory) hashes.set(member, hashResponse.hash);
+      outstandingRequests -= 1;
+      if (outstandingRequests === 0) done(hashes);
     });
   }
 }

@@ -4,9 +4,9 @@ import type { MemberId } from "@quorate/raft";
 export type HashVerdict =
   /** All known hashes are equal. */
   | { readonly kind: "equal" }
-  /** A majority of the voters has one hash. These members have others. */
+  /** A majority of the voters has the same hash. The listed members have a different hash. */
   | { readonly kind: "minority"; readonly members: readonly MemberId[] }
-  /** Hashes differ, and no majority is known to have the same one. */
+  /** Hashes differ, and no majority is known to have the same hash. */
   | { readonly kind: "undecided" };
 
 /**
@@ -15,12 +15,12 @@ export type HashVerdict =
  */
 export function judgeHashes(voters: readonly MemberId[], hashes: ReadonlyMap<MemberId, number>): HashVerdict {
   if (new Set(hashes.values()).size <= 1) return { kind: "equal" };
-  const votes = new Map<number, number>();
+  const voterCountByHash = new Map<number, number>();
   for (const voter of voters) {
     const hash = hashes.get(voter);
-    if (hash !== undefined) votes.set(hash, (votes.get(hash) ?? 0) + 1);
+    if (hash !== undefined) voterCountByHash.set(hash, (voterCountByHash.get(hash) ?? 0) + 1);
   }
-  const majorityHash = [...votes].find(([, count]) => isMajority(count, voters.length))?.[0];
+  const majorityHash = [...voterCountByHash].find(([, count]) => isMajority(count, voters.length))?.[0];
   if (majorityHash === undefined) return { kind: "undecided" };
   return {
     kind: "minority",

@@ -55,14 +55,14 @@ import type { ApplierMessage, ApplierReport } from "../messages/applier-messages
 export type LessorMessage =
   /** Time to look for expired leases. */
   | { readonly kind: "tick" }
-  /** Queries of a gateway. */
+  /** Keep-alive and time-to-live queries from a gateway. */
   | { readonly kind: "query"; readonly queries: readonly LeaseQuery[]; readonly requester: Requester }
   /**
    * The leadership has changed. This is sent before any other actor is notified. `commit` is the current
    * commit index.
    */
   | { readonly kind: "leadership"; readonly leadership: LeadershipChange; readonly commit: LogIndex }
-  /** These entries are handed to the applier. */
+  /** Committed entries that are being passed to the applier. */
   | { readonly kind: "committed"; readonly entries: readonly Entry[] }
   | { readonly kind: "applied"; readonly position: AppliedPosition; readonly changes: readonly LeaseChange[] }
   | Extract<ApplierReport, { kind: "lease-list" | "lease-keys" }>;
@@ -95,57 +95,61 @@ export interface LeaseKeeperDependencies {
   readonly limit?: LeaseLimit | undefined;
 }
 
-/** Batches of queries that may wait at once. Further ones are refused as overloaded. */
-const BATCHES_MAX = 10_000;
-/** The most leases that expire in one scan, as in etcd. */
+/** The maximum number of pending batches of lease queries. Further batches are refused as overloaded. */
+const PENDING_BATCHES_MAX = 10_000;
+/** The maximum number of leases that expire in one scan, as in etcd. */
 const EXPIRIES_PER_SCAN_MAX = 500;
 /**
- * Leases that expire with one log entry, which takes about ten milliseconds to apply. Writes of clients pass
- * between the entries.
+ * The maximum number of leases that one log entry expires. Such an entry takes about ten milliseconds to
+ * apply. Clients' writes can be applied between these entries.
  */
 const EXPIRIES_PER_ENTRY_MAX = 100;
 const CHECKPOINTS_PER_SCAN_MAX = 1000;
 
 /**
- * How long renewals wait for the applier before they bypass the unapplied entries that don't concern them.
+ * How long a lease renewal waits for the applier to catch up. After that, the renewal is answered early if no
+ * unapplied entry can affect the lease.
  */
 export const RENEWAL_WAIT_MS = 20;
 
 /** Encoded `keys` of a LeaseTimeToLiveResponse. */
 type EncodedLeaseKeys = Extract<ApplierReport, { kind: "lease-keys" }>["keys"];
 
-/** A renewal that waits until an entry has cleared the checkpoint of the lease. */
+/** Renewals that wait until a log entry has cleared the lease's checkpoint (its persisted remaining TTL). */
 interface CheckpointReset {
   readonly proposedAt: number;
   readonly waiters: LeaseWaiter[];
 }
 
-/** The leases of the cluster with their deadlines. It holds none while this member doesn't lead. */
+/**
+ * Tracks the leases of the cluster with their deadlines. The keeper holds no leases while this member doesn't
+ * lead.
+ */
 export class LeaseKeeper {
   readonly #lessor: Lessor;
   readonly #encoder: ResponseEncoder;
-  #view: LeadershipView = { term: 0 as Term, leader: undefined };
-  /** The term that this member leads. */
+  #leadership: LeadershipView = { term: 0 as Term, leader: undefined };
+  /** The term in which this member is leader. `undefined` while it doesn't lead. */
   #leaderTerm: Term | undefined;
   #hasRequestedLeaseList = false;
-  #position: AppliedPosition;
-  readonly #batches = new Set<LeaseQueryBatch>();
+  #appliedPosition: AppliedPosition;
+  readonly #pendingBatches = new Set<LeaseQueryBatch>();
   /**
-   * Batches whose leadership is confirmed. They wait until their index is applied, or until the leases are
-   * loaded.
+   * The query batches for which a quorum has confirmed this member's leadership. Each batch waits until its
+   * read index is applied and the leases are loaded.
    */
-  #waiting: LeaseQueryBatch[] = [];
-  readonly #unapplied = new UnappliedEntries();
+  #confirmedBatches: LeaseQueryBatch[] = [];
+  readonly #unappliedEntries = new UnappliedEntries();
   #isBypassScheduled = false;
   /**
-   * Leases whose expiry is proposed. Until it is applied or refused, they are neither renewed nor proposed
-   * again.
+   * The leases whose expiry has been proposed. Until the proposal is applied or refused, such a lease is not
+   * renewed, and its expiry is not proposed again.
    */
-  readonly #expiring = new Set<LeaseId>();
-  /** Renewals that came too late. They are answered once the lease has been deleted. */
+  readonly #expiringLeases = new Set<LeaseId>();
+  /** Renewals that arrived after the lease's deadline. They are answered once the lease has been deleted. */
   readonly #lateRenewals = new Map<LeaseId, LeaseWaiter[]>();
   readonly #checkpointResets = new Map<LeaseId, CheckpointReset>();
-  readonly #keyQueries = new Map<number, (keys: EncodedLeaseKeys) => void>();
+  readonly #keyQueryCallbacks = new Map<number, (keys: EncodedLeaseKeys) => void>();
   #nextKeyQueryId = 1;
 
   constructor(
@@ -155,32 +159,32 @@ export class LeaseKeeper {
     const { electionTimeoutMs, checkpointEveryMs = LESSOR_DEFAULTS.checkpointEveryMs } = options;
     this.#lessor = new Lessor({ ...LESSOR_DEFAULTS, electionTimeoutMs, checkpointEveryMs });
     this.#encoder = new ResponseEncoder(options);
-    this.#position = dependencies.position;
+    this.#appliedPosition = dependencies.position;
   }
 
   /**
-   * Runs at once, in the turn of the caller. The keeper can't be an actor with a mailbox, because it must
-   * know of the end of a leadership before anything else happens.
+   * Handles a message synchronously. The lease keeper can't be an actor with a mailbox, because it must learn
+   * that a leadership has ended before anything else happens.
    */
   handle(message: LessorMessage): void {
     switch (message.kind) {
       case "tick":
         this.dependencies.limit?.check(this.#lessor.size);
-        return this.#scan();
+        return this.#expireAndCheckpointLeases();
       case "query":
         return this.#query(message.queries, message.requester);
       case "leadership":
         return this.#leadershipChanged(message.leadership, message.commit);
       case "committed":
-        return this.#unapplied.add(message.entries);
+        return this.#unappliedEntries.add(message.entries);
       case "applied":
         return this.#applied(message.position, message.changes);
       case "lease-list":
         return this.#promote(message.term, message.leases);
       case "lease-keys": {
-        const settle = this.#keyQueries.get(message.id);
-        this.#keyQueries.delete(message.id);
-        return settle?.(message.keys);
+        const onKeys = this.#keyQueryCallbacks.get(message.id);
+        this.#keyQueryCallbacks.delete(message.id);
+        return onKeys?.(message.keys);
       }
       default:
         assertNever(message);
@@ -188,7 +192,7 @@ export class LeaseKeeper {
   }
 
   #leadershipChanged({ role, term, leader, established }: LeadershipChange, commit: LogIndex): void {
-    this.#view = { term, leader };
+    this.#leadership = { term, leader };
     const leaderTerm = role === "leader" ? term : undefined;
     if (leaderTerm !== this.#leaderTerm) this.#demote();
     this.#leaderTerm = leaderTerm;
@@ -202,17 +206,17 @@ export class LeaseKeeper {
   #demote(): void {
     this.#lessor.demote();
     this.#hasRequestedLeaseList = false;
-    this.#waiting = [];
-    this.#expiring.clear();
+    this.#confirmedBatches = [];
+    this.#expiringLeases.clear();
     this.#lateRenewals.clear();
     this.#checkpointResets.clear();
-    this.#keyQueries.clear();
-    for (const batch of [...this.#batches]) this.#refuse(batch, "not-confirmed");
+    this.#keyQueryCallbacks.clear();
+    for (const batch of [...this.#pendingBatches]) this.#refuse(batch, "not-confirmed");
   }
 
   /**
-   * Starts the deadlines of a new leader from the applier's list of leases. No change is missed: the applier
-   * reports in order, so later changes come with `applied`.
+   * Starts the lease deadlines on a new leader, from the applier's list of leases. No lease change is missed:
+   * the applier reports in order, so later changes arrive with an "applied" message.
    */
   #promote(term: Term, leases: readonly LeaseRecord[]): void {
     if (term !== this.#leaderTerm || this.#lessor.primary) return;
@@ -222,14 +226,14 @@ export class LeaseKeeper {
 
   #query(queries: readonly LeaseQuery[], requester: Requester): void {
     const batch = new LeaseQueryBatch(queries, this.dependencies.clock.now(), requester);
-    if (this.#leaderTerm === undefined) return batch.refuse("not-leader", this.#view);
-    if (this.#batches.size >= BATCHES_MAX) return batch.refuse("overloaded", this.#view);
-    this.#batches.add(batch);
+    if (this.#leaderTerm === undefined) return batch.refuse("not-leader", this.#leadership);
+    if (this.#pendingBatches.size >= PENDING_BATCHES_MAX) return batch.refuse("overloaded", this.#leadership);
+    this.#pendingBatches.add(batch);
     this.#confirmLeadership(this.#leaderTerm, (index) => {
-      if (!this.#batches.has(batch)) return;
+      if (!this.#pendingBatches.has(batch)) return;
       if (index === undefined) return this.#refuse(batch, "not-confirmed");
       batch.index = index;
-      this.#waiting.push(batch);
+      this.#confirmedBatches.push(batch);
       this.#serveWaitingBatches();
     });
   }
@@ -241,20 +245,20 @@ export class LeaseKeeper {
   /**
    * Answers the batches whose read index is applied.
    *
-   * @param mayBypass Renewals may bypass unapplied entries.
+   * @param mayBypass Whether a renewal may be answered early if no unapplied entry can affect its lease.
    */
   #serveWaitingBatches(mayBypass = false): void {
     if (!this.#lessor.primary) return;
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const batch of waiting) {
-      if (!this.#batches.has(batch)) continue;
+    const waitingBatches = this.#confirmedBatches;
+    this.#confirmedBatches = [];
+    for (const batch of waitingBatches) {
+      if (!this.#pendingBatches.has(batch)) continue;
       if (!this.#isWithinElectionTimeout(batch.arrivedAt)) this.#refuse(batch, "not-confirmed");
-      else if (batch.index! > this.#position.index && !(mayBypass && this.#canBypass(batch)))
-        this.#waiting.push(batch);
+      else if (batch.index! > this.#appliedPosition.index && !(mayBypass && this.#canBypass(batch)))
+        this.#confirmedBatches.push(batch);
       else batch.queries.forEach((query, position) => this.#serveQuery({ batch, position }, query));
     }
-    if (this.#waiting.length === 0 || this.#isBypassScheduled) return;
+    if (this.#confirmedBatches.length === 0 || this.#isBypassScheduled) return;
     this.#isBypassScheduled = true;
     this.dependencies.clock.setTimer(RENEWAL_WAIT_MS, () => {
       this.#isBypassScheduled = false;
@@ -263,16 +267,16 @@ export class LeaseKeeper {
   }
 
   /**
-   * Whether a batch may be answered ahead of the unapplied entries. A query for an unknown lease must wait,
-   * because one of these entries may grant it. So must a query for the keys of a lease, because the entries
-   * may change them.
+   * Whether a batch of lease queries may be answered before the committed entries are all applied. A query
+   * for an unknown lease must wait, because an unapplied entry may grant that lease. A query for the keys of
+   * a lease must wait too, because an unapplied entry may change the keys.
    */
   #canBypass({ queries, index }: LeaseQueryBatch): boolean {
     return queries.every(
       (query) =>
         !(query.kind === "time-to-live" && query.keys) &&
         this.#lessor.find(query.id) !== undefined &&
-        this.#unapplied.cannotAffect(query.id, index!),
+        this.#unappliedEntries.cannotAffect(query.id, index!),
     );
   }
 
@@ -291,16 +295,17 @@ export class LeaseKeeper {
 
   #keepAlive(waiter: LeaseWaiter, id: LeaseId): void {
     const lease = this.#lessor.find(id);
-    // After a loss of writes, the keys of an older lease may be back although its holder has deleted them. So
-    // the holder is told that the lease has ended. The keys stay until the deadline, because a holder at the
-    // lost site may rely on them.
+    // After a recovery that lost writes, the keys of an older lease may be back although the lease's holder
+    // has deleted them. So the holder is told that the lease has ended. The keys stay until the deadline,
+    // because a holder at the lost site may rely on them.
     if (lease === undefined || lease.sequence <= (this.options.lossIndex || -1))
       return this.#settleRenewal(waiter, id, 0);
-    if (this.#expiring.has(id) || lease.deadline <= waiter.batch.arrivedAt) {
-      // The keys of the lease still exist. It counts as expired only after they are deleted.
-      waitersOf(this.#lateRenewals, id).push(waiter);
-      // The round that confirmed this query began after the deadline.
-      if (!this.#expiring.has(id)) this.#proposeExpiries([lease]);
+    if (this.#expiringLeases.has(id) || lease.deadline <= waiter.batch.arrivedAt) {
+      // The keys of the lease still exist. The client is told of the expiry only after the keys are deleted.
+      getOrCreateWaiters(this.#lateRenewals, id).push(waiter);
+      // No further leadership check is needed: the heartbeat round that confirmed this query began after the
+      // deadline.
+      if (!this.#expiringLeases.has(id)) this.#proposeExpiries([lease]);
       return;
     }
     const now = this.dependencies.clock.now();
@@ -311,27 +316,27 @@ export class LeaseKeeper {
 
   #timeToLive(waiter: LeaseWaiter, id: LeaseId, keysWanted: boolean): void {
     const lease = this.#lessor.find(id);
-    const leftMs = lease === undefined ? 0 : lease.deadline - this.dependencies.clock.now();
-    const settle = (keys: EncodedLeaseKeys | undefined): void => {
-      const { revision } = this.#position;
-      const remainingSeconds = lease === undefined ? -1 : Math.trunc(leftMs / 1000);
+    const remainingMs = lease === undefined ? 0 : lease.deadline - this.dependencies.clock.now();
+    const respondWithTtl = (keys: EncodedLeaseKeys | undefined): void => {
+      const { revision } = this.#appliedPosition;
+      const remainingSeconds = lease === undefined ? -1 : Math.trunc(remainingMs / 1000);
       const result = { revision, id, remainingSeconds, grantedSeconds: lease?.ttlSeconds ?? 0 };
-      const bytes = this.#encoderFor(waiter).leaseTimeToLive(result, this.#view.term);
+      const bytes = this.#encoderFor(waiter).leaseTimeToLive(result, this.#leadership.term);
       if (keys === undefined) this.#settle(waiter, { ok: true, bytes });
       else this.#settle(waiter, { ...keys, bytes: Buffer.concat([bytes, keys.bytes]) });
     };
-    if (lease === undefined || !keysWanted) return settle(undefined);
-    const query = this.#nextKeyQueryId;
+    if (lease === undefined || !keysWanted) return respondWithTtl(undefined);
+    const queryId = this.#nextKeyQueryId;
     this.#nextKeyQueryId += 1;
-    this.#keyQueries.set(query, settle);
+    this.#keyQueryCallbacks.set(queryId, respondWithTtl);
 
     const minIndex = 0 as LogIndex;
-    this.dependencies.applier.tell({ kind: "lease-keys", id: query, lease: id, minIndex });
+    this.dependencies.applier.tell({ kind: "lease-keys", id: queryId, lease: id, minIndex });
   }
 
   /**
-   * Clears the checkpoint before the renewal is confirmed. Otherwise the next leader would start from the old
-   * checkpoint, and could end the lease too early.
+   * Clears the lease's checkpoint (its persisted remaining TTL) before the renewal is confirmed. Otherwise
+   * the next leader would start from the old checkpoint, and could end the lease too early.
    */
   #clearCheckpointFirst(waiter: LeaseWaiter, { id, sequence }: LeaseView, now: number): void {
     const pendingReset = this.#checkpointResets.get(id);
@@ -347,13 +352,13 @@ export class LeaseKeeper {
     });
   }
 
-  #scan(): void {
+  #expireAndCheckpointLeases(): void {
     const term = this.#leaderTerm;
     if (term === undefined || !this.#lessor.primary) return;
     const now = this.dependencies.clock.now();
-    this.#findExpired(term, EXPIRIES_PER_SCAN_MAX);
-    // A lease whose checkpoint is being cleared gets no new one before that. Otherwise the entries could come
-    // in the wrong order.
+    this.#expireOverdueLeases(term, EXPIRIES_PER_SCAN_MAX);
+    // A lease whose checkpoint is being cleared gets no new checkpoint meanwhile. Otherwise the two log
+    // entries could be applied in the wrong order.
     const checkpoints = this.#lessor
       .takeCheckpoints(now, CHECKPOINTS_PER_SCAN_MAX)
       .filter(({ id }) => !this.#checkpointResets.has(id));
@@ -361,47 +366,56 @@ export class LeaseKeeper {
     this.#propose(term, [{ kind: "lease-checkpoint", bytes: encodeLeaseCheckpoint({ term, checkpoints }) }]);
   }
 
-  /** Lets up to `countMax` leases expire, one entry after the other. */
-  #findExpired(term: Term, countMax: number): void {
+  /**
+   * Expires up to `countMax` overdue leases. Each log entry is proposed only after the previous entry was
+   * applied.
+   */
+  #expireOverdueLeases(term: Term, countMax: number): void {
     const now = this.dependencies.clock.now();
-    const expired = this.#lessor.takeExpired(now, Math.min(countMax, EXPIRIES_PER_ENTRY_MAX));
-    if (expired.length === 0) return;
-    const isFull = expired.length === EXPIRIES_PER_ENTRY_MAX;
-    const findMore = (): void => this.#findExpired(term, isFull ? countMax - expired.length : 0);
+    const overdueLeases = this.#lessor.takeExpired(now, Math.min(countMax, EXPIRIES_PER_ENTRY_MAX));
+    if (overdueLeases.length === 0) return;
+    const isEntryFull = overdueLeases.length === EXPIRIES_PER_ENTRY_MAX;
+    const expireNextLeases = (): void => this.#expireOverdueLeases(term, isEntryFull ? countMax - overdueLeases.length : 0);
     this.#confirmLeadership(term, (index) => {
-      if (term === this.#leaderTerm) this.#expire(expired, now, index !== undefined, findMore);
+      if (term === this.#leaderTerm) this.#expire(overdueLeases, now, index !== undefined, expireNextLeases);
     });
   }
 
-  /** @param foundAt A time at which the deadlines had passed. The round that ends here began later. */
-  #expire(expired: readonly LeaseView[], foundAt: number, confirmed: boolean, applied: () => void): void {
-    const due = expired.filter(
+  /**
+   * Proposes the expiry of overdue leases, after a heartbeat round has checked this member's leadership.
+   *
+   * @param foundAt When the leases were found to be overdue. The heartbeat round began after that time.
+   */
+  #expire(overdueLeases: readonly LeaseView[], foundAt: number, isLeadershipConfirmed: boolean, onApplied: () => void): void {
+    const leasesToExpire = overdueLeases.filter(
       (lease) =>
-        confirmed &&
+        isLeadershipConfirmed &&
         this.#lessor.find(lease.id) === lease &&
         lease.deadline <= foundAt &&
-        !this.#expiring.has(lease.id),
+        !this.#expiringLeases.has(lease.id),
     );
-    if (due.length > 0) this.#proposeExpiries(due, applied);
-    for (const { id } of expired) if (!this.#expiring.has(id)) this.#lessor.postpone(id);
+    if (leasesToExpire.length > 0) this.#proposeExpiries(leasesToExpire, onApplied);
+    for (const { id } of overdueLeases) if (!this.#expiringLeases.has(id)) this.#lessor.postpone(id);
   }
 
-  #proposeExpiries(leases: readonly LeaseView[], applied?: () => void): void {
+  #proposeExpiries(leases: readonly LeaseView[], onApplied?: () => void): void {
     const term = this.#leaderTerm!;
     const commands = leases.map(({ id, sequence }): RawCommand => {
-      this.#expiring.add(id);
+      this.#expiringLeases.add(id);
       return { kind: "lease-expire", bytes: encodeLeaseExpire({ id, sequence, term }) };
     });
     const settled = (hasFailed: boolean): void => {
-      if (!hasFailed) return applied?.();
-      for (const { id } of leases) if (this.#expiring.delete(id)) this.#lessor.postpone(id);
+      if (!hasFailed) return onApplied?.();
+      for (const { id } of leases) if (this.#expiringLeases.delete(id)) this.#lessor.postpone(id);
     };
     this.#propose(term, commands, settled, startOwnSpan(this.dependencies.tracer, "lease expiry"));
   }
 
   /**
-   * @param settled Called only while this member still leads the term. `hasFailed`: the entry certainly has
-   *   no effect.
+   * Proposes lease commands to Raft.
+   *
+   * @param settled Called with the outcome, but only while this member still leads the term. `hasFailed` is
+   *   true if the entry certainly has no effect.
    */
   #propose(
     term: Term,
@@ -416,21 +430,21 @@ export class LeaseKeeper {
   }
 
   #applied(position: AppliedPosition, changes: readonly LeaseChange[]): void {
-    this.#position = position;
-    this.#unapplied.applied(position.index);
+    this.#appliedPosition = position;
+    this.#unappliedEntries.applied(position.index);
     if (!this.#lessor.primary) return;
-    for (const change of changes) this.#changed(change);
-    if (this.#waiting.length > 0) this.#serveWaitingBatches();
+    for (const change of changes) this.#applyLeaseChange(change);
+    if (this.#confirmedBatches.length > 0) this.#serveWaitingBatches();
   }
 
-  #changed(change: LeaseChange): void {
+  #applyLeaseChange(change: LeaseChange): void {
     const { id } = change;
     switch (change.kind) {
       case "granted":
         return this.#lessor.grant({ ...change, remainingSeconds: 0 }, this.dependencies.clock.now());
       case "ended": {
         this.#lessor.end(id);
-        this.#expiring.delete(id);
+        this.#expiringLeases.delete(id);
         const waiters = [
           ...(this.#lateRenewals.get(id) ?? []),
           ...(this.#checkpointResets.get(id)?.waiters ?? []),
@@ -454,10 +468,11 @@ export class LeaseKeeper {
     if (reset === undefined || lease === undefined) return;
     this.#checkpointResets.delete(id);
     this.#lessor.checkpointCleared(id);
-    if (this.#expiring.has(id)) return pushAll(waitersOf(this.#lateRenewals, id), reset.waiters);
+    if (this.#expiringLeases.has(id)) return pushAll(getOrCreateWaiters(this.#lateRenewals, id), reset.waiters);
     this.#lessor.renew(id, this.dependencies.clock.now());
     for (const waiter of reset.waiters) {
-      // The committed entry confirms the leadership at the time of its proposal.
+      // The entry that cleared the checkpoint is committed, which proves that this member was leader when it
+      // proposed the entry.
       if (this.#isWithinElectionTimeout(Math.max(reset.proposedAt, waiter.batch.arrivedAt))) {
         this.#settleRenewal(waiter, id, lease.ttlSeconds);
       } else this.#refuse(waiter.batch, "not-confirmed");
@@ -469,8 +484,8 @@ export class LeaseKeeper {
   }
 
   #settleRenewal(waiter: LeaseWaiter, id: LeaseId, ttlSeconds: number): void {
-    const { revision } = this.#position;
-    const bytes = this.#encoderFor(waiter).leaseKeepAlive({ revision, id, ttlSeconds }, this.#view.term);
+    const { revision } = this.#appliedPosition;
+    const bytes = this.#encoderFor(waiter).leaseKeepAlive({ revision, id, ttlSeconds }, this.#leadership.term);
     this.#settle(waiter, { ok: true, bytes });
   }
 
@@ -479,19 +494,22 @@ export class LeaseKeeper {
   }
 
   #settle({ batch, position }: LeaseWaiter, result: Result): void {
-    if (this.#batches.has(batch) && batch.settle(position, result)) this.#batches.delete(batch);
+    if (this.#pendingBatches.has(batch) && batch.settle(position, result)) this.#pendingBatches.delete(batch);
   }
 
   #refuse(batch: LeaseQueryBatch, reason: RefusalReason): void {
-    if (this.#batches.delete(batch)) batch.refuse(reason, this.#view);
+    if (this.#pendingBatches.delete(batch)) batch.refuse(reason, this.#leadership);
   }
 }
 
-/** Either the entry is not in the log, or an alarm prevented its effect when it was applied. */
+/**
+ * Whether a proposal had no effect: either Raft refused the entry, or an alarm blocked the entry when it was
+ * applied.
+ */
 function isFailure(response: NodeResponse): boolean {
   return response.kind === "refused" || response.results.some((result) => !result.ok);
 }
 
-function waitersOf(waiters: Map<LeaseId, LeaseWaiter[]>, id: LeaseId): LeaseWaiter[] {
+function getOrCreateWaiters(waiters: Map<LeaseId, LeaseWaiter[]>, id: LeaseId): LeaseWaiter[] {
   return waiters.getOrInsert(id, []);
 }

@@ -2,8 +2,8 @@ import type { Logger } from "@quorate/telemetry";
 
 export interface LeaseLimitOptions {
   /**
-   * How many leases fit into the memory limit. More are allowed with a warning, because the process survives
-   * them.
+   * How many leases fit into the configured memory limit. More leases are allowed with a warning, because the
+   * process can survive them.
    */
   readonly advised: number;
   /** How many leases fit into the memory of the container or machine. */
@@ -11,8 +11,8 @@ export interface LeaseLimitOptions {
 }
 
 /**
- * Tells gateways to refuse grants while the leader holds as many leases as it can. The state machine can't
- * refuse them: its results must not depend on the memory of a member.
+ * Tells gateways to refuse lease grants while the leader holds the maximum number of leases. The state
+ * machine can't refuse the grants, because its results must not depend on the memory of a member.
  */
 export class LeaseLimit {
   #isFull = false;
@@ -27,21 +27,21 @@ export class LeaseLimit {
   ) {}
 
   /**
-   * Called at each tick of the lessor. Gateways forget a notice that isn't repeated, so a lost one does no
-   * lasting harm.
+   * Compares the number of leases with the limits; called at each tick of the lessor. Gateways forget a
+   * "limit reached" notice that isn't repeated, so a lost notice does no lasting harm.
    */
-  check(leases: number): void {
+  check(leaseCount: number): void {
     const { advised, max } = this.options;
     const { logger, notifyGateways } = this.dependencies;
-    const isFull = leases >= max;
+    const isFull = leaseCount >= max;
     if (this.#isFull || isFull) {
       this.#isFull = isFull;
       notifyGateways(isFull);
     }
-    if (leases < advised / 2) this.#hasWarned = false;
-    if (this.#hasWarned || leases < 0.75 * advised) return;
+    if (leaseCount < advised / 2) this.#hasWarned = false;
+    if (this.#hasWarned || leaseCount < 0.75 * advised) return;
     this.#hasWarned = true;
-    logger.warn(`there are ${leases} leases, and the memory limit has room for ${advised}`, {
+    logger.warn(`there are ${leaseCount} leases, and the memory limit has room for ${advised}`, {
       remedy: "raise the limit of all members, or let keys share leases",
     });
   }

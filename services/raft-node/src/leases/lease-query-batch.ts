@@ -6,7 +6,7 @@ import { encodeResults, encodeRefusalResponse } from "../messages/node-responses
 /** A gateway's queries about leases, which get one common response. */
 export class LeaseQueryBatch {
   readonly #results: Result[];
-  #missingResults: number;
+  #missingResultCount: number;
   /**
    * The index that must be applied before the response. `undefined` until a quorum has confirmed the
    * leadership.
@@ -19,7 +19,7 @@ export class LeaseQueryBatch {
     private readonly requester: Requester,
   ) {
     this.#results = new Array<Result>(queries.length);
-    this.#missingResults = queries.length;
+    this.#missingResultCount = queries.length;
   }
 
   /** The member id for the header of the response. */
@@ -30,12 +30,12 @@ export class LeaseQueryBatch {
   /**
    * Sets the result of one query.
    *
-   * @returns Whether it was the last one, so that the response was sent.
+   * @returns True if this was the last missing result, in which case the response was sent.
    */
   settle(position: number, result: Result): boolean {
     this.#results[position] = result;
-    this.#missingResults -= 1;
-    if (this.#missingResults > 0) return false;
+    this.#missingResultCount -= 1;
+    if (this.#missingResultCount > 0) return false;
     this.requester.span?.end(undefined);
     this.requester.respond(encodeResults(this.#results));
     return true;
@@ -48,7 +48,7 @@ export class LeaseQueryBatch {
   }
 }
 
-/** A query that waits for an entry of the log. */
+/** Identifies one lease query within its batch, while the query waits for its result. */
 export interface LeaseWaiter {
   readonly batch: LeaseQueryBatch;
   readonly position: number;

@@ -13,16 +13,16 @@ export interface BootstrapPeersOptions {
   readonly currentResponse: () => InitialMemberResponse;
 }
 
-const RESPONSE_TIMEOUT_MS = 500;
-const PAUSE_MS = 300;
+const QUERY_TIMEOUT_MS = 500;
+const QUERY_INTERVAL_MS = 300;
 
 /**
- * Exchanges bootstrap queries with the other initial members, over the broker. It answers their queries from
- * its creation on.
+ * Exchanges bootstrap queries with the other initial members, over the broker. An instance answers their
+ * queries as soon as it is created.
  */
 export class BootstrapPeers implements Disposable {
   readonly #subscription: Subscription;
-  /** The kind of the last response of each initial member. */
+  /** The last known bootstrap state ("empty" or "begun") of each other initial member. */
   readonly #lastStates = new Map<bigint, InitialMemberResponse["kind"] | undefined>();
   #hasPeerChanged = false;
   #pause: { readonly timer: Timer; readonly end: () => void } | undefined;
@@ -39,11 +39,11 @@ export class BootstrapPeers implements Disposable {
       dependencies,
       options.self,
       ["founders", BOOTSTRAP_QUERY],
-      (question, respond) => {
+      (query, respond) => {
         respond(encodeBootstrapResponse(options.currentResponse()));
-        const kind = question.hasBegun ? "begun" : "empty";
-        if (this.#lastStates.get(question.asker) === kind) return;
-        this.#lastStates.set(question.asker, kind);
+        const kind = query.hasBegun ? "begun" : "empty";
+        if (this.#lastStates.get(query.asker) === kind) return;
+        this.#lastStates.set(query.asker, kind);
         this.#hasPeerChanged = true;
         this.#pause?.end();
       },
@@ -63,12 +63,12 @@ export class BootstrapPeers implements Disposable {
   async pause(): Promise<void> {
     if (this.#hasPeerChanged) return;
     await new Promise<void>((resolve) => {
-      const end = (): void => {
+      const endPause = (): void => {
         this.#pause?.timer.cancel();
         this.#pause = undefined;
         resolve();
       };
-      this.#pause = { timer: this.dependencies.clock.setTimer(PAUSE_MS, end), end };
+      this.#pause = { timer: this.dependencies.clock.setTimer(QUERY_INTERVAL_MS, endPause), end: endPause };
     });
   }
 
@@ -83,13 +83,13 @@ export class BootstrapPeers implements Disposable {
     readonly id: bigint;
     readonly name: string;
   }): Promise<QueriedInitialMember> {
-    const question = { asker: this.options.self, hasBegun: this.options.currentResponse().kind === "begun" };
+    const query = { asker: this.options.self, hasBegun: this.options.currentResponse().kind === "begun" };
     const response = await requestOnBootstrapSubject(
       this.dependencies,
       id,
-      question,
+      query,
       decodeBootstrapResponse,
-      RESPONSE_TIMEOUT_MS,
+      QUERY_TIMEOUT_MS,
     );
     this.#lastStates.set(id, response?.kind);
     return { id, name, response };

@@ -1,10 +1,11 @@
 /**
- * Bounds the time of a member's last writes from before a crash.
+ * Records upper bounds for the times at which a member wrote its last entries before a crash.
  *
- * A former member must know whether it has taken writes since a recovery was ordered. The timeline lacks the
- * last seconds before a crash, and the time of the anchor file changes with each start and election. So each
- * start records where the log ends, and when the anchor had last changed. All entries up to there were
- * written by then, however often the member runs afterwards.
+ * A member of a replaced cluster must know whether it has accepted writes since the recovery was requested.
+ * The timeline file lacks the last seconds before a crash, and the modification time of the anchor file
+ * changes with each start and election. So each start records where the log ends, and when the anchor file
+ * had last changed. All entries up to that point were written by then, however often the member runs
+ * afterwards.
  *
  * The file also lists the starts themselves, by which a backup agent detects a rollback: see `continuity.ts`
  * of libs/backup.
@@ -18,13 +19,13 @@ import { ANCHOR_FILE } from "@quorate/member-directory";
 import { tryReadJsonFile, formatStoredJson } from "@quorate/storage";
 import * as z from "zod";
 
-const FILE = "log-times.json";
+const LOG_TIMES_FILE = "log-times.json";
 export const LOG_TIMES_FORMAT = 1;
 /**
- * How many start times are kept. An entry that is older than all of them gets a later time than its true one,
- * so no write is discarded by mistake.
+ * How many recorded log ends the file keeps. An entry that is older than all of them is dated later than it
+ * was really written. That errs on the safe side: no write is discarded by mistake.
  */
-const TIMES_MAX = 32;
+const LOG_TIMES_MAX = 32;
 const LOG_TIME = z.object({ term: z.int(), index: z.int(), by: z.number() });
 const LOG_TIMES_JSON = {
   format: LOG_TIMES_FORMAT,
@@ -35,64 +36,68 @@ const LOG_TIMES_JSON = {
   }),
 };
 
-/** The log ended with this entry at the time `by`, in milliseconds since 1970. */
+/**
+ * A recorded end of the log: the entry with this term and index was written no later than `by`, in
+ * milliseconds since 1970.
+ */
 export type LogTime = Readonly<z.infer<typeof LOG_TIME>>;
 
-/** Returns the times with the end of the log at this start added, unless it is recorded already. */
+/** Returns `times` with the current end of the log appended, unless that end is recorded already. */
 export function withLogTime(
   times: readonly LogTime[],
   { term, index }: LogEnd,
-  by: number,
+  writtenByTime: number,
 ): readonly LogTime[] {
-  const last = times.at(-1);
-  if (last?.term === term && last.index === index) return times;
-  // If the log is shorter now, other entries will reuse the indexes of the missing ones.
-  return [...times.filter((time) => time.index < index), { term, index, by }].slice(-TIMES_MAX);
+  const lastRecorded = times.at(-1);
+  if (lastRecorded?.term === term && lastRecorded.index === index) return times;
+  // If the log is shorter now, drop the times of the missing entries, because new entries will reuse their
+  // indexes.
+  return [...times.filter((time) => time.index < index), { term, index, by: writtenByTime }].slice(-LOG_TIMES_MAX);
 }
 
-/** Returns the earliest time at which the log is known to have had this entry. */
+/** Returns the earliest time at which the log is known to have contained this entry. */
 export function writtenBy(times: readonly LogTime[], { term, index }: LogEnd): number | undefined {
   return times.find((time) => term <= time.term && index <= time.index)?.by;
 }
 
 export function readLogTimes(nodeDir: string, directoryId: string): readonly LogTime[] {
-  return readFile(nodeDir, directoryId)?.times ?? [];
+  return readLogTimesFile(nodeDir, directoryId)?.times ?? [];
 }
 
 /**
- * Records a start, with the end of the log, in the file.
+ * Records a start of the member, with the end of its log, in `log-times.json`.
  *
- * @param by When the anchor had last changed before this start; `undefined` at the first one.
- * @returns The starts up to this one.
+ * @param anchorModifiedAt When the anchor file had last changed before this start; `undefined` at the first
+ *   start.
+ * @returns All recorded starts, including this start.
  */
 export async function recordStart(
   nodeDir: string,
   directoryId: string,
   { term, ...start }: LoggedStart & LogEnd,
-  by: number | undefined,
+  anchorModifiedAt: number | undefined,
 ): Promise<readonly LoggedStart[]> {
-  const { times: earlier = [], starts: others = [] } = readFile(nodeDir, directoryId) ?? {};
-  const times = by === undefined ? earlier : withLogTime(earlier, { term, index: start.index }, by);
-  const starts = appendStart(others, start);
-  // A member with a full disk must still start. Its writes then count as later than they were.
+  const { times: earlierTimes = [], starts: earlierStarts = [] } = readLogTimesFile(nodeDir, directoryId) ?? {};
+  const times = anchorModifiedAt === undefined ? earlierTimes : withLogTime(earlierTimes, { term, index: start.index }, anchorModifiedAt);
+  const starts = appendStart(earlierStarts, start);
+  // Ignore a failed write, because a member with a full disk must still start. Its log entries are then dated
+  // later than they were written.
   await replaceFileAsync(
-    join(nodeDir, FILE),
+    join(nodeDir, LOG_TIMES_FILE),
     formatStoredJson(LOG_TIMES_JSON, { directoryId, times, starts }),
   ).catch(() => undefined);
   return starts;
 }
 
-function readFile(nodeDir: string, directoryId: string): z.infer<typeof LOG_TIMES_JSON.schema> | undefined {
+function readLogTimesFile(nodeDir: string, directoryId: string): z.infer<typeof LOG_TIMES_JSON.schema> | undefined {
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start
-  const stored = tryReadJsonFile(join(nodeDir, FILE), LOG_TIMES_JSON);
+  const stored = tryReadJsonFile(join(nodeDir, LOG_TIMES_FILE), LOG_TIMES_JSON);
   return stored?.directoryId === directoryId ? stored : undefined;
 }
 
 /**
- * Returns when the anchor file last changed, or `undefined` if there is none yet. The anchor follows each
- * write within a tenth of a second.
- *
- * @returns `undefined` if there is no anchor yet.
+ * Returns the modification time of the anchor file, or `undefined` if the file doesn't exist yet. The anchor
+ * file records the end of the log, and is updated within a tenth of a second of each log write.
  */
 export async function anchorChangedAt(nodeDir: string): Promise<number | undefined> {
   return (await stat(join(nodeDir, ANCHOR_FILE)).catch(() => undefined))?.mtimeMs;

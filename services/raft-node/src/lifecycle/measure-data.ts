@@ -15,7 +15,7 @@ import { anchorChangedAt, readLogTimes, writtenBy, type LogTime } from "./log-ti
 
 export const LOG_START = { term: 0, index: 0 };
 
-/** Measures the data of a member that doesn't run, without changing them. */
+/** Reads and summarizes the data of a stopped member, without changing the data. */
 export async function measureOwnData(
   path: string,
   { fromIndex, fork }: Pick<Extract<HostQuery, { about: "ownData" }>, "fromIndex" | "fork">,
@@ -37,9 +37,11 @@ export async function measureOwnData(
 }
 
 /**
- * Summarizes a copy's data for the lifecycle: its position, and when it last had a leader and a write.
+ * Summarizes a member's stored data for the startup decision: the position of the data, and when the member
+ * last had a leader and a write.
  *
- * @param copy Read with `fork`, or else with {@link LOG_START}.
+ * @param copy The member's data. They must have been read with `fork` (the entry after which two clusters'
+ *   logs diverge), or with {@link LOG_START} if there is no fork.
  */
 export function summarizeOwnData(
   copy: CopyContents,
@@ -52,11 +54,12 @@ export function summarizeOwnData(
   const { last, position, fromRevision, identity, isLearner, membership } = copy;
   const { lacksFork, writes, lastWrite } = copy.sinceFork!;
   const { earliest, latest = 0, isCovered } = newestWrite(timeline.spans ?? [], position.revision);
-  // The timeline is saved only after some seconds. The anchor follows each write, but also changes at each
-  // start and election.
-  const isTimed = isCovered && writes !== "without-revision";
-  const upperBound = isTimed ? latest : Math.max(latest, anchoredAt);
-  // This member's clock may be behind the leader's.
+  // Estimate the time of the last write. The timeline file is saved only after some seconds. The anchor file
+  // changes with each write, but also at each start and election.
+  const isLastWriteInTimeline = isCovered && writes !== "without-revision";
+  const upperBound = isLastWriteInTimeline ? latest : Math.max(latest, anchoredAt);
+  // Don't go below the timeline's earliest time for the write, because this member's clock may be behind the
+  // leader's.
   const boundFromStarts = Math.max(earliest, (lastWrite && writtenBy(logTimes, lastWrite)) ?? Infinity);
   const wroteAt = Math.min(upperBound, boundFromStarts);
   return {
@@ -67,7 +70,8 @@ export function summarizeOwnData(
     isLearner,
     fork,
     lacksFork,
-    // A state that names another cluster has nothing of its own cluster yet.
+    // If the applied state still names another cluster id, the member has applied no write of its own cluster
+    // yet.
     isUnused: membership.isUnused === true || membership.clusterId !== identity.clusterId,
     lastSawLeaderAt: lastLeadershipTime(timeline, now),
     lastWriteAt: writes && wroteAt,
@@ -81,8 +85,8 @@ export function readLastWriteTime(path: string, { identity, position }: MemberCo
 }
 
 /**
- * Reads the owner and the end of a stopped member's log. It opens only the log, because the state may be
- * corrupt and must stay as it is.
+ * Reads the member and cluster that own a stopped member's log, and the log's last entry. Only the log is
+ * opened, because the state may be corrupt and must stay as it is.
  */
 export async function readLogEnd(path: string): Promise<QueryResponses["log"]> {
   try {
@@ -99,15 +103,18 @@ export function toLogOwnerAndEnd(start: LogStart): Exclude<QueryResponses["log"]
   return { memberId, cluster, clusterId, last: { term, index }, readAt: Date.now() };
 }
 
-/** Returns a member's peer URLs in the member list of stopped data. Corruption is left to the start, which reports it. */
+/**
+ * Returns a member's peer URLs from the member list in a stopped member's data. Corruption is ignored here,
+ * because the later startup steps report it.
+ */
 export async function readStoredPeerUrls(path: string, memberId: bigint): Promise<readonly string[]> {
   const stored = await readIdentityFromDatabases(path).catch(() => undefined);
   return stored?.members.find(({ id }) => id === memberId)?.peerUrls ?? [];
 }
 
 /**
- * Returns the voters that the data of a stopped member list. Corruption is left to the start, which reports
- * it.
+ * Returns the voters from the member list in a stopped member's data. Corruption is ignored here, because the
+ * later startup steps report it.
  */
 export async function readStoredVoters(path: string): Promise<Voter[]> {
   try {
@@ -121,12 +128,13 @@ export async function readStoredVoters(path: string): Promise<Voter[]> {
 }
 
 /**
- * Returns the last time at which the member knew a leader. Elections count as well as revisions, because the
- * times of revisions are saved only after some seconds, but an election is saved at once.
+ * Returns the last time at which the member knew a leader, from the elections and revisions in its timeline.
+ * Elections are included because they are saved at once, whereas the times of revisions are saved only after
+ * some seconds.
  */
 function lastLeadershipTime({ events = [], spans = [] }: TimelineContents, now: number): number {
-  const elections = events.filter((event) => event?.kind === "leader-elected").map(({ time }) => time);
-  const times = [0, ...elections, ...spans.map(([, , , latest]) => latest)];
-  // A time that has not come yet is from a leader whose clock was wrong.
+  const electionTimes = events.filter((event) => event?.kind === "leader-elected").map(({ time }) => time);
+  const times = [0, ...electionTimes, ...spans.map(([, , , latest]) => latest)];
+  // Ignore times in the future: they come from a leader whose clock was wrong.
   return maxOf(times.filter((time) => time <= now));
 }

@@ -9,10 +9,10 @@ type BrokerAccess = Pick<PeerAccess, "transport" | "subjects">;
 const RESPONSE_TIMEOUT_MS = 1500;
 
 /**
- * Asks the running members for their lists of members.
+ * Asks the running members for their status, which includes their member lists.
  *
- * @param knownMembers Members to ask in any case. The first one that answers may have no data yet, and so
- *   know no others.
+ * @param knownMembers Members to ask in any case. The first member that answers may have no data yet, and so
+ *   know no other members.
  */
 export async function queryMemberReports(
   access: BrokerAccess,
@@ -24,8 +24,8 @@ export async function queryMemberReports(
     EMPTY_BYTES,
     RESPONSE_TIMEOUT_MS,
   );
-  const first = notice && (await queryNodeStatus(decodeLeaderNotice(notice).sender, access));
-  const ids = new Set([...(first?.members ?? []).map(({ id }) => id), ...knownMembers]);
+  const firstStatus = notice && (await queryNodeStatus(decodeLeaderNotice(notice).sender, access));
+  const ids = new Set([...(firstStatus?.members ?? []).map(({ id }) => id), ...knownMembers]);
   const responses = await Promise.all([...ids].map((id) => queryNodeStatus(id, access)));
   return responses.filter((status) => status !== undefined);
 }
@@ -34,7 +34,7 @@ export async function queryNodeStatus(
   member: bigint,
   { transport, subjects }: BrokerAccess,
 ): Promise<NodeStatus | undefined> {
-  const question = encodeNodeQuery({ kind: "status" });
-  const status = await requestOnce(transport, subjects.node(member, "status"), question, RESPONSE_TIMEOUT_MS);
+  const request = encodeNodeQuery({ kind: "status" });
+  const status = await requestOnce(transport, subjects.node(member, "status"), request, RESPONSE_TIMEOUT_MS);
   return status && decodeNodeStatus(status);
 }

@@ -7,19 +7,21 @@ import type { MemberId } from "@quorate/raft";
 import type { ParsedNodeOptions, NodeOptions } from "../options";
 
 /**
- * How long the only initial member waits for other members before it bootstraps, with `--auto-heal`. No
- * operator watches such a start, so members that joined later get time to appear.
+ * With `--auto-heal`, how long the only initial member waits for other members before it bootstraps a new
+ * cluster. No operator watches such a start, so the wait lets members that joined the old cluster later show
+ * up.
  */
 const SOLE_MEMBER_WAIT_MS = 3500;
 
 /**
- * Returns the options of a raft-node in the terms of the lifecycle. A member adds what concerns its broker.
+ * Converts the options of a raft-node to the flags that the lifecycle (the startup decision logic) reads.
+ * `quorate member` adds the flags about its embedded broker.
  */
 export function toLifecycleFlags(options: ParsedNodeOptions): Flags {
   const { name, cluster, peerUrls, givenIds, autoHeal, forceNewCluster, mustJoin, requestedRole } = options;
-  const { initialCluster: initialMembers, initialClusterWithout: without = [] } = options;
+  const { initialCluster: initialMembers, initialClusterWithout: excludedNames = [] } = options;
   const { backupTarget, ignoreBackupsUntil } = options;
-  const ids = initialMembers.map(({ id }) => id);
+  const initialMemberIds = initialMembers.map(({ id }) => id);
   return {
     name,
     cluster,
@@ -38,14 +40,15 @@ export function toLifecycleFlags(options: ParsedNodeOptions): Flags {
     peerUrls: givenIds === undefined ? peerUrls : [],
     whenEmpty: interpretEmptyDirectory(options),
     without: initialMembers
-      .filter((initialMember) => without.includes(initialMember.name))
+      .filter((initialMember) => excludedNames.includes(initialMember.name))
       .map(({ id }) => id),
     hasInitialBackup: options.initialBackup !== undefined,
-    // Backups in the store of `--initial-backup` are checked together with that backup.
+    // If `--initial-backup` is restored from the backup target, the target's other backups are checked
+    // together with that backup.
     backupTarget: restoresFromTarget(options) ? undefined : backupTarget,
     ignoreBackupsUntil: ignoreBackupsUntil === undefined ? undefined : Date.parse(ignoreBackupsUntil),
     joinWaitMs: options.brokerWaitMs,
-    deriveClusterId: (directories) => givenIds?.clusterId ?? bootstrapClusterId(ids, directories),
+    deriveClusterId: (directories) => givenIds?.clusterId ?? bootstrapClusterId(initialMemberIds, directories),
     brokerClusterName: (clusterName) => clusterName,
   };
 }
@@ -74,7 +77,10 @@ function canonicalStoreAddress(address: string): string {
   return parts.map((part) => part.replace(/^\/+|\/+$/g, "")).join(" ");
 }
 
-/** Returns the options of the raft-node, as the lifecycle has decided them. */
+/**
+ * Returns the raft-node's final options: the parsed options, with the identity and start mode that the
+ * lifecycle has decided.
+ */
 export function resolveNodeOptions(
   options: ParsedNodeOptions,
   { identity, lineage, data }: Run,
@@ -96,8 +102,9 @@ export function resolveNodeOptions(
 }
 
 /**
- * Returns what an empty data directory means under these options. "existing" is etcd's word for a member that
- * was just added. Together with `--member-id` it means a member that has run before.
+ * Returns what an empty data directory means under these options. etcd uses the initial cluster state
+ * "existing" for a member that was just added. Together with `--member-id`, "existing" means a member that
+ * has run before and lost its data.
  */
 function interpretEmptyDirectory({
   initialClusterState: state,

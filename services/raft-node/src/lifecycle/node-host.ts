@@ -63,15 +63,15 @@ export interface NodeHostDependencies {
 
 const RETRY_MS = 200;
 /**
- * How long a start waits for the log's lock. `quorate recover` holds it for a moment, but a process that
- * holds it for longer runs as this member.
+ * How long a starting member waits for the lock on its Raft log. `quorate recover` holds the lock only for a
+ * moment. A process that holds the lock for longer is another instance of this member.
  */
 const LOCK_WAIT_MS_MAX = 30_000;
 
 /**
- * Performs the steps of `runLifecycle`: reads and changes the raft-node's directory, and queries the other
- * raft-nodes. `quorate member` extends this class with its broker, and with the parent data directory, which
- * may have been etcd's.
+ * Performs the I/O for `runLifecycle`: reads and changes the raft-node's directory, and queries the other
+ * raft-nodes. `quorate member` extends this class to handle its embedded broker and the parent data
+ * directory, which may have been etcd's.
  */
 export class NodeHost implements LifecycleHost, AsyncDisposable {
   network: BrokerNetwork | undefined;
@@ -93,22 +93,22 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   }
 
   /**
-   * Resolves once the raft-node may open its data.
+   * Runs the startup steps, and resolves once the raft-node may open its data.
    *
    * @throws {StartRefusedError}
-   * @throws {MemberAlreadyRunningError} It seems to have lost its data only because another process runs as
-   *   this member.
+   * @throws {MemberAlreadyRunningError} Another process runs as this member, which is why this process seemed
+   *   to have lost its data.
    */
   async start(): Promise<Run> {
     try {
       return await runLifecycle(this, { logger: this.#dependencies.logger, clock: systemClock });
     } catch (error) {
-      const { isSeparateNode, explicitIds: givenIds, initialMembers, name } = this.flags();
+      const { isSeparateNode, explicitIds, initialMembers, name } = this.flags();
       const id =
-        givenIds?.memberId ?? initialMembers.find((initialMember) => initialMember.name === name)?.id;
-      const access = this.#connections.get(undefined);
-      if (error instanceof StartRefusedError && isSeparateNode && access !== undefined && id !== undefined)
-        await lockMemberId(id as MemberId, access);
+        explicitIds?.memberId ?? initialMembers.find((initialMember) => initialMember.name === name)?.id;
+      const brokerAccess = this.#connections.get(undefined);
+      if (error instanceof StartRefusedError && isSeparateNode && brokerAccess !== undefined && id !== undefined)
+        await lockMemberId(id as MemberId, brokerAccess);
       throw error;
     } finally {
       this.#backupTargetLister?.[Symbol.dispose]();
@@ -116,12 +116,12 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   }
 
   /**
-   * Records that the member runs, so that missing data count as lost from now on. Ids from the flags are not
-   * stored.
+   * Records that the member has run, so that an empty data directory counts as data loss from now on. Nothing
+   * is stored if the ids were given as flags.
    */
   async recordRunning({ identity }: Run): Promise<void> {
-    const { explicitIds: givenIds, peerUrls } = this.flags();
-    if (givenIds !== undefined) return;
+    const { explicitIds, peerUrls } = this.flags();
+    if (explicitIds !== undefined) return;
     await this.write(markRunning(this.record(), identity, peerUrls));
   }
 
@@ -144,51 +144,52 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   }
 
   generateRandomValues(): RandomIds {
-    const id = (): bigint => randomBytes(8).readBigUInt64BE();
-    return { directoryId: randomUUID(), memberId: id() | 1n, clusterId: { renamed: id(), separated: id() } };
+    const randomId = (): bigint => randomBytes(8).readBigUInt64BE();
+    return { directoryId: randomUUID(), memberId: randomId() | 1n, clusterId: { renamed: randomId(), separated: randomId() } };
   }
 
-  async query(question: HostQuery): Promise<Partial<QueryResponses>> {
-    const { dataDir, autoHealLimit: perHourMax } = this.options;
-    switch (question.about) {
+  async query(hostQuery: HostQuery): Promise<Partial<QueryResponses>> {
+    const { dataDir, autoHealLimit: quarantinesPerHourMax } = this.options;
+    switch (hostQuery.about) {
       case "initialMembers":
-        return { initialMembers: await (await this.#bootstrapPeersFor(question.self)).queryAll() };
+        return { initialMembers: await (await this.#bootstrapPeersFor(hostQuery.self)).queryAll() };
       case "notices":
         return { notices: await collectNotices(await this.#connectionFor(undefined)) };
       case "runHistory":
-        return { runHistory: await queryRunHistory(question, await this.#connectionFor(undefined)) };
+        return { runHistory: await queryRunHistory(hostQuery, await this.#connectionFor(undefined)) };
       case "admission":
       case "dryRun": {
-        const { about, leader, request } = question;
+        const { about, leader, request } = hostQuery;
         const applicant = toApplicant(this.options, request);
-        // A broker that forbids the new id says so now, before the leader has admitted it.
-        const access = await this.#connectionFor(request.id);
+        // Log in with the new member id. A broker that forbids this id then refuses now, before the leader
+        // has added the member.
+        const brokerAccess = await this.#connectionFor(request.id);
         const verdict = await queryKnownLeader(
           leader,
           { kind: "admit", applicant, isTrial: about === "dryRun" },
-          access,
+          brokerAccess,
         );
         return about === "dryRun"
           ? { dryRun: verdict }
           : { admission: { ...verdict, requestedId: request.id } };
       }
       case "ownData":
-        return { ownData: await measureOwnData(dataDir, question) };
+        return { ownData: await measureOwnData(dataDir, hostQuery) };
       case "log":
         return { log: await readLogEnd(dataDir) };
       case "storedPeerUrls":
-        return { storedPeerUrls: await readStoredPeerUrls(dataDir, question.self) };
+        return { storedPeerUrls: await readStoredPeerUrls(dataDir, hostQuery.self) };
       case "voters":
         return { voters: await readStoredVoters(dataDir) };
       case "diskSpace":
         return {
           diskSpace: {
-            problem: reasonNotToQuarantine(dataDir, question.part, { perHourMax, now: Date.now() }),
+            problem: reasonNotToQuarantine(dataDir, hostQuery.part, { perHourMax: quarantinesPerHourMax, now: Date.now() }),
           },
         };
       case "reports":
         return {
-          reports: await queryMemberReports(await this.#connectionFor(undefined), question.requiredIds),
+          reports: await queryMemberReports(await this.#connectionFor(undefined), hostQuery.requiredIds),
         };
       case "backups": {
         const { backupTarget: target = "", cluster } = this.flags();
@@ -208,7 +209,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
       case "serverInfos":
       case "callers":
       case "members":
-        throw new TypeError(`only quorate member can ask for ${question.about}`);
+        throw new TypeError(`only quorate member can ask for ${hostQuery.about}`);
     }
   }
 
@@ -232,8 +233,8 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   }
 
   /**
-   * Only records the network: the flags name the brokers, and each query opens its connection when it needs
-   * it.
+   * Records which broker network to use, without connecting. The flags name the brokers, and each query opens
+   * its connection on demand.
    */
   connect(network: BrokerNetwork): Promise<void> {
     this.network = network;
@@ -250,7 +251,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
 
   async write(record: MemberRecord): Promise<void> {
     await this.storeRecord(record);
-    // Lets the others know at once that this initial member has agreed.
+    // Query the other initial members at once, so that they learn that this member has agreed to bootstrap.
     if (record.agreement !== undefined) void this.#bootstrapPeers?.queryAll();
   }
 
@@ -266,8 +267,8 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   }
 
   /**
-   * Closes the connections. Until then this object answers the other initial members, so call it only once
-   * the raft-node answers them itself.
+   * Closes the broker connections. This object answers the other initial members' bootstrap queries until it
+   * is disposed of. So dispose of it only once the raft-node answers these queries itself.
    */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#bootstrapPeers?.[Symbol.dispose]();
@@ -280,7 +281,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   /**
    * Connects to the broker with the permissions of a raft-node.
    *
-   * @param loginId The member id to log in with. Default: the id that it knows so far, if any.
+   * @param loginId The member id to log in with. Default: this member's configured or stored id, if any.
    */
   protected async logIn(loginId?: bigint): Promise<PeerAccess> {
     const { options } = this;
@@ -304,28 +305,28 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   }
 
   protected async finishInPlaceRecovery(dataDir: string): Promise<void> {
-    const records = {
+    const recordStore = {
       nodeDir: dataDir,
       read: () => this.record(),
       write: (record: MemberRecord) => this.storeRecord(record),
     };
-    let outcome = await recoverInPlace(records);
-    for (let ms = 0; outcome === "locked"; ms += RETRY_MS) {
-      if (ms >= LOCK_WAIT_MS_MAX)
+    let outcome = await recoverInPlace(recordStore);
+    for (let waitedMs = 0; outcome === "locked"; waitedMs += RETRY_MS) {
+      if (waitedMs >= LOCK_WAIT_MS_MAX)
         throw new StorageLockedError(
           `A member runs already in ${dataDir}. Stop it first, or give another --data-dir.`,
         );
       await pause(RETRY_MS, systemClock);
-      outcome = await recoverInPlace(records);
+      outcome = await recoverInPlace(recordStore);
     }
     if (outcome === undefined) return;
-    const { intent, obstacle } = outcome;
-    const operation = intent.lineage.ancestors[0]!.isFailover === true ? "failover" : "recovery";
+    const { intent: recoveryIntent, obstacle } = outcome;
+    const operation = recoveryIntent.lineage.ancestors[0]!.isFailover === true ? "failover" : "recovery";
     this.#dependencies.logger.warn(
       obstacle === undefined
-        ? `${operation}: this member ${intent.isSource ? "begins" : "follows"} the new cluster with its data`
+        ? `${operation}: this member ${recoveryIntent.isSource ? "begins" : "follows"} the new cluster with its data`
         : `the ${operation} is dropped, and this member goes on as it was: ${OBSTACLE_TEXTS[obstacle]}`,
-      { clusterId: hexId(intent.lineage.clusterId) },
+      { clusterId: hexId(recoveryIntent.lineage.clusterId) },
     );
   }
 
@@ -334,7 +335,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   }
 
   /**
-   * Applies the backup target's environment variables to the initial backup too, if that is stored in the
+   * Switches to the backup target's environment variables, if the initial backup is stored in the backup
    * target.
    */
   #useInitialBackupVariables(): Disposable | undefined {
@@ -342,7 +343,8 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   }
 
   async #connectionFor(id: bigint | undefined): Promise<PeerAccess> {
-    // Only the broker user of a separate raft-node may be restricted to one id.
+    // Only the broker user of a standalone raft-node can be restricted to one member id, so other processes
+    // share one connection.
     const loginId = this.flags().isSeparateNode ? id : undefined;
     const access = this.#connections.get(loginId) ?? (await this.logIn(loginId));
     this.#connections.set(loginId, access);
@@ -351,20 +353,20 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
 
   async #bootstrapPeersFor(self: bigint): Promise<BootstrapPeers> {
     const { initialMembers } = this.flags();
-    const others = initialMembers.filter(({ id }) => id !== self);
-    const respond = (): ReturnType<typeof initialMemberResponse> =>
+    const otherInitialMembers = initialMembers.filter(({ id }) => id !== self);
+    const currentResponse = (): ReturnType<typeof initialMemberResponse> =>
       initialMemberResponse(this.record(), this.flags(), {
         backups: this.#backupTargetLister?.last,
         initialBackup: this.#initialBackup,
       });
     return (this.#bootstrapPeers ??= new BootstrapPeers(
-      { self, others: () => others, currentResponse: respond },
+      { self, others: () => otherInitialMembers, currentResponse },
       await this.#connectionFor(undefined),
     ));
   }
 }
 
-/** Returns this process as an applicant to the leader. */
+/** Describes this process for its request to the leader to be added to the cluster. */
 export function toApplicant(
   options: Pick<ParsedNodeOptions, "name" | "peerUrls" | "clientUrls" | "natsUrl" | "memberFiles">,
   { id, formerId, requestedRole, clusterId, committed }: AdmissionRequest,

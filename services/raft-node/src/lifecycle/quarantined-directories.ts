@@ -7,22 +7,22 @@ import { readRecord, RECORD_FILE } from "@quorate/member-directory";
 const CHECK_EVERY_MS = 2000;
 
 /**
- * The directories that a member has quarantined with writes that its cluster lacks. They are reported until
- * an operator removes them.
+ * The quarantined data directories of a member that contain writes which its cluster lacks. Each directory is
+ * reported until an operator removes it.
  */
 export class QuarantinedDirectories {
-  #quarantined: readonly KeptWrites[];
+  #quarantinedWrites: readonly KeptWrites[];
   #nextCheckAt = -Infinity;
 
   /**
-   * @param directories Quarantined raft-node directories. The lifecycle record in each says which writes it
-   *   has.
+   * @param directories Quarantined raft-node directories. The file `lifecycle.json` in each directory
+   *   describes the writes that it holds.
    */
   constructor(
     directories: readonly string[],
     private readonly clock: Pick<Clock, "now">,
   ) {
-    this.#quarantined = directories.flatMap((path) => {
+    this.#quarantinedWrites = directories.flatMap((path) => {
       const writes = readExtraWrites(path);
       return writes === undefined ? [] : [{ ...writes, path }];
     });
@@ -33,13 +33,13 @@ export class QuarantinedDirectories {
    * because a hanging disk must not block the thread.
    */
   get writes(): readonly KeptWrites[] {
-    if (this.clock.now() < this.#nextCheckAt) return this.#quarantined;
+    if (this.clock.now() < this.#nextCheckAt) return this.#quarantinedWrites;
     this.#nextCheckAt = this.clock.now() + CHECK_EVERY_MS;
-    for (const entry of this.#quarantined)
-      access(join(entry.path, RECORD_FILE)).catch(
-        () => (this.#quarantined = this.#quarantined.filter((other) => other !== entry)),
+    for (const quarantined of this.#quarantinedWrites)
+      access(join(quarantined.path, RECORD_FILE)).catch(
+        () => (this.#quarantinedWrites = this.#quarantinedWrites.filter((other) => other !== quarantined)),
       );
-    return this.#quarantined;
+    return this.#quarantinedWrites;
   }
 }
 

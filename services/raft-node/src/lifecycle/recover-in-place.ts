@@ -25,41 +25,49 @@ import { reanchor } from "../startup/force-new-cluster/force-new-cluster";
 import { planInPlaceRecovery } from "../startup/force-new-cluster/plan-new-cluster";
 import { toLogOwnerAndEnd } from "./measure-data";
 
-/** The outcome of an in-place recovery. If `obstacle` is set, it says why the recovery intent was dropped. */
+/**
+ * The outcome of an in-place recovery. If `obstacle` is set, the requested recovery was dropped for that
+ * reason.
+ */
 export type InPlaceOutcome = {
   readonly intent: RecoveryIntent;
   readonly obstacle: IntentObstacle | undefined;
 };
 
-/** The files beside the log and the record. The simulation keeps them in memory. */
+/**
+ * Access to the files that an in-place recovery needs apart from the Raft log and the member record. The
+ * simulation keeps these files in memory.
+ */
 export interface InPlaceFiles {
   readIntent(): RecoveryIntent | undefined;
   removeIntent(): void;
   corruption(): Corruption | undefined;
   logEnd(start: LogStart): QueryResponses["log"];
+  /** Rewrites the anchor file, so that it matches the log's new identity and hard state. */
   reanchor(log: LogStorage, identity: LogIdentity, hardState: HardState): void;
 }
 
 /**
- * Moves the data of a stopped member into the cluster that a recovery creates. The member's start and
- * `quorate recover` may both try it, and the lock of the log lets one of them go first. The recovery intent
- * stays on disk until all steps are durable, and each step may be repeated.
+ * Moves the data of a stopped member into the cluster that a recovery creates. The starting member and
+ * `quorate recover` may both try this, and the lock on the Raft log lets one of them go first. The recovery
+ * intent (the stored request to recover) stays on disk until all steps are durable, and each step may be
+ * repeated.
  *
  * @returns "locked": another process has the log open. `undefined`: there is no recovery intent any more.
  */
 export async function recoverInPlace(
-  records: Pick<DataDirectoryHandle, "nodeDir" | "read" | "write">,
+  recordStore: Pick<DataDirectoryHandle, "nodeDir" | "read" | "write">,
 ): Promise<InPlaceOutcome | "locked" | undefined> {
-  const { nodeDir } = records;
-  let failure: unknown;
+  const { nodeDir } = recordStore;
+  let openError: unknown;
   await using log = await RocksLogStorage.open({ directory: join(nodeDir, LOG_DIRECTORY) }).catch(
-    (error: unknown) => void (failure = error),
+    (error: unknown) => void (openError = error),
   );
-  if (failure instanceof StorageLockedError) return "locked";
-  // Corruption is left to the start, which reports it. After any other failure, such as a full disk, the
-  // recovery intent must stay.
-  if (log === undefined && !isCorruption(failure)) throw failure;
-  return await applyRecoveryIntent(log, records, {
+  if (openError instanceof StorageLockedError) return "locked";
+  // Corruption is ignored here, because the later startup steps report it. After any other failure, such as a
+  // full disk, the recovery request must stay on disk for another try.
+  if (log === undefined && !isCorruption(openError)) throw openError;
+  return await applyRecoveryIntent(log, recordStore, {
     readIntent: () => readInPlaceIntent(nodeDir),
     removeIntent: () => removeInPlaceIntent(nodeDir),
     corruption: () => readNodeDirectory(nodeDir).corruption,
@@ -75,25 +83,26 @@ export async function recoverInPlace(
  */
 export async function applyRecoveryIntent(
   log: LogStorage | undefined,
-  records: Pick<DataDirectoryHandle, "read" | "write">,
+  recordStore: Pick<DataDirectoryHandle, "read" | "write">,
   files: InPlaceFiles,
   tokenKey = generateTokenKey(),
 ): Promise<InPlaceOutcome | undefined> {
-  let record = records.read();
-  // An intent in the record comes first, because it may be half carried out.
+  let record = recordStore.read();
+  // A recovery intent in the member record takes priority over the intent file, because that recovery may be
+  // half done.
   const storedIntent = storedRecoveryIntent(record);
-  const intent = storedIntent ?? files.readIntent();
-  if (intent === undefined) return undefined;
+  const recoveryIntent = storedIntent ?? files.readIntent();
+  if (recoveryIntent === undefined) return undefined;
   const logEnd = log === undefined ? "unreadable" : files.logEnd(log.start);
-  const obstacle = findObstacle(intent, { record, corruption: files.corruption() }, logEnd);
+  const obstacle = findObstacle(recoveryIntent, { record, corruption: files.corruption() }, logEnd);
   if (log !== undefined && obstacle === undefined) {
-    const plan = planInPlaceRecovery(log.start, intent, tokenKey);
+    const plan = planInPlaceRecovery(log.start, recoveryIntent, tokenKey);
     if (plan !== undefined) log.changeCluster(plan.identity, plan.write);
     files.reanchor(log, plan?.identity ?? log.start.identity, plan?.write.hardState ?? log.start.hardState);
-    record = recordAfterRecovery(record, intent);
-    await records.write(record);
+    record = recordAfterRecovery(record, recoveryIntent);
+    await recordStore.write(record);
   }
   if (storedIntent === undefined) files.removeIntent();
-  else await records.write(withoutRecoveryIntent(record));
-  return { intent, obstacle };
+  else await recordStore.write(withoutRecoveryIntent(record));
+  return { intent: recoveryIntent, obstacle };
 }

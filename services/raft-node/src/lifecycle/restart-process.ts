@@ -1,14 +1,14 @@
 import { flushLogs } from "@quorate/telemetry";
 
 /** The environment as the process received it. Some variables, such as systemd's, are removed later. */
-const ENVIRONMENT = { ...process.env };
+const ORIGINAL_ENVIRONMENT = { ...process.env };
 
 /**
- * Starts this program again in the same process, so that healing needs no supervisor. Corrupt databases can't
- * be closed cleanly. Returns only if a restart is not possible.
+ * Re-executes this program in the same process, so that healing needs no supervisor. A full restart is needed
+ * because corrupt databases can't be closed cleanly. Returns only if a restart is not possible.
  */
 export function restartProcess(): void {
   const { execPath, execArgv, argv, argv0 } = process;
   flushLogs();
-  process.execve?.(execPath, [argv0, ...execArgv, ...argv.slice(1)], ENVIRONMENT);
+  process.execve?.(execPath, [argv0, ...execArgv, ...argv.slice(1)], ORIGINAL_ENVIRONMENT);
 }

@@ -36,14 +36,17 @@ import { collectNotices, type PeerAccess } from "../healing/query-leader";
 import { BootstrapPeers } from "./bootstrap-peers";
 import { StartRefusedError, type LifecycleHost } from "./run-lifecycle";
 
-/** What a running member needs of its host. */
+/**
+ * The disk and network operations that a running member needs in order to watch for other clusters of the
+ * same name.
+ */
 export interface RunningMemberHost extends Pick<LifecycleHost, "flags" | "write"> {
   record(): MemberRecord;
   /** The value of `--data-dir`. */
   readonly dataDirOption: string;
   /**
-   * Whether `quorate recover` has left a recovery intent. It is asynchronous because a hanging disk must not
-   * block the thread.
+   * Whether `quorate recover` has left a recovery request in the data directory. The check is asynchronous,
+   * because a hanging disk must not block the thread.
    */
   hasRecoveryIntent(): Promise<boolean>;
   /** Returns the brokers of other clusters that have recently tried to connect to this member's broker. */
@@ -60,11 +63,14 @@ export interface RunningMemberHost extends Pick<LifecycleHost, "flags" | "write"
   ): Promise<Pick<ReviewInput["responses"], "serverInfos" | "callers" | "sideReports">>;
   /** Lets this member's broker connect to these peer URLs too. */
   connectToPeers?(peerUrls: readonly string[]): void;
-  /** Tells the member at this peer URL that a clone of its cluster runs. */
+  /**
+   * Tells the member at this peer URL that a clone (a cluster started from a copy of the same data) is
+   * running.
+   */
   announceClone?(peerUrl: string): void;
-  /** Whether a clone has announced itself recently. */
+  /** Whether a clone (a cluster started from a copy of the same data) has announced itself recently. */
   isCalledByClone?(): boolean;
-  /** Sends a report to the member of another cluster at this peer URL. */
+  /** Sends this cluster's report about its own state to the member of another cluster at this peer URL. */
   sendSideReport?(peerUrl: string, report: SideReport): void;
 }
 
@@ -78,65 +84,74 @@ export interface RivalClusterMonitorDependencies extends PeerAccess {
   readonly host: RunningMemberHost;
   readonly clock: Clock;
   readonly logger: Pick<Logger, "warn" | "error">;
-  /** Returns the member's status. Before the node runs, this is what it has read from its disk. */
+  /**
+   * Returns the member's status. Before the raft-node runs, the status is what the member has read from its
+   * disk.
+   */
   readonly status: () => Pick<NodeStatus, "revision" | "lastIndex" | "appliedIndex" | "leader" | "members">;
   readonly writes: () => ReviewInput["writes"];
-  /** Returns the site of a standby that answers. */
+  /** Returns the site of a responsive standby member, if there is one. */
   readonly standbySite: () => string | undefined;
-  /** Called at each check, to answer `quorate recover`. */
+  /** Called at each periodic check, to answer a pending status request of `quorate recover`. */
   readonly respondToSurvey?: () => Promise<void>;
-  /** Lifts the fence: Raft may run, although the member has started fenced. */
+  /** Lets Raft run, if the member has started fenced (neither voting nor serving). */
   readonly release: () => void;
-  /** Whether members that this one can't reach may have failed over. Default: no. */
+  /** Whether the members that this member can't reach may have failed over to a new cluster. Default: no. */
   readonly mayBeReplaced?: () => boolean;
-  /** Whether a restore has listed members that have not taken part yet. Default: no. */
+  /**
+   * Whether the cluster was restored from a backup, and some of its listed members have not taken part yet.
+   * Default: no.
+   */
   readonly isMissingRestoredMembers?: () => boolean;
-  /** Called when the process must restart and run its lifecycle again. */
+  /** Called when the process must restart and repeat its startup decisions. */
   readonly restart: () => void;
   /** Called when the process must exit. The text is for the operator. */
   readonly refused: (text: string) => void;
 }
 
-const CHECK_MS = 1000;
+const CHECK_INTERVAL_MS = 1000;
 /**
- * A member with a leader probes for other clusters only at every tenth check, and at the first few, while the
- * brokers find each other.
+ * A member with a leader probes for other clusters only at every tenth check. It also probes at each of the
+ * first `STARTUP_CHECKS` checks, while the brokers find each other.
  */
 const CHECKS_PER_ROUTINE_PROBE = 10;
 const STARTUP_CHECKS = 3;
 /**
- * While members are missing after a restore, it probes at each of this many first checks. They may start with
- * another restore point.
+ * While members are missing after a restore, this member probes for other clusters at each of its first 600
+ * checks (ten minutes). The missing members may start from another restore point.
  */
 const STARTUP_CHECKS_AFTER_RESTORE = 600;
 /**
  * How long a member must be without a leader before it reports quorum loss. Much longer than an election
  * takes.
  */
-const LEADERLESS_MS = 10_000;
+const QUORUM_LOSS_AFTER_MS = 10_000;
 /**
- * How long a successor waits for its predecessor's report. A predecessor with a leader probes and sends it
- * within this time.
+ * How long a cluster that a recovery created waits for a report from the old cluster that it replaces. An old
+ * cluster with a leader probes and sends its report within this time.
  */
-const PREDECESSOR_REPORT_WAIT_MS = (CHECKS_PER_ROUTINE_PROBE + 3) * CHECK_MS;
+const OLD_CLUSTER_REPORT_WAIT_MS = (CHECKS_PER_ROUTINE_PROBE + 3) * CHECK_INTERVAL_MS;
 const LOG_REPEAT_MS = 60_000;
 
 /**
- * Watches for other clusters of the same name while a member runs: a successor, a clone or a split brain. It
- * collects the input for the lifecycle's `review`, and carries out the result. It also answers the initial
- * members that ask about this member's data.
+ * Watches for other clusters of the same name while a member runs: a cluster that a recovery created, a clone
+ * started from copied data, or a split brain. The monitor collects the input for the lifecycle's `review`,
+ * and carries out the result. It also answers the initial members that ask about this member's data.
  */
 export class RivalClusterMonitor implements Disposable {
   /**
-   * What the operator can do. Set while this member has been without a leader for longer than an election
-   * takes.
+   * The advice for the operator on how to restore a majority. Set while this member has been without a leader
+   * for longer than an election takes.
    */
   quorumLoss: Extract<Remedy, { kind: "restore-majority" }> | undefined;
   readonly #bootstrapPeers: BootstrapPeers;
   #lastReview: Review = {};
-  /** Set while an unused successor waits for its predecessor's report before it serves. */
-  #waitsUntil: number | undefined;
-  #record: MemberRecord;
+  /**
+   * The deadline for the old cluster's report. Set while a newly recovered cluster without client writes
+   * waits for that report before it serves.
+   */
+  #oldClusterReportDeadline: number | undefined;
+  #memberRecord: MemberRecord;
   #isDisposed = false;
   #otherBrokersSeenSince: number | undefined;
   #nextLeaderlessLogAt: number;
@@ -147,8 +162,8 @@ export class RivalClusterMonitor implements Disposable {
     private readonly dependencies: RivalClusterMonitorDependencies,
   ) {
     const { host, status, clock } = dependencies;
-    this.#record = host.record();
-    this.#nextLeaderlessLogAt = clock.now() + LEADERLESS_MS;
+    this.#memberRecord = host.record();
+    this.#nextLeaderlessLogAt = clock.now() + QUORUM_LOSS_AFTER_MS;
     this.#bootstrapPeers = new BootstrapPeers(
       {
         self: options.memberId,
@@ -158,7 +173,7 @@ export class RivalClusterMonitor implements Disposable {
             .map(({ id, name }) => ({ id, name: name || hexId(id) })),
         currentResponse: () => ({
           kind: "begun",
-          agreement: this.#record.agreement,
+          agreement: this.#memberRecord.agreement,
           copy: this.#ownCopyStatus(),
         }),
       },
@@ -170,38 +185,44 @@ export class RivalClusterMonitor implements Disposable {
     return this.#lastReview.otherCluster;
   }
 
+  /**
+   * What this member tells its peers about other clusters of the same name, together with its own cluster's
+   * identity.
+   */
   get surroundings(): PeerGossip & { readonly lineage: Lineage } {
     return { ...buildPeerGossip(this.#writesAndRecord, this.#lastReview), lineage: this.#lineage };
   }
 
-  /** Whether Raft must stand still. */
+  /** Whether this member must neither vote nor serve, because of another cluster of the same name. */
   get isFenced(): boolean {
-    return this.#waitsUntil !== undefined || fencedBy(this.#record, this.#lineage.clusterId) !== undefined;
+    return this.#oldClusterReportDeadline !== undefined || fencedBy(this.#memberRecord, this.#lineage.clusterId) !== undefined;
   }
 
   get #writesAndRecord(): Pick<ReviewInput, "writes" | "record"> {
-    return { writes: this.dependencies.writes(), record: this.#record };
+    return { writes: this.dependencies.writes(), record: this.#memberRecord };
   }
 
   /**
-   * The current lineage. Its `outlived` field comes from the record, because it changes while the member
-   * runs.
+   * The cluster's current lineage (its identity, and the clusters that it replaces). The `outlived` field
+   * comes from the member record, because that field changes while the member runs.
    */
   get #lineage(): Lineage {
     const { lineage } = this.options;
-    const stored = this.#record.lineage;
+    const stored = this.#memberRecord.lineage;
     return stored?.clusterId === lineage.clusterId ? { ...lineage, outlived: stored.outlived } : lineage;
   }
 
   get mayBeClone(): boolean {
-    return mayBeClone(this.#record.addresses);
+    return mayBeClone(this.#memberRecord.addresses);
   }
 
   /**
-   * Makes sure that the other voters have not begun another cluster, and that no successor has started
-   * meanwhile, as after a power cut. This comes before the member's first message.
+   * Checks that the other voters have not bootstrapped another cluster, and that no recovery has replaced
+   * this cluster while this member was down, as after a power cut. The check runs before the member sends its
+   * first Raft message.
    *
-   * @throws {StartRefusedError} Or another error, if the process starts again.
+   * @throws {StartRefusedError} The member must not start.
+   * @throws {Error} The cluster was replaced, and the process is restarting.
    */
   async checkVoters(): Promise<void> {
     const { host, restart } = this.dependencies;
@@ -209,42 +230,42 @@ export class RivalClusterMonitor implements Disposable {
       this.#bootstrapPeers.queryAll(),
       host.flags().hasOwnBroker ? [] : collectNotices(this.dependencies),
     ]);
-    // A peer whose machine is off makes probing the brokers slow, so they are probed only if another cluster
-    // has connected.
-    const brokers = host.callers?.().length ? await host.probeBrokers?.(this.#peerUrls()) : undefined;
+    // Probing the brokers is slow if a peer's machine is off. So the brokers are probed only if another
+    // cluster has tried to connect.
+    const brokerProbes = host.callers?.().length ? await host.probeBrokers?.(this.#peerUrls()) : undefined;
     const {
       refusal,
-      restarts,
+      restarts: mustRestart,
       changes = [],
-    } = review(this.#reviewInput({ initialMembers, notices, ...brokers }));
+    } = review(this.#reviewInput({ initialMembers, notices, ...brokerProbes }));
     if (refusal !== undefined) throw new StartRefusedError(refusal.reason, host.flags(), host.dataDirOption);
-    if (restarts !== true) return;
-    await this.#store(changes);
+    if (mustRestart !== true) return;
+    await this.#storeRecordChanges(changes);
     restart();
     throw new Error("a failover or quorate recover has replaced this member's cluster");
   }
 
   /**
-   * Fences an unused successor for a moment if its predecessor still runs, and so may have kept serving. A
-   * single write of a client that knows the addresses of both would turn a recovery that cancels itself into
-   * a split brain.
+   * Briefly keeps a newly recovered cluster from serving if the old cluster still runs, and so may have kept
+   * serving. As long as the new cluster has no client writes, the recovery can cancel itself. A single write
+   * from a client that knows the addresses of both clusters would cause a split brain instead.
    */
   async awaitPredecessor(): Promise<void> {
     const { host, clock } = this.dependencies;
     if (!isUnusedSinceRecovery(this.#writesAndRecord)) return;
-    const brokers = await host.probeBrokers?.(this.#peerUrls());
+    const brokerProbes = await host.probeBrokers?.(this.#peerUrls());
     const notices = host.flags().hasOwnBroker ? [] : await collectNotices(this.dependencies);
-    if (seesPredecessor(this.#reviewInput({ notices, ...brokers })))
-      this.#waitsUntil = clock.now() + PREDECESSOR_REPORT_WAIT_MS;
+    if (seesPredecessor(this.#reviewInput({ notices, ...brokerProbes })))
+      this.#oldClusterReportDeadline = clock.now() + OLD_CLUSTER_REPORT_WAIT_MS;
   }
 
   /** Runs the periodic checks until the monitor is disposed. */
   async run(): Promise<void> {
-    for (let checks = 1; ; checks += 1) {
-      await pause(CHECK_MS, this.dependencies.clock);
+    for (let checkNumber = 1; ; checkNumber += 1) {
+      await pause(CHECK_INTERVAL_MS, this.dependencies.clock);
       if (this.#isDisposed) return;
-      // Files and sockets may fail for a moment, as when file descriptors run out.
-      await this.#check(checks).catch(() => undefined);
+      // Ignore a failed check. Files and sockets may fail for a moment, as when file descriptors run out.
+      await this.#check(checkNumber).catch(() => undefined);
     }
   }
 
@@ -260,7 +281,7 @@ export class RivalClusterMonitor implements Disposable {
     await this.dependencies.respondToSurvey?.();
     const { hasLeader } = this.#ownCopyStatus();
     if (hasLeader || this.isFenced) {
-      this.#nextLeaderlessLogAt = clock.now() + LEADERLESS_MS;
+      this.#nextLeaderlessLogAt = clock.now() + QUORUM_LOSS_AFTER_MS;
       this.quorumLoss = undefined;
     }
     const seesOtherCluster =
@@ -273,23 +294,23 @@ export class RivalClusterMonitor implements Disposable {
       host.isCalledByClone?.() !== true &&
       this.dependencies.mayBeReplaced?.() !== true;
     const isMissingRestoredMembers = this.dependencies.isMissingRestoredMembers?.() === true;
-    const isRoutine =
+    const isRoutineCheck =
       isSteady && checkNumber > (isMissingRestoredMembers ? STARTUP_CHECKS_AFTER_RESTORE : STARTUP_CHECKS);
-    if (isRoutine && checkNumber % CHECKS_PER_ROUTINE_PROBE !== 0) return;
+    if (isRoutineCheck && checkNumber % CHECKS_PER_ROUTINE_PROBE !== 0) return;
     const shouldQueryVoters = clock.now() >= this.#nextLeaderlessLogAt;
     const pendingNotices = collectNotices(this.dependencies);
     // Reading a broker's server info costs both members a TLS handshake. So a routine probe first finds out
-    // who answers over the open connections.
-    const connected = isRoutine
+    // which members answer over the open connections, and skips their brokers.
+    const connectedPeerUrls = isRoutineCheck
       ? advertisedPeerUrls(this.#reviewInput({ notices: await pendingNotices }))
       : [];
-    const [notices, brokers, initialMembers] = await Promise.all([
+    const [notices, brokerProbes, initialMembers] = await Promise.all([
       pendingNotices,
-      host.probeBrokers?.(this.#peerUrls(), connected),
+      host.probeBrokers?.(this.#peerUrls(), connectedPeerUrls),
       shouldQueryVoters ? this.#bootstrapPeers.queryAll() : undefined,
     ]);
     if (this.#isDisposed) return;
-    const input = this.#reviewInput({ notices, ...brokers, ...(initialMembers && { initialMembers }) });
+    const input = this.#reviewInput({ notices, ...brokerProbes, ...(initialMembers && { initialMembers }) });
     await this.#reviewAndAct(input);
     if (shouldQueryVoters && !this.#isDisposed) this.#logLeaderless(input);
   }
@@ -299,33 +320,33 @@ export class RivalClusterMonitor implements Disposable {
     const result = review(input);
     const {
       changes = [],
-      restarts,
+      restarts: mustRestart,
       refusal,
       otherCluster,
-      seesOtherBrokers: meetsOtherBrokers,
-      urlsToDial: calls = [],
-      outgoingReport: tells,
+      seesOtherBrokers,
+      urlsToDial = [],
+      outgoingReport,
     } = result;
     const now = clock.now();
     this.#otherBrokersSeenSince =
-      meetsOtherBrokers === true ? (this.#otherBrokersSeenSince ?? now) : undefined;
-    await this.#store(changes);
-    if (restarts === true || refusal !== undefined) {
+      seesOtherBrokers === true ? (this.#otherBrokersSeenSince ?? now) : undefined;
+    await this.#storeRecordChanges(changes);
+    if (mustRestart === true || refusal !== undefined) {
       this[Symbol.dispose]();
       return refusal
         ? refused(describeRefusal(refusal.reason, input.flags, host.dataDirOption).text)
         : restart();
     }
-    const before = this.otherCluster;
+    const previousOtherCluster = this.otherCluster;
     this.#lastReview = result;
-    for (const url of tells?.urls ?? []) host.sendSideReport?.(url, tells!.report);
-    const waits =
-      now < (this.#waitsUntil ?? 0) && otherCluster?.split === undefined && seesPredecessor(input);
-    if (!waits) this.#waitsUntil = undefined;
+    for (const url of outgoingReport?.urls ?? []) host.sendSideReport?.(url, outgoingReport!.report);
+    const awaitsOldClusterReport =
+      now < (this.#oldClusterReportDeadline ?? 0) && otherCluster?.split === undefined && seesPredecessor(input);
+    if (!awaitsOldClusterReport) this.#oldClusterReportDeadline = undefined;
     if (!this.isFenced) this.dependencies.release();
-    if (calls.length > 0) host.connectToPeers?.(calls);
+    if (urlsToDial.length > 0) host.connectToPeers?.(urlsToDial);
     if (otherCluster?.twin === "original") host.announceClone?.(otherCluster.url);
-    if (otherCluster === undefined || otherCluster.split !== before?.split)
+    if (otherCluster === undefined || otherCluster.split !== previousOtherCluster?.split)
       this.#nextOtherClusterLogAt = -Infinity;
     if (otherCluster === undefined || now < this.#nextOtherClusterLogAt) return;
     this.#nextOtherClusterLogAt = now + LOG_REPEAT_MS;
@@ -335,22 +356,26 @@ export class RivalClusterMonitor implements Disposable {
     });
   }
 
-  /** The record is read again, because other parts of the member write it too. */
-  async #store(changes: readonly RecordChange[]): Promise<void> {
+  /**
+   * Applies the changes to the member record on disk. The record is read again first, because other parts of
+   * the member write it too.
+   */
+  async #storeRecordChanges(changes: readonly RecordChange[]): Promise<void> {
     const { host } = this.dependencies;
     if (changes.length === 0) return;
     const record = changes.reduce(applyChange, host.record());
     await host.write(record);
-    this.#record = record;
+    this.#memberRecord = record;
   }
 
   #logLeaderless(input: ReviewInput): void {
     const { logger, status, clock, host, standbySite } = this.dependencies;
     this.#nextLeaderlessLogAt = clock.now() + LOG_REPEAT_MS;
-    const { empty, unresponsive: silent, copies } = observeVoters(input);
-    // The advice for a quorum loss is wrong here: empty members do bring the first majority.
+    const { empty: emptyVoters, unresponsive: unresponsiveVoters, copies } = observeVoters(input);
+    // The usual advice for a quorum loss is wrong right after a restore, when starting members with empty
+    // disks does create the first majority.
     if (isFreshRestore(input)) {
-      const remedy = remedyText({ kind: "start-after-restore", members: silent });
+      const remedy = remedyText({ kind: "start-after-restore", members: unresponsiveVoters });
       if (this.otherCluster === undefined)
         logger.warn("this member was restored, and waits for a majority", { remedy });
       return;
@@ -360,36 +385,37 @@ export class RivalClusterMonitor implements Disposable {
       kind: "restore-majority",
       at: location,
       standbySite: standbySite(),
-      // A member that waits for the source of a recovery still lists the voters of the replaced cluster.
-      silent: input.writes.isUnused ? undefined : silent,
+      // A member that still waits for the data of a recovered cluster lists the voters of the replaced
+      // cluster, so don't name them.
+      silent: input.writes.isUnused ? undefined : unresponsiveVoters,
     };
-    const unstarted = unstartedVoterProblem(
+    const unstartedProblem = unstartedVoterProblem(
       status()
         .members.filter(hasVote)
         .map(({ id, name }) => ({
           id: hexId(id),
           isUnstarted: name === "",
-          isResponding: !silent.includes(name || hexId(id)),
+          isResponding: !unresponsiveVoters.includes(name || hexId(id)),
         })),
     );
     logger.warn(
-      unstarted?.text ?? "this member sees no leader: a majority of the voters must run with their data",
+      unstartedProblem?.text ?? "this member sees no leader: a majority of the voters must run with their data",
       {
         data: copiesText([{ name: input.flags.name, copy: input.ownStatus }, ...copies]),
-        ...(empty.length > 0 && { emptyDisks: empty.join(", ") }),
-        ...(silent.length > 0 && { noAnswer: silent.join(", ") }),
-        remedy: unstarted?.remedy ?? remedyText(this.quorumLoss),
+        ...(emptyVoters.length > 0 && { emptyDisks: emptyVoters.join(", ") }),
+        ...(unresponsiveVoters.length > 0 && { noAnswer: unresponsiveVoters.join(", ") }),
+        remedy: unstartedProblem?.remedy ?? remedyText(this.quorumLoss),
       },
     );
   }
 
-  #reviewInput(observed: ReviewInput["responses"]): ReviewInput {
+  #reviewInput(responses: ReviewInput["responses"]): ReviewInput {
     const { host, status, clock } = this.dependencies;
     return {
       ...this.options,
-      responses: observed,
+      responses,
       flags: host.flags(),
-      record: this.#record,
+      record: this.#memberRecord,
       ownStatus: this.#ownCopyStatus(),
       lineage: this.#lineage,
       writes: this.dependencies.writes(),
@@ -401,7 +427,7 @@ export class RivalClusterMonitor implements Disposable {
   }
 
   #peerUrls(): string[] {
-    return watchedUrls({ record: this.#record, members: this.dependencies.status().members });
+    return watchedUrls({ record: this.#memberRecord, members: this.dependencies.status().members });
   }
 
   #ownCopyStatus(): CopyStatus {

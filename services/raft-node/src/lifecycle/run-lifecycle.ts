@@ -26,7 +26,8 @@ import {
 import type { Logger } from "@quorate/telemetry";
 
 /**
- * The disk and the network of a starting member. `NodeHost` is the real one, and the simulation has another.
+ * The disk and network operations of a starting member. `NodeHost` is the real implementation, and the
+ * simulation has another.
  */
 export interface LifecycleHost {
   flags(): Flags;
@@ -34,18 +35,24 @@ export interface LifecycleHost {
   readDirectory(): DiskState;
   /** Returns new random values, such as ids. `decide` is pure and can't generate them itself. */
   generateRandomValues(): RandomIds;
-  /** Performs a query of `decide`. Returns an object with the response under the query's name. */
+  /**
+   * Performs a query that `decide` has asked for. Returns an object with the response under the query's name.
+   */
   query(question: HostQuery): Promise<Partial<QueryResponses>>;
+  /** Completes pending work on the data directory, such as a recovery or a quarantine. */
   finish(work: UnfinishedWork): Promise<void>;
   connect(network: BrokerNetwork): Promise<void>;
-  /** The record is on disk when this resolves. */
+  /** Writes the member record. The record is on disk when the promise resolves. */
   write(record: MemberRecord): Promise<void>;
   /** @returns The new path of the data. */
   quarantine(part: QuarantinedPart): Promise<string | undefined>;
   takeOver(step: Extract<Step, { kind: "take-over" }>): Promise<TakeoverOutcome>;
   /** Waits before the next step. It may return early if another initial member appears. */
   pause(wait: Wait): Promise<void>;
-  /** The brokers of the last `connect`. `undefined` before, and after a step that had to stop the broker. */
+  /**
+   * The brokers of the last `connect` call. `undefined` before the first call, and after a step that had to
+   * stop the broker.
+   */
   readonly network: BrokerNetwork | undefined;
 }
 
@@ -66,16 +73,16 @@ export class StartRefusedError extends Error {
   }
 }
 
-/** How long a start waits before it logs a usual wait, or any advice. */
+/** For this long, a starting member logs neither the waits that are normal during startup nor any advice. */
 const QUIET_PERIOD_MS = 10_000;
 const LOG_REPEAT_MS = 30_000;
-/** The pause between two log lines with different texts. */
+/** The minimum time between two log lines with different texts. */
 const LOG_INTERVAL_MS_MIN = 1000;
 
 /**
  * Carries out the steps that `decide` returns, until the member may run. The disk is read again before each
- * step, so a start continues wherever a killed start has ended. It also notices a volume that is mounted
- * late, or a recovery intent of `quorate recover`.
+ * step, so a start that was killed resumes where it stopped. Rereading also detects a volume that is mounted
+ * late, or a recovery that `quorate recover` has requested.
  *
  * @throws {StartRefusedError}
  */
@@ -90,11 +97,12 @@ export async function runLifecycle(
   let takeover: StartInput["takeover"];
   let randomValues = host.generateRandomValues();
   let lastLogged = { line: "", at: -Infinity };
-  const logWait = ({ text, remedy, isExpected: isUsual }: WaitDescription, elapsedMs: number): void => {
-    const isLong = elapsedMs >= QUIET_PERIOD_MS;
-    if (isUsual === true && !isLong) return;
-    // Advice such as `quorate recover` is wrong while the others only elect a leader.
-    const advice = remedy && isLong ? { remedy: remedyText(remedy) } : undefined;
+  const logWait = ({ text, remedy, isExpected }: WaitDescription, elapsedMs: number): void => {
+    const isPastQuietPeriod = elapsedMs >= QUIET_PERIOD_MS;
+    if (isExpected === true && !isPastQuietPeriod) return;
+    // Hold back advice at first. Advice such as `quorate recover` is wrong while the other members are merely
+    // electing a leader.
+    const advice = remedy && isPastQuietPeriod ? { remedy: remedyText(remedy) } : undefined;
     const line = `${text} ${advice?.remedy}`;
     if (elapsedMs - lastLogged.at < (line === lastLogged.line ? LOG_REPEAT_MS : LOG_INTERVAL_MS_MIN)) return;
     lastLogged = { line, at: elapsedMs };
@@ -128,8 +136,8 @@ export async function runLifecycle(
       case "connect":
         await host.connect(step.network);
         connectedAt = clock.now();
-        // Keep the brokers' server info: it doesn't depend on this connection, and a peer whose machine is
-        // off makes it slow to get.
+        // Keep the brokers' server info. It doesn't depend on this connection, and fetching it is slow if a
+        // peer's machine is off.
         responses = responses.serverInfos === undefined ? {} : { serverInfos: responses.serverInfos };
         break;
       case "finish":
@@ -147,7 +155,8 @@ export async function runLifecycle(
       case "wait":
         if (step.reason !== undefined) logWait(describeWait(step.reason), elapsedMs);
         await host.pause(step);
-        // Keep the measurement of the data: it takes a copy of them, and they don't change meanwhile.
+        // Keep the summary of this member's own data. Computing it needs a copy of the data, and the data
+        // don't change during a wait.
         responses = responses.ownData === undefined ? {} : { ownData: responses.ownData };
         break;
       case "refuse":

@@ -16,13 +16,16 @@ import * as z from "zod";
 const REQUEST_FILE = "survey.ask";
 const RESPONSE_FILE = "survey.json";
 const POLL_MS = 100;
-const SURVEY = z.object({
+const SURVEY_SCHEMA = z.object({
   statuses: z.array(z.base64()),
   writtenAt: z.number().optional(),
 });
 
 export interface RunningSurvey {
-  /** The status of the queried member first, and then those of all members that answer it. */
+  /**
+   * The status of the queried member, followed by the statuses of all members that have answered the queried
+   * member.
+   */
   readonly statuses: readonly NodeStatus[];
   /** When the member's newest revision was written. */
   readonly writtenAt?: number | undefined;
@@ -38,28 +41,29 @@ export function existsAsync(path: string): Promise<boolean> {
 
 export async function respondToSurvey(nodeDir: string, survey: () => Promise<RunningSurvey>): Promise<void> {
   if (!(await existsAsync(join(nodeDir, REQUEST_FILE)))) return;
-  const { statuses, ...rest } = await survey();
-  const encoded = statuses.map((status) => Buffer.from(encodeNodeStatus(status)).toString("base64"));
-  await replaceFileAsync(join(nodeDir, RESPONSE_FILE), JSON.stringify({ ...rest, statuses: encoded }));
+  const { statuses, ...otherFields } = await survey();
+  const encodedStatuses = statuses.map((status) => Buffer.from(encodeNodeStatus(status)).toString("base64"));
+  await replaceFileAsync(join(nodeDir, RESPONSE_FILE), JSON.stringify({ ...otherFields, statuses: encodedStatuses }));
   await rm(join(nodeDir, REQUEST_FILE), { force: true });
 }
 
 /**
- * Asks the raft-node that runs in `nodeDir` for a survey.
+ * Asks the raft-node that runs in `nodeDir` for its own status and the statuses of the other members.
  *
- * @returns `undefined` if it doesn't respond in time.
+ * @returns `undefined` if the raft-node doesn't respond in time.
  */
 export async function requestSurvey(nodeDir: string, withinMs: number): Promise<RunningSurvey | undefined> {
   const requestPath = join(nodeDir, REQUEST_FILE);
   const responsePath = join(nodeDir, RESPONSE_FILE);
   for (const path of [requestPath, responsePath]) await rm(path, { force: true });
-  // Root may run this in a directory of another user, and must not follow a symbolic link.
+  // "wx" refuses to follow a symbolic link. That matters because root may run this in another user's
+  // directory.
   await writeFile(requestPath, "", { flag: "wx" });
   try {
-    for (let ms = 0; ms < withinMs && (await existsAsync(requestPath)); ms += POLL_MS) await pause(POLL_MS);
+    for (let waitedMs = 0; waitedMs < withinMs && (await existsAsync(requestPath)); waitedMs += POLL_MS) await pause(POLL_MS);
     if (!(await existsAsync(responsePath))) return undefined;
-    const { statuses, ...rest } = SURVEY.parse(JSON.parse(await readFile(responsePath, "utf8")));
-    return { ...rest, statuses: statuses.map((text) => decodeNodeStatus(Buffer.from(text, "base64"))) };
+    const { statuses, ...otherFields } = SURVEY_SCHEMA.parse(JSON.parse(await readFile(responsePath, "utf8")));
+    return { ...otherFields, statuses: statuses.map((text) => decodeNodeStatus(Buffer.from(text, "base64"))) };
   } finally {
     for (const path of [requestPath, responsePath]) await rm(path, { force: true });
   }

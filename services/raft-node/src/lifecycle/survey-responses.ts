@@ -19,9 +19,10 @@ export type StoppedMemberSurvey = SurveyResponse & {
 };
 
 /**
- * Converts the status of a running member into its survey response.
+ * Converts the status of a running member into the description that `quorate recover` needs.
  *
- * @param record The record of the queried directory. Its broker reaches only members of its own cluster.
+ * @param record The member record in the queried directory. It applies to every responding member, because
+ *   the queried member's broker reaches only members of its own cluster.
  */
 export function surveyFromStatus(
   status: NodeStatus,
@@ -31,12 +32,12 @@ export function surveyFromStatus(
   const { memberId, clusterId, revision, lastTerm: term = status.term, lastIndex: index } = status;
   const members = status.members.map(withDisplayName);
   const name = members.find(({ id }) => id === memberId)?.name ?? hexId(memberId);
-  const where =
+  const locationText =
     directory === undefined ? "running on another machine or directory" : `running in ${directory}`;
   const copy = {
     name,
     memberId,
-    where,
+    where: locationText,
     lineage: lineageOf(record, clusterId),
     revision,
     unappliedEntries: index - status.appliedIndex,
@@ -45,7 +46,8 @@ export function surveyFromStatus(
     committed: { index: status.commitIndex, revision },
     ...(directory !== undefined && { directory }),
   };
-  // A member whose log has lost its end can't help to elect a leader.
+  // A member whose log has lost its last entries can't help to elect a leader, so it doesn't count as
+  // running.
   return {
     copy,
     members,
@@ -56,7 +58,7 @@ export function surveyFromStatus(
   };
 }
 
-/** Converts the data of a stopped member into its survey response. */
+/** Converts the data of a stopped member into the description that `quorate recover` needs. */
 export function surveyFromCopy(
   copy: CopyContents,
   record: MemberRecord,

@@ -5,31 +5,32 @@ import type { InitialAnchor } from "../messages/log-writer-messages";
 
 export interface AnchorWriterOptions {
   /**
-   * How far the anchor may lag behind the log, in milliseconds and in entries. It is written when either
-   * limit is reached.
+   * How far the anchor file (the separate record of the log's end) may lag behind the log, in milliseconds
+   * and in entries. The file is written when either limit is reached.
    */
   readonly lagMsMax: number;
   readonly lagEntriesMax: number;
   /**
-   * The anchor never lags: it is written before anything is acknowledged. Costs one more sync per turn of the
-   * log writer.
+   * If true, the anchor file never lags behind the log: it is written before any write is acknowledged. That
+   * costs one more fsync per group commit.
    */
   readonly strict: boolean;
 }
 
 /**
- * Keeps the anchor of a log up to date. It is written only after the sync that it describes. A new term or
- * vote is in it before any other member is told. In repair mode it keeps naming the lost entries, so that
- * this mode survives a restart.
+ * Keeps the anchor file up to date. That small file records the term, the vote and the end of the Raft log,
+ * so that a restart can detect lost entries. The file is written only after the log sync that it describes. A
+ * new term or vote reaches the file before any other member learns of it. While the log is being repaired,
+ * the file keeps naming the last lost entry, so that the repair continues after a restart.
  */
 export class AnchorWriter {
-  #initial: InitialAnchor | undefined;
+  #initialAnchor: InitialAnchor | undefined;
   #term = 0 as Term;
   #vote: MemberId | undefined;
   #repairTarget: InitialAnchor["repairTarget"];
-  /** Entries and truncations since the last write of the anchor. */
-  #lag = 0;
-  #timer: Timer | undefined;
+  /** The number of appended entries and truncations since the anchor file was last written. */
+  #changesSinceWrite = 0;
+  #writeTimer: Timer | undefined;
 
   constructor(
     private readonly options: AnchorWriterOptions,
@@ -40,82 +41,88 @@ export class AnchorWriter {
     },
   ) {}
 
-  /** Must be called once, before the first write and the first response. */
-  begin(beginning: InitialAnchor): void {
+  /**
+   * Writes the anchor file for this start. Must be called once, before the first log write and the first
+   * response.
+   */
+  begin(initialAnchor: InitialAnchor): void {
     const { storage } = this.dependencies;
-    this.#initial = beginning;
-    this.#term = beginning.term;
-    this.#vote = beginning.vote;
-    this.#repairTarget = beginning.repairTarget;
+    this.#initialAnchor = initialAnchor;
+    this.#term = initialAnchor.term;
+    this.#vote = initialAnchor.vote;
+    this.#repairTarget = initialAnchor.repairTarget;
     this.#write();
-    // A log that has lost a start has too low an incarnation from then on. Then both slots get the right
-    // number, so that the loss of one slot repeats no incarnation.
-    if (beginning.incarnation > storage.start.incarnation) this.#write();
+    // A log that has lost the record of a start has too low an incarnation number from then on. In that case
+    // write both slots of the anchor file, so that losing one slot doesn't make an incarnation number repeat.
+    if (initialAnchor.incarnation > storage.start.incarnation) this.#write();
     if (!storage.start.anchored) storage.markAnchored();
   }
 
   /**
-   * Records that the log has lost entries up to `at`. The anchor keeps naming that entry until it is back.
+   * Records that the log has lost entries up to `lastLostEntry`. The anchor file keeps naming that entry
+   * until the log has regained it.
    */
-  recordLoss(at: EntryId): void {
-    this.#repairTarget = { at, chain: undefined };
+  recordLoss(lastLostEntry: EntryId): void {
+    this.#repairTarget = { at: lastLostEntry, chain: undefined };
     this.#write();
   }
 
   /**
-   * Called when `writes` are durable, but not acknowledged yet. Writes the anchor if it must not lag behind
-   * them.
+   * Called when `writes` are durable in the log, but not acknowledged yet. Writes the anchor file at once if
+   * these writes require it, as a new term or vote does.
    *
    * @throws {StorageWriteError}
    */
   synced(writes: readonly LogWrite[]): void {
-    invariant(this.#initial !== undefined, "a start begins before it writes");
-    let isDue = this.options.strict;
+    invariant(this.#initialAnchor !== undefined, "a start begins before it writes");
+    let mustWriteNow = this.options.strict;
     for (const { hardState, restart, truncateFrom, entries } of writes) {
-      this.#lag += entries.length + (truncateFrom === undefined ? 0 : 1);
-      // The new log may end before the old one. An old anchor would make that look like a loss.
-      if (restart !== undefined) isDue = true;
+      this.#changesSinceWrite += entries.length + (truncateFrom === undefined ? 0 : 1);
+      // A log that restarts from a snapshot may end before the old log did. An outdated anchor file would
+      // make that look like lost entries.
+      if (restart !== undefined) mustWriteNow = true;
       if (hardState === undefined) continue;
       if (hardState.term === this.#term && hardState.vote === this.#vote) continue;
       this.#term = hardState.term;
       this.#vote = hardState.vote;
-      isDue = true;
+      mustWriteNow = true;
     }
-    if (isDue) this.#write();
+    if (mustWriteNow) this.#write();
   }
 
   /**
-   * Called after the writes were acknowledged. Writes the anchor if it lags too far, and else schedules that.
+   * Called after the log writes were acknowledged. Writes the anchor file if it lags too far behind the log,
+   * and otherwise schedules a write.
    */
   acknowledged(): void {
-    if (this.#lag === 0) return;
-    if (this.#lag >= this.options.lagEntriesMax) return this.#write();
-    this.#timer ??= this.dependencies.clock.setTimer(this.options.lagMsMax, () => this.#write());
+    if (this.#changesSinceWrite === 0) return;
+    if (this.#changesSinceWrite >= this.options.lagEntriesMax) return this.#write();
+    this.#writeTimer ??= this.dependencies.clock.setTimer(this.options.lagMsMax, () => this.#write());
   }
 
   /**
-   * Writes the anchor a last time, so that it does not lag after an orderly stop. Also called if this start
-   * was refused.
+   * Writes the anchor file a last time, so that it matches the log after an orderly stop, and closes the
+   * file. Also called if the member's start was refused.
    */
   [Symbol.dispose](): void {
-    if (this.#lag > 0) this.#write();
+    if (this.#changesSinceWrite > 0) this.#write();
     this.dependencies.anchor[Symbol.dispose]();
   }
 
   #write(): void {
     const { anchor, storage } = this.dependencies;
-    this.#timer?.cancel();
-    this.#timer = undefined;
-    this.#lag = 0;
+    this.#writeTimer?.cancel();
+    this.#writeTimer = undefined;
+    this.#changesSinceWrite = 0;
     const { clusterId, memberId } = storage.start.identity;
-    const { incarnation } = this.#initial!;
-    const { at, chain } = this.#position(storage.last);
+    const { incarnation } = this.#initialAnchor!;
+    const { at, chain } = this.#positionToRecord(storage.last);
     anchor.write({ clusterId, memberId, incarnation, term: this.#term, vote: this.#vote, last: at, chain });
   }
 
-  #position(last: LogPosition): NonNullable<InitialAnchor["repairTarget"]> {
-    if (this.#repairTarget !== undefined && isAtLeastAsUpToDate(last.at, this.#repairTarget.at))
+  #positionToRecord(logEnd: LogPosition): NonNullable<InitialAnchor["repairTarget"]> {
+    if (this.#repairTarget !== undefined && isAtLeastAsUpToDate(logEnd.at, this.#repairTarget.at))
       this.#repairTarget = undefined;
-    return this.#repairTarget ?? last;
+    return this.#repairTarget ?? logEnd;
   }
 }

@@ -1,16 +1,22 @@
 import type { Anchor, AnchorRecord, LogPosition, LogStart, LogStorage } from "@quorate/storage";
 
-/** The anchor found beside a log. */
+/**
+ * The contents of the anchor file (the separate record of the log's end), and the matching entry of the Raft
+ * log.
+ */
 export interface AnchorLookup {
   readonly record: AnchorRecord | undefined;
-  /** How many of its two slots are corrupt. */
+  /** How many of the anchor file's two slots are corrupt. */
   readonly corruptSlots: number;
-  /** The entry in the log at the anchor's index. `undefined`: it is missing, or compacted. */
+  /**
+   * The log's entry at the index that the anchor file names. `undefined` if that entry is missing or
+   * compacted.
+   */
   readonly inLog: LogPosition | undefined;
 }
 
 /**
- * Looks up the anchor's entry in the log.
+ * Looks up the log entry that the anchor file names as the end of the log.
  *
  * @throws {StorageCorruptionError} that entry is corrupt.
  */
@@ -22,13 +28,13 @@ export function lookUpAnchor(anchor: Anchor, log: Pick<LogStorage, "start" | "re
   if (index === compacted.index)
     return { record, corruptSlots, inLog: { at: compacted, chain: compactedChain } };
   const entry = index <= lastLogPosition(log.start).at.index ? log.read(index, index, 1)[0] : undefined;
-  const inLog = entry && { at: { term: entry.term, index: entry.index }, chain: entry.chain };
-  return { record, corruptSlots, inLog };
+  const positionInLog = entry && { at: { term: entry.term, index: entry.index }, chain: entry.chain };
+  return { record, corruptSlots, inLog: positionInLog };
 }
 
 /** Returns the last entry of the log. */
 export function lastLogPosition(start: LogStart): LogPosition {
-  const last = start.tail.at(-1);
-  if (last === undefined) return { at: start.compacted, chain: start.compactedChain };
-  return { at: { term: last.term, index: last.index }, chain: last.chain };
+  const lastEntry = start.tail.at(-1);
+  if (lastEntry === undefined) return { at: start.compacted, chain: start.compactedChain };
+  return { at: { term: lastEntry.term, index: lastEntry.index }, chain: lastEntry.chain };
 }

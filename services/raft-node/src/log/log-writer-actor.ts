@@ -12,27 +12,27 @@ import type {
 } from "../messages/log-writer-messages";
 
 export interface LogWriterOptions {
-  /** The most entries that one step of log compaction removes. */
+  /** The maximum number of entries that one step of log compaction removes. */
   readonly compactionEntriesMax: number;
   /** The pause between two steps of log compaction. Writes go on meanwhile. */
   readonly compactionPauseMs: number;
   /**
-   * The scrub reads every entry once within this many milliseconds, to detect corruption. `undefined` turns
-   * it off.
+   * The scrub (a background scan for corruption) reads every log entry once within this many milliseconds.
+   * `undefined` turns the scrub off.
    */
   readonly scrubIntervalMs?: number | undefined;
 }
 
 /**
- * Writes the log. All messages that arrive during a sync share the next one (group commit). It writes in the
- * order of arrival. It reports a write only after the sync, and after the anchor if that must change first. A
- * failed write is not caught here. It ends the thread, and so the process, because the contents of the disk
- * are unknown until the store is opened again.
+ * Writes the Raft log, in the order in which the writes arrive. All writes that arrive during an fsync share
+ * the next fsync (group commit). A write is reported only after its fsync, and after the anchor file was
+ * updated if that is required. A failed write is not caught here. The error ends the thread, and so the
+ * process, because the contents of the disk are unknown until the store is opened again.
  */
 export class LogWriterActor implements Actor<LogWriterMessage> {
-  #writes: LogWrite[] = [];
-  #lastId = 0;
-  #compaction: Extract<LogWriterMessage, { kind: "compact" }> | undefined;
+  #pendingWrites: LogWrite[] = [];
+  #lastWriteId = 0;
+  #pendingCompaction: Extract<LogWriterMessage, { kind: "compact" }> | undefined;
   #isCompactionScheduled = false;
 
   constructor(
@@ -62,14 +62,14 @@ export class LogWriterActor implements Actor<LogWriterMessage> {
       case "promise":
         return this.dependencies.anchor.recordLoss(message.at);
       case "write":
-        this.#writes.push(message.write);
-        this.#lastId = message.id;
+        this.#pendingWrites.push(message.write);
+        this.#lastWriteId = message.id;
         return;
       case "read":
         this.#flush(); // the entries to read may be among the writes that are not on disk yet
         return this.#read(message.from, message.to, message.bytesMax);
       case "compact":
-        this.#compaction = message;
+        this.#pendingCompaction = message;
         return this.#scheduleCompaction();
       default:
         return assertNever(message);
@@ -80,26 +80,26 @@ export class LogWriterActor implements Actor<LogWriterMessage> {
     this.#flush();
   }
 
-  #begin({ hardState, ...beginning }: LogWriterBegin): void {
+  #begin({ hardState, ...anchorFields }: LogWriterBegin): void {
     const { storage, anchor, reports } = this.dependencies;
     const { term, vote } = hardState;
-    const { hardState: stored } = storage.start;
-    if (term !== stored.term || vote !== stored.vote)
+    const { hardState: storedHardState } = storage.start;
+    if (term !== storedHardState.term || vote !== storedHardState.vote)
       storage.append([{ truncateFrom: undefined, entries: [], hardState }]);
-    anchor.begin({ ...beginning, term, vote });
+    anchor.begin({ ...anchorFields, term, vote });
     reports.tell({ kind: "begun" });
   }
 
   #flush(): void {
-    if (this.#writes.length === 0) return;
-    const writes = this.#writes;
-    this.#writes = [];
+    if (this.#pendingWrites.length === 0) return;
+    const writes = this.#pendingWrites;
+    this.#pendingWrites = [];
     const { storage, anchor, reports, clock, meters } = this.dependencies;
     const startedAt = clock.now();
     storage.append(writes);
     meters?.synced(totalEntryBytes(writes), clock.now() - startedAt);
     anchor.synced(writes);
-    reports.tell({ kind: "persisted", id: this.#lastId });
+    reports.tell({ kind: "persisted", id: this.#lastWriteId });
     anchor.acknowledged();
   }
 
@@ -118,13 +118,13 @@ export class LogWriterActor implements Actor<LogWriterMessage> {
   }
 
   #compact(): void {
-    if (this.#compaction === undefined) return;
-    const { upTo, configuration } = this.#compaction;
+    if (this.#pendingCompaction === undefined) return;
+    const { upTo, configuration } = this.#pendingCompaction;
     const { storage, reports } = this.dependencies;
     const compacted = storage.compact(upTo, configuration, this.options.compactionEntriesMax);
     reports.tell({ kind: "compacted", ...compacted });
     if (compacted.at.index < upTo) this.#scheduleCompaction();
-    else this.#compaction = undefined;
+    else this.#pendingCompaction = undefined;
   }
 }
 

@@ -9,13 +9,16 @@ type PublishChange = Extract<MembershipChange, { kind: "publish" }>;
 const RESPONSE_TIMEOUT_MS = 2000;
 
 /**
- * Gets the attributes of this member into the log after a start: its name, its client URLs and the cluster
- * version that it can apply. Until then other members list it as not started. It repeats its request to the
- * leader until the applied state holds the attributes.
+ * Publishes this member's attributes through the Raft log after a start: its name, its client URLs and the
+ * highest cluster version that it can apply. Until then, other members list this member as not started. The
+ * request to the leader is repeated until the applied state holds the attributes.
  */
 export class AttributePublisher {
-  #isDue = false;
-  /** The leaders whose responses are awaited. A dead one must not delay the request to its successor. */
+  #needsPublishing = false;
+  /**
+   * The leaders whose responses are outstanding. They are tracked separately, so that a dead leader doesn't
+   * delay the request to the next leader.
+   */
   readonly #awaitedLeaders = new Set<MemberId>();
 
   constructor(
@@ -34,16 +37,17 @@ export class AttributePublisher {
   applied(membership: Membership): void {
     const { self } = this.options;
     const isMember = membership.members.some(({ id }) => id === self.id);
-    this.#isDue = isMember && !isPublished(this.#publication, membership);
-    // The leader accepts one change at a time. It may accept this one now that another was applied.
+    this.#needsPublishing = isMember && !isPublished(this.#publishChange, membership);
+    // The leader accepts one membership change at a time. Another change was just applied, so try the request
+    // again now.
     this.tick();
   }
 
   tick(): void {
     const { transport, subjects } = this.dependencies;
-    const leader = this.#isDue ? this.dependencies.leader() : undefined;
+    const leader = this.#needsPublishing ? this.dependencies.leader() : undefined;
     if (leader === undefined || this.#awaitedLeaders.has(leader)) return;
-    const change = this.#publication;
+    const change = this.#publishChange;
     const payload = encodeMembershipChangeRequest({
       operation: { kind: "change", request: { changeId: 0n, change } },
       skipHealthCheck: false,
@@ -59,7 +63,7 @@ export class AttributePublisher {
     );
   }
 
-  get #publication(): PublishChange {
+  get #publishChange(): PublishChange {
     const { self, clusterVersionMax, placement } = this.options;
     const { id, name, clientUrls } = self;
     return {

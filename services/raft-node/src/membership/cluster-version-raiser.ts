@@ -10,14 +10,15 @@ interface LeaderStatus extends Pick<RaftStatus, "role" | "established"> {
 }
 
 /**
- * Raises the cluster version above 12, on the leader, once every voter and learner can apply a higher one.
- * `MembershipChanges` makes the raise to 12, which waits for nobody.
+ * On the leader, raises the cluster version beyond the minimum version 12, once every voter and learner can
+ * apply a higher version. `MembershipChanges` raises an older cluster to version 12, without waiting for any
+ * member.
  *
- * Only the versions of running members that answer count. A published version may be out of date, because the
- * member may have restarted with a build that applies fewer versions.
+ * Only the versions that responsive members report count. The version that a member has published in the log
+ * may be out of date, because the member may have restarted with an older build.
  *
- * A member that was added but has never started doesn't count. It might as well have been added after the
- * raise.
+ * A member that was added but has never started doesn't count. Such a member might as well have been added
+ * after the raise.
  */
 export class ClusterVersionRaiser {
   #membership: Membership;
@@ -31,8 +32,8 @@ export class ClusterVersionRaiser {
       readonly raft: ActorRef<RaftMessage>;
       readonly status: () => LeaderStatus;
       /**
-       * Returns the version that the newest start of a member can apply. `undefined` if no message of it has
-       * come yet.
+       * Returns the highest cluster version that the newest incarnation of a member can apply. `undefined` if
+       * no message from that member has arrived yet.
        */
       readonly reportedVersion: (member: MemberId) => number | undefined;
       /** The membership in the applied state at the start. */
@@ -47,8 +48,8 @@ export class ClusterVersionRaiser {
   }
 
   /**
-   * Proposes the raise if it is due. Raft refuses the proposal during another change, and the next tick then
-   * repeats it.
+   * Proposes a higher cluster version if all members can apply it. Raft refuses the proposal during another
+   * membership change, and the next tick then repeats the proposal.
    */
   tick(): void {
     const { raft, status } = this.dependencies;
@@ -58,12 +59,12 @@ export class ClusterVersionRaiser {
     const { role, established, peers } = status();
     if (role !== "leader" || !established) return;
     const activeMembers = new Set(peers.filter(({ active }) => active).map(({ member }) => member));
-    const versions = membersOf(configuration).map((member) => this.#versionOf(member, activeMembers));
+    const versions = membersOf(configuration).map((member) => this.#maxVersionOf(member, activeMembers));
     const version = minOf([ownVersionMax, ...versions]);
     if (version > clusterVersion) raft.tell({ kind: "raise-cluster-version", version });
   }
 
-  #versionOf(member: MemberId, activeMembers: ReadonlySet<MemberId>): number {
+  #maxVersionOf(member: MemberId, activeMembers: ReadonlySet<MemberId>): number {
     const { memberId, clusterVersionMax } = this.options;
     if (member === memberId) return clusterVersionMax;
     if (activeMembers.has(member)) return this.dependencies.reportedVersion(member) ?? 0;

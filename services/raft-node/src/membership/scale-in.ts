@@ -11,10 +11,14 @@ export interface ScaleInDependencies {
   /** Returns the file names in the directory of `--member-files`. */
   readonly files: () => Promise<readonly string[]>;
   /**
-   * Asks Kubernetes how many pods the StatefulSet shall have. `undefined`: the member has no account there.
+   * Asks Kubernetes for the StatefulSet's desired replica count. `undefined` if the member has no Kubernetes
+   * service account.
    */
   readonly replicas: (() => Promise<number>) | undefined;
-  /** Asks the leader once. The leader removes no voter that the majority needs. */
+  /**
+   * Asks the leader, without retrying, to remove a member. The leader removes no voter that the majority
+   * needs.
+   */
   readonly remove: (request: {
     readonly id: Member["id"];
     readonly ifSilent: boolean;
@@ -23,25 +27,28 @@ export interface ScaleInDependencies {
   readonly logger: Pick<Logger, "warn">;
 }
 
-const CHECK_MS = 1000;
-/** How often the leader asks Kubernetes. */
+const CHECK_INTERVAL_MS = 1000;
+/** How often the leader asks Kubernetes for the replica count. */
 const REPLICAS_POLL_MS = 10_000;
-/** How long a stopping member waits for its removal. The chart's grace period is a little longer. */
+/**
+ * How long a stopping member waits for its removal. The termination grace period in the Helm chart is a
+ * little longer.
+ */
 const LEAVE_TIMEOUT_MS = 100_000;
 
 /**
  * Removes the members of pods that a StatefulSet no longer runs.
  *
- * A member that stops asks Kubernetes whether its pod will come back. If not, it keeps voting until it is
- * removed, so the majority is never at risk. The leader removes those that exited without leaving. If
- * Kubernetes doesn't answer, the leader uses the member files instead. A new pod may run before the leader
- * knows of it, so the leader removes only unresponsive members.
+ * A stopping member asks Kubernetes whether its pod will come back. If not, the member keeps voting until it
+ * is removed, so the majority is never at risk. The leader removes the members that exited without leaving.
+ * If Kubernetes doesn't answer, the leader uses the files in `--member-files` instead. A new pod may run
+ * before the leader knows of it, so the leader removes only unresponsive members.
  */
 export class ScaleIn implements AsyncDisposable {
   #isDisposed = false;
   /** The last replica count that Kubernetes has reported. */
   #replicas = 0;
-  #lastQuery = { at: -Infinity, hasFailed: false };
+  #lastReplicasQuery = { at: -Infinity, hasFailed: false };
 
   /** @param name This member's name: the StatefulSet's name, followed by an ordinal. */
   constructor(
@@ -51,17 +58,19 @@ export class ScaleIn implements AsyncDisposable {
     void this.#run();
   }
 
-  /** Leaves the cluster if this pod ends for good. The raft-node must still run. */
+  /**
+   * Leaves the cluster if a scale-down is removing this pod. Call this while the raft-node is still running.
+   */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isDisposed = true;
     const { status, remove, clock, logger } = this.dependencies;
     const { memberId: id } = status();
     const deadline = clock.now() + LEAVE_TIMEOUT_MS;
-    // The response of the leader may be lost, because the others disconnect from a member that they have
-    // removed.
+    // Check the member list too. The leader's response may be lost, because the other members disconnect from
+    // a member that they have removed.
     const isMember = (): boolean => status().members.some((member) => member.id === id);
-    // The operator may scale up again while this member waits. A response from before the stop may be out of
-    // date.
+    // Fetch the replica count anew before each attempt. The count from before the stop may be out of date,
+    // and the operator may scale up again while this member waits.
     this.#replicas = 0;
     while (isMember()) {
       await this.#refreshReplicas();
@@ -70,13 +79,13 @@ export class ScaleIn implements AsyncDisposable {
       if (verdict.kind === "granted") return;
       if (verdict.kind !== "wait" || clock.now() >= deadline)
         return logger.warn(`this pod ends for good, but its member could not leave: ${verdict.why}`);
-      await pause(CHECK_MS, clock);
+      await pause(CHECK_INTERVAL_MS, clock);
     }
   }
 
   async #run(): Promise<void> {
     const { remove, clock, logger } = this.dependencies;
-    for (let hasWarned = false; !this.#isDisposed; await pause(CHECK_MS, clock)) {
+    for (let hasWarned = false; !this.#isDisposed; await pause(CHECK_INTERVAL_MS, clock)) {
       try {
         await Promise.all(
           (await this.#findMembersWithoutPod()).map(({ id }) => remove({ id, ifSilent: true })),
@@ -93,23 +102,24 @@ export class ScaleIn implements AsyncDisposable {
     const { memberId, leader, members } = this.dependencies.status();
     if (leader !== memberId) return [];
     // Members with other names than the StatefulSet's pods were added by hand, and stay.
-    const pods = members.filter(
+    const podMembers = members.filter(
       ({ name }) => parsePodName(name).set === parsePodName(this.name).set && parsePodName(name).ordinal >= 0,
     );
-    if (this.dependencies.clock.now() - this.#lastQuery.at >= REPLICAS_POLL_MS) await this.#refreshReplicas();
-    if (!this.#lastQuery.hasFailed) return pods.filter(({ name }) => isSurplus(name, this.#replicas));
+    if (this.dependencies.clock.now() - this.#lastReplicasQuery.at >= REPLICAS_POLL_MS) await this.#refreshReplicas();
+    if (!this.#lastReplicasQuery.hasFailed) return podMembers.filter(({ name }) => isSurplus(name, this.#replicas));
     const files = await this.dependencies.files();
     const hasFile = (name: string): boolean => files.includes(`${name}.yaml`);
-    // The directory may be the wrong one, or not mounted.
+    // If even this member's own file is missing, the directory may be wrong or not mounted.
     if (!hasFile(this.name)) return [];
-    // The pods that `kubectl scale` has added have no files.
-    return pods.filter(({ name }) => !hasFile(name) && parsePodName(name).ordinal >= this.#replicas);
+    // Pods that `kubectl scale` has added have no member files, so keep the pods below the last known replica
+    // count.
+    return podMembers.filter(({ name }) => !hasFile(name) && parsePodName(name).ordinal >= this.#replicas);
   }
 
   async #refreshReplicas(): Promise<void> {
     const { clock, logger } = this.dependencies;
     const replicas = await this.dependencies.replicas?.().catch((error: unknown) => {
-      if (!this.#lastQuery.hasFailed)
+      if (!this.#lastReplicasQuery.hasFailed)
         logger.warn(
           "cannot read the scale of the StatefulSet, so members don't leave before their pods end",
           {
@@ -119,7 +129,7 @@ export class ScaleIn implements AsyncDisposable {
       return undefined;
     });
     this.#replicas = replicas ?? this.#replicas;
-    this.#lastQuery = { at: clock.now(), hasFailed: replicas === undefined };
+    this.#lastReplicasQuery = { at: clock.now(), hasFailed: replicas === undefined };
   }
 }
 
@@ -127,6 +137,6 @@ export class ScaleIn implements AsyncDisposable {
  * Whether a pod's ordinal is beyond the replica count. A StatefulSet that is scaled to 0 only pauses, and
  * keeps all its members.
  */
-function isSurplus(pod: string, replicas: number): boolean {
-  return replicas > 0 && parsePodName(pod).ordinal >= replicas;
+function isSurplus(podName: string, replicas: number): boolean {
+  return replicas > 0 && parsePodName(podName).ordinal >= replicas;
 }

@@ -6,10 +6,13 @@ import { json } from "node:stream/consumers";
 import { pause, systemClock } from "@quorate/base";
 import type { Environment } from "@quorate/options";
 
-/** A member that stops waits this long for the API server, in milliseconds. */
+/** How long a stopping member waits for the Kubernetes API server, in milliseconds. */
 const API_TIMEOUT_MS = 5000;
 const RETRY_MS = 500;
-/** The failures of an API server that is busy or restarts. The next attempt may reach another one. */
+/**
+ * The status codes and error codes of an API server that is busy or restarting. The next attempt may reach
+ * another API server.
+ */
 const TRANSIENT_ERRORS = [429, 500, 502, 503, 504, "ECONNREFUSED", "ECONNRESET"];
 
 /** The API server of Kubernetes did not say how many pods a StatefulSet has. */
@@ -19,8 +22,8 @@ export class ScaleUnknownError extends Error {
 }
 
 /**
- * Splits the name of a pod into that of its StatefulSet and its ordinal. The ordinal of any other name is
- * NaN.
+ * Splits a pod's name into the name of its StatefulSet and its ordinal. The ordinal is NaN if the name
+ * doesn't end in a number.
  */
 export function parsePodName(name: string): { readonly set: string; readonly ordinal: number } {
   const [, set = name, ordinal] = /^(.*)-(\d+)$/.exec(name) ?? [];
@@ -28,22 +31,23 @@ export function parsePodName(name: string): { readonly set: string; readonly ord
 }
 
 /**
- * Asks the API server of this pod's Kubernetes how many pods a StatefulSet shall have.
+ * Asks the Kubernetes API server for a StatefulSet's desired replica count.
  *
- * @param account The directory of `--kubernetes-account`. It is read for each request, because the kubelet
- *   renews the token.
+ * @param accountDirectory The directory of `--kubernetes-account`. It is read for each request, because the
+ *   kubelet renews the token.
  */
-export async function readReplicas(set: string, account: string, env: Environment): Promise<number> {
+export async function readReplicas(statefulSetName: string, accountDirectory: string, env: Environment): Promise<number> {
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = env;
   if (!host) throw new ScaleUnknownError("KUBERNETES_SERVICE_HOST is not set, so this is no pod");
-  const read = async (file: string): Promise<string> => (await readFile(join(account, file), "utf8")).trim();
-  const [token, ca, namespace] = await Promise.all([read("token"), read("ca.crt"), read("namespace")]);
-  const path = `/apis/apps/v1/namespaces/${namespace}/statefulsets/${set}/scale`;
+  const readAccountFile = async (file: string): Promise<string> => (await readFile(join(accountDirectory, file), "utf8")).trim();
+  const [token, ca, namespace] = await Promise.all([readAccountFile("token"), readAccountFile("ca.crt"), readAccountFile("namespace")]);
+  const path = `/apis/apps/v1/namespaces/${namespace}/statefulsets/${statefulSetName}/scale`;
   const headers = { authorization: `Bearer ${token}` };
   const signal = AbortSignal.timeout(API_TIMEOUT_MS);
   for (; ; await pause(RETRY_MS, systemClock)) {
     const response = await new Promise<IncomingMessage | NodeJS.ErrnoException>((resolve) => {
-      // Go trusts an intermediate CA without its root, and so Kubernetes may give only that.
+      // Allow a partial chain: Go trusts an intermediate CA without its root, so Kubernetes may provide only
+      // the intermediate CA.
       get({ host, port, path, ca, allowPartialTrustChain: true, headers, signal, agent: false }, resolve).on(
         "error",
         resolve,

@@ -16,8 +16,8 @@ import type { SnapshotMessage, SnapshotReport } from "./snapshot-messages";
 
 export type ApplierMessage =
   /**
-   * Committed entries to apply. `awaited` lists those that this member must answer. For the others no
-   * response is encoded.
+   * Committed entries to apply. `awaited` lists the entries for which a requester waits at this member. No
+   * response is encoded for the other entries.
    */
   | {
       readonly kind: "apply";
@@ -26,7 +26,8 @@ export type ApplierMessage =
       readonly awaited: readonly PendingResponse[];
     }
   /**
-   * An encoded ReadRequest. All of it is answered from one view, once everything up to `minIndex` is applied.
+   * An encoded ReadRequest. All its reads are answered from the same state, once all entries up to `minIndex`
+   * are applied.
    */
   | {
       readonly kind: "read";
@@ -47,25 +48,25 @@ export type ApplierMessage =
   | ResponsePartsMessage
   /** Gives the buffer of a large response back to the applier's pool, after the response was sent. */
   | { readonly kind: "memory"; readonly memory: ArrayBuffer }
-  /** Sets how applied events are reported as "feed" from now on. */
+  /** Sets how much the applier reports about applied events from now on, for the watch fan-outs. */
   | { readonly kind: "feed"; readonly mode: FeedMode }
   /**
-   * The fan-out of this process needs the history from this revision on, even if it is compacted.
-   * `undefined`: it needs none.
+   * The watch fan-out in this process needs the events from this revision on, even if a compaction covers
+   * them. `undefined` means that the fan-out needs no old events.
    */
   | { readonly kind: "keep-history"; readonly from: Revision | undefined }
   /** An encoded HistoryRequest. */
   | { readonly kind: "history"; readonly id: number; readonly request: Uint8Array }
   /**
-   * A maintenance query, such as a hash. It sees the state at the start of the work, and is answered at its
-   * end.
+   * A maintenance query, such as a hash. The query sees the state as of the start of its work, and is
+   * answered when the work is done.
    */
   | {
       readonly kind: "maintenance";
       readonly id: number;
       readonly raftTerm: Term;
       readonly query: MaintenanceQuery;
-      /** After this time the requester has given up. */
+      /** The requester's timeout. A later response is useless. */
       readonly timeoutMs: number;
     }
   | SnapshotMessage;
@@ -89,7 +90,10 @@ export type ApplierReport =
       readonly leases: readonly LeaseChange[];
       /** The effect hash after each entry since the last report, up to `position`. */
       readonly effectHashes: readonly number[];
-      /** A sync follows, which takes as long as the disk needs. "applied-durably" reports its end. */
+      /**
+       * True if the applier is about to fsync the state, which may take long. "applied-durably" reports the
+       * end of the sync.
+       */
       readonly isSyncing: boolean;
       /** The membership at `position`. Absent if no entry since the last report changed it. */
       readonly membership?: Membership;
@@ -104,14 +108,14 @@ export type ApplierReport =
       readonly kind: "read-answer";
       readonly id: number;
       readonly bytes: Uint8Array;
-      /** The last entry that the state of this response includes. */
+      /** The applied index of the state from which this response was read. */
       readonly index: number;
     }
-  /** All leases, as of the `applied` report before this one. */
+  /** All leases, as of the preceding `applied` report. */
   | { readonly kind: "lease-list"; readonly term: Term; readonly leases: readonly LeaseRecord[] }
   | ApplyFailureReport
   | ResponseFailedReport
-  /** `keys`: encoded `keys` of a LeaseTimeToLiveResponse. */
+  /** The keys attached to a lease, encoded as the `keys` field of a LeaseTimeToLiveResponse. */
   | { readonly kind: "lease-keys"; readonly id: number; readonly keys: Extract<Result, { ok: true }> }
   | ResponsePartsReport
   | FeedReport
@@ -128,7 +132,7 @@ export interface CompactionReport {
   readonly condition: StoreCondition;
 }
 
-/** An encoded ReadResponse with one result. */
+/** The response to a maintenance query: an encoded ReadResponse with one result. */
 export interface MaintenanceReport {
   readonly kind: "maintenance-answer";
   readonly id: number;
@@ -136,40 +140,50 @@ export interface MaintenanceReport {
 }
 
 /**
- * How much the applier reports of applied events. "off": nothing. "bare": only the store's revision.
- * "events": events without previous key-values. "full": events with them.
+ * How much the applier reports about applied events, for watchers:
+ *
+ * - "off": nothing.
+ * - "bare": only the store's revision.
+ * - "events": the events, without previous key-values.
+ * - "full": the events, with previous key-values.
  */
 export type FeedMode = "off" | "bare" | "events" | "full";
 
 /** Events for watchers. A batch is reported before the "applied" report that includes it. */
 export type FeedReport =
-  /** `batch`: the encoded FeedBatch with the events. `undefined`: no fan-out wants events. */
+  /**
+   * Newly applied revisions. `batch` is the encoded FeedBatch with their events, or `undefined` if no watch
+   * fan-out wants events.
+   */
   | {
       readonly kind: "feed";
       readonly span: FeedSpan;
       readonly batch: Uint8Array | undefined;
       readonly withoutPrevious: boolean;
       /**
-       * The traces of the revisions in `batch`. Fan-outs without watchers get them too, since a watcher may
-       * come and read these events as history.
+       * The trace contexts of the revisions in `batch`. Fan-outs without watchers get these contexts too,
+       * because a later watcher may read the events from the history.
        */
       readonly traces?: RevisionTraces | undefined;
     }
   | { readonly kind: "history-answer"; readonly id: number; readonly bytes: Uint8Array };
 
-/** An entry that this member must answer. */
+/** A log entry for whose response a requester waits at this member. */
 export interface PendingResponse {
   readonly index: LogIndex;
   readonly answerAs: RespondAs;
-  /** See `ProposeRequest`. */
+  /**
+   * True if the gateway has no memory for large responses now, and will fetch them later. See
+   * `ProposeRequest`.
+   */
   readonly leavesUnread?: boolean | undefined;
 }
 
 export type ApplyMessage = Extract<ApplierMessage, { kind: "apply" }>;
 
 /**
- * Asks for the first `wantedParts` parts of a large response. 0: a gateway will ask later. `undefined`: the
- * response is dropped.
+ * Asks the applier for the first `wantedParts` parts of a large response. A value of 0 means that a gateway
+ * will ask for parts later, and `undefined` drops the response.
  */
 export interface ResponsePartsMessage {
   readonly kind: "answer-parts";
@@ -189,11 +203,11 @@ export interface ResponsePartsReport {
   readonly parts: readonly Uint8Array[];
   /** The size of all parts together; 0 until it is known. */
   readonly totalBytes: number;
-  /** No more parts follow. If some are missing, the response is lost. */
+  /** True if no more parts follow. If parts are still missing then, the response is lost. */
   readonly complete: boolean;
 }
 
-/** An exception has failed one response. Everything else goes on. */
+/** An exception has made one request fail. The applier keeps running. */
 export interface ResponseFailedReport {
   readonly kind: "answer-failed";
   /** A description of the request that got no response. */
@@ -203,7 +217,10 @@ export interface ResponseFailedReport {
 
 /** Reports of the applier on entries that it can't apply. */
 export type ApplyFailureReport =
-  /** The first attempt failed. The second one worked, after all cached state was read again. */
+  /**
+   * The first attempt to apply the entry failed. The second attempt worked, after all cached state was read
+   * again.
+   */
   | { readonly kind: "apply-retried"; readonly index: number; readonly why: string }
   | {
       readonly kind: "apply-failed";
@@ -211,27 +228,36 @@ export type ApplyFailureReport =
       readonly why: string;
       readonly requests: readonly FailingRequest[];
     }
-  /** The member is held at the entry. `report`: the report that must still get into the log. */
+  /**
+   * The member has stopped applying at the failing entry. `report` is its failure report, if that still has
+   * to be appended to the Raft log.
+   */
   | {
       readonly kind: "apply-held";
       readonly index: number;
       readonly report: ApplyReport | undefined;
-      /** See Raft's `apply-paused`. */
+      /** The last index that the applier has read without applying it. See Raft's `apply-paused`. */
       readonly readUpTo: number;
       readonly changes: number;
     }
-  /** The log holds the decision. Raft must hand over the entry, and those after it, once more. */
+  /**
+   * The log now holds the members' decision about the failing entry. Raft must deliver that entry and all
+   * later entries again.
+   */
   | { readonly kind: "apply-resumed" }
-  /** The entry was applied without these requests, as on every member. */
+  /** The entry was applied with `count` failing requests skipped, as on every member. */
   | { readonly kind: "requests-voided"; readonly index: number; readonly count: number };
 
-/** Helps an operator to find the client behind a request, without showing its content. */
+/**
+ * Describes a request that fails to apply. It helps an operator to find the client behind the request,
+ * without showing the request's content.
+ */
 export interface FailingRequest {
   readonly position: number;
   readonly kind: Command["kind"];
-  /** Sums over all keys and values in the request. */
+  /** The total bytes of all keys, and of all values, in the request. */
   readonly keyBytes: number;
   readonly valueBytes: number;
-  /** The beginning of its first key. */
+  /** The beginning of the request's first key. */
   readonly keyPrefix: string;
 }

@@ -1,7 +1,7 @@
 /**
  * The dispatcher of the bootstrap subject, `Subjects.bootstrap`. Several protocols share that subject. Their
- * requests are JSON without a common tag, and members of 0.4.0 must understand them, so their fields tell
- * them apart.
+ * requests are JSON without a common type tag, and must stay readable for members of release 0.4.0. So the
+ * dispatcher recognizes each protocol by the request's fields.
  */
 import { utf8 } from "@quorate/base";
 import { jsonWithIds } from "@quorate/storage";
@@ -19,8 +19,8 @@ type Dispatcher = Subscription & { readonly listeners: Set<Listener> };
 
 const ANY_OBJECT = z.looseObject({});
 /**
- * The dispatchers of each transport, by subject. They are global because the parts of a process start and
- * stop at different times, and share nothing but their connection.
+ * The dispatchers of each transport, by subject. The map is global because the components of a process start
+ * and stop at different times, and share nothing but their connection.
  */
 const DISPATCHERS = new WeakMap<Transport, Map<string, Dispatcher>>();
 
@@ -30,11 +30,11 @@ const DISPATCHERS = new WeakMap<Transport, Map<string, Dispatcher>>();
  */
 export function serveBootstrapSubject<Request>(
   { transport, subjects }: BrokerAccess,
-  self: bigint,
+  ownMemberId: bigint,
   [protocol, decoder]: readonly [Protocol, Decoder<Request>],
   handle: (request: Request, respond: (content: object) => void) => void,
 ): Subscription {
-  const subject = subjects.bootstrap(self);
+  const subject = subjects.bootstrap(ownMemberId);
   const dispatchers = DISPATCHERS.getOrInsertComputed(transport, () => new Map());
   const dispatcher = dispatchers.getOrInsertComputed(subject, () => subscribe(transport, subject));
   const receive = ({ payload, reply }: InboundMessage): void => {
@@ -46,7 +46,7 @@ export function serveBootstrapSubject<Request>(
   dispatcher.listeners.add(listener);
   const unsubscribe = (): void => {
     if (!dispatcher.listeners.delete(listener) || dispatcher.listeners.size > 0) return;
-    dispatcher.unsubscribe(); // without a subscriber, the broker tells at once that nobody will answer
+    dispatcher.unsubscribe(); // without a subscriber, the broker reports "no responders" at once
     dispatchers.delete(subject);
   };
   return { unsubscribe };
@@ -78,8 +78,8 @@ function subscribe(transport: Transport, subject: string): Dispatcher {
 }
 
 /**
- * Detects a request's protocol from its fields. The ballots of a takeover belong to the protocol of the
- * initial members.
+ * Detects a request's protocol from its fields. The ballots that members exchange during a takeover from etcd
+ * count as "founders", the protocol of the initial members.
  */
 function detectProtocol(fields: Record<string, unknown>): Protocol {
   if ("handover" in fields) return "handover";

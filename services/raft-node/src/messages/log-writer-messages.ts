@@ -10,40 +10,55 @@ export interface ScrubReport {
   readonly tookMs: number;
 }
 
-/** The first contents of the anchor, once this start of the member is allowed. */
+/**
+ * The contents that the anchor file (the separate record of term, vote and log end) gets once the member is
+ * allowed to start.
+ */
 export interface InitialAnchor {
   readonly incarnation: number;
   readonly term: Term;
   readonly vote: MemberId | undefined;
-  /** In repair mode: the entry that the log must hold again. Until then the anchor keeps naming it. */
+  /**
+   * While the log is being repaired, the last lost entry that the log must regain. Until then the anchor file
+   * keeps naming that entry.
+   */
   readonly repairTarget: { readonly at: EntryId; readonly chain: number | undefined } | undefined;
 }
 
-/** The first message. `hardState` is written to the log if it differs from the one there. */
+/**
+ * The first message to the log writer. `hardState` is written to the log if it differs from the stored hard
+ * state.
+ */
 export interface LogWriterBegin extends Omit<InitialAnchor, "term" | "vote"> {
   readonly kind: "begin";
   readonly hardState: HardState;
 }
 
-/** The response to `begin`. From now on other members can tell this start from earlier ones. */
+/**
+ * The log writer's response to `begin`. From now on, other members can distinguish this incarnation of the
+ * member from earlier incarnations.
+ */
 export interface LogWriterBegun {
   readonly kind: "begun";
 }
 
 export type LogWriterMessage =
   | LogWriterBegin
-  /** Ids rise by one. Writes are completed in order. */
+  /** A write to the Raft log. Ids increase by one with each write, and writes are completed in order. */
   | { readonly kind: "write"; readonly id: number; readonly write: LogWrite }
-  /** The log has lost entries up to `at`. The anchor must name them until they are back. */
+  /**
+   * The log has lost the entries up to `at`. The anchor file must keep naming that entry until the log has
+   * regained it.
+   */
   | { readonly kind: "promise"; readonly at: EntryId }
   | { readonly kind: "read"; readonly from: LogIndex; readonly to: LogIndex; readonly bytesMax: number }
   /** Removes the log up to `upTo`, in steps between the writes. A later message replaces an earlier one. */
   | { readonly kind: "compact"; readonly upTo: LogIndex; readonly configuration: Configuration };
 
 export type LogWriterReport =
-  /** This write and all before it survive a power loss. */
+  /** The write `id` and all earlier writes are durable. */
   | { readonly kind: "persisted"; readonly id: number }
   | { readonly kind: "fetched"; readonly from: LogIndex; readonly entries: readonly Entry[] }
-  /** The log begins after `at`. */
+  /** The log was compacted, and now begins after the entry `at`. */
   | ({ readonly kind: "compacted" } & LogCompacted)
   | ScrubReport;

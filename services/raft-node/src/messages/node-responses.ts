@@ -15,6 +15,6 @@ export function internalFailure(detail: string): Result {
 
 /**
  * The result for a request whose deadline has passed. The requester has given up by then, so the response
- * only ends the bookkeeping.
+ * only releases the request's pending state.
  */
 export const TIMED_OUT_RESULT = internalFailure("not done in time");

@@ -37,8 +37,8 @@ export type RaftMessage =
   | {
       readonly kind: "propose";
       /**
-       * If set, the proposal is accepted although too many entries wait to be applied, because they may be
-       * waiting for this one.
+       * If set, the proposal is accepted even if too many entries wait to be applied, because those entries
+       * may be waiting for this proposal.
        */
       readonly passesBacklog?: true;
       readonly expectedTerm: Term;
@@ -66,14 +66,17 @@ export type RaftMessage =
     }
   /** A change of the membership, or a transfer of the leadership. */
   | { readonly kind: "membership"; readonly request: MembershipChangeRequest; readonly requester: Requester }
-  /** Sent on the leader, once every member can apply that version. */
+  /** Proposes a higher cluster version. Sent on the leader, once every member can apply that version. */
   | { readonly kind: "raise-cluster-version"; readonly version: number }
   /**
-   * Transfers the leadership if this member leads and another one can take over. `settled` is called at the
-   * end in any case.
+   * Transfers the leadership if this member leads and another member can take over. `settled` is called at
+   * the end in any case.
    */
   | { readonly kind: "hand-over"; readonly to?: MemberId; readonly settled: () => void }
-  /** Another member has applied an entry that this one can't. This member must get its state. */
+  /**
+   * Another member has applied an entry that this member can't apply. This member must fetch a snapshot of
+   * the other member's state.
+   */
   | { readonly kind: "snapshot-wanted" }
   | Exclude<LogWriterReport, ScrubReport>
   | Exclude<
@@ -98,21 +101,27 @@ export interface LeadershipChange {
   readonly role: Role;
   readonly term: Term;
   readonly leader: MemberId | undefined;
+  /** True on a leader once an entry of its own term is committed. */
   readonly established: boolean;
 }
 
 /**
- * The sender of a request. Its callback is called once at most, and never if the outcome is not known here.
+ * The sender of a request. `respond` is called at most once, and never if this member doesn't learn the
+ * outcome.
  */
 export interface Requester {
   readonly respond: (bytes: Uint8Array) => void;
   readonly span: RequestSteps | undefined;
+  /** The member id to put into the header of the response. */
   readonly answerAs?: RespondAs;
-  /** See `ProposeRequest`. */
+  /**
+   * True if the gateway has no memory for large responses now, and will fetch them later. See
+   * `ProposeRequest`.
+   */
   readonly leavesUnread?: boolean | undefined;
 }
 
-/** Returns the message that proposes commands of this member itself, not of a client. */
+/** Builds a proposal for commands that originate in this member itself, not in a client. */
 export function ownProposal(
   term: Term,
   commands: readonly RawCommand[],
@@ -145,8 +154,8 @@ export interface NodeView {
 }
 
 /**
- * Returns the message with which this member itself proposes a membership change. `settled` is called once at
- * most, and never if the outcome is not known here.
+ * Builds the message with which this member itself proposes a membership change. `settled` is called at most
+ * once, and never if this member doesn't learn the outcome.
  */
 export function ownMembershipChange(
   change: MembershipChange,

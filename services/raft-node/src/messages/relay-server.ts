@@ -3,7 +3,7 @@ import type { Headers, InboundMessage, Subscription, Transport } from "@quorate/
 /** Passes the requests on one subject to the applier, and sends its responses back. */
 export class RelayServer {
   /** The reply subjects of the requests that wait for the applier, by id. */
-  readonly #replies = new Map<
+  readonly #pendingReplies = new Map<
     number,
     { readonly reply: string; readonly headers: (() => Headers) | undefined }
   >();
@@ -16,35 +16,40 @@ export class RelayServer {
     private readonly receive: (message: InboundMessage) => void,
   ) {}
 
-  /** A second call does nothing. */
+  /** Subscribes to the subject. A second call does nothing. */
   open(): void {
     this.#subscription ??= this.transport.subscribe(this.options.subject, this.receive);
   }
 
   close(): void {
     this.#subscription?.unsubscribe();
-    this.#replies.clear();
+    this.#pendingReplies.clear();
   }
 
   /**
-   * Registers a request.
+   * Registers a request that is about to be passed to the applier.
    *
-   * @param headers Creates the headers of the response.
-   * @returns The id under which the applier must answer. `undefined`: too many requests wait, or nobody wants
-   *   the response.
+   * @param createHeaders Creates the headers of the response.
+   * @returns The id under which the applier must answer. `undefined` if too many requests are pending, or if
+   *   the request has no reply subject.
    */
-  admit(reply: string | undefined, headers?: () => Headers): number | undefined {
-    if (reply === undefined || this.#replies.size >= this.options.requestsMax) return undefined;
+  admit(replySubject: string | undefined, createHeaders?: () => Headers): number | undefined {
+    if (replySubject === undefined || this.#pendingReplies.size >= this.options.requestsMax) return undefined;
     const id = this.#nextId;
     this.#nextId += 1;
-    this.#replies.set(id, { reply, headers });
+    this.#pendingReplies.set(id, { reply: replySubject, headers: createHeaders });
     return id;
   }
 
-  /** @param bytes `undefined`: the request ends without a response. */
+  /**
+   * Sends the response to a registered request. If `bytes` is `undefined`, the request ends without a
+   * response.
+   *
+   * @param bytes `undefined`: the request ends without a response.
+   */
   respond(id: number, bytes: Uint8Array | undefined): void {
-    const request = this.#replies.get(id);
-    this.#replies.delete(id);
+    const request = this.#pendingReplies.get(id);
+    this.#pendingReplies.delete(id);
     if (request !== undefined && bytes !== undefined)
       this.transport.publish(request.reply, bytes, { headers: request.headers?.() });
   }

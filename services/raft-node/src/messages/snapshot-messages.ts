@@ -3,13 +3,16 @@ import type { AppliedPosition, Membership, StoreCondition } from "@quorate/state
 import type { PartRange } from "@quorate/wire";
 
 /**
- * Messages to the applier about snapshots. It sends its own state to others, and installs the state of
- * another member.
+ * Messages to the applier about snapshots. The applier sends its own state to other members, and installs the
+ * state of another member.
  */
 export type SnapshotMessage =
   | { readonly kind: "snapshot-open"; readonly to: MemberId; readonly transfer: number }
   | { readonly kind: "snapshot-close"; readonly to: MemberId; readonly transfer: number }
-  /** Asks for the chunk `sequence` of the state view that is open for `to`. It is reported under `id`. */
+  /**
+   * Asks for chunk number `sequence` of the snapshot that is open for the member `to`. The applier reports
+   * the chunk under `id`.
+   */
   | {
       readonly kind: "snapshot-read";
       readonly id: number;
@@ -18,14 +21,15 @@ export type SnapshotMessage =
       readonly sequence: number;
       readonly part?: PartRange;
     }
-  /** A transfer begins. Its chunks follow, in order. */
+  /** Starts receiving a snapshot into a staging database. The snapshot's chunks follow, in order. */
   | { readonly kind: "snapshot-stage"; readonly transfer: number; readonly snapshot: SnapshotHead }
   /** The next encoded SnapshotChunk. It must not share memory with the receive buffer. */
   | { readonly kind: "snapshot-write"; readonly transfer: number; readonly chunk: Uint8Array }
   | { readonly kind: "snapshot-discard"; readonly transfer: number }
   | { readonly kind: "snapshot-install"; readonly index: LogIndex }
   /**
-   * Asks for the chunk `sequence` of a backup. It is reported under `id`. The first chunk begins the backup.
+   * Asks for chunk number `sequence` of a backup. The applier reports the chunk under `id`. Asking for the
+   * first chunk starts the backup.
    */
   | {
       readonly kind: "backup-read";
@@ -33,9 +37,12 @@ export type SnapshotMessage =
       readonly transfer: number;
       readonly sequence: number;
       readonly part?: PartRange;
-      /** Used with the first chunk: the backup holds only changes after this revision. 0: everything. */
+      /**
+       * The backup holds only changes after this revision; 0 means a full backup. Used only with the first
+       * chunk.
+       */
       readonly since: number;
-      /** With `since`: it holds only the leases that have changed after this entry. */
+      /** With `since`, the backup holds only the leases that have changed after this log index. */
       readonly sinceIndex?: number | undefined;
     }
   | { readonly kind: "backup-close"; readonly transfer: number };
@@ -46,7 +53,7 @@ export type SnapshotReport =
       readonly to: MemberId;
       readonly transfer: number;
       readonly position: AppliedPosition;
-      /** The membership at `position`, like the rest of the view. */
+      /** The membership at `position`, consistent with the rest of the snapshot. */
       readonly membership: Membership;
     }
   | { readonly kind: "snapshot-closed"; readonly to: MemberId; readonly transfer: number }
@@ -57,7 +64,7 @@ export type SnapshotReport =
   /** The first `chunks` chunks are in the staging database. */
   | { readonly kind: "snapshot-written"; readonly transfer: number; readonly chunks: number }
   | { readonly kind: "snapshot-staged"; readonly transfer: number }
-  /** A chunk was not as announced. */
+  /** A received snapshot chunk failed validation. */
   | { readonly kind: "snapshot-rejected"; readonly transfer: number; readonly why: string }
   /** A snapshot has replaced the state. The fields describe the new state. */
   | {

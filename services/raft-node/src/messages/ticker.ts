@@ -1,24 +1,24 @@
 import type { Clock, Instant, Scheduler, Timer } from "@quorate/base";
 
-/** A nudge fires the tick early once this fraction of the interval has passed. */
+/** A call of `nudge` fires the next tick early if this fraction of the tick interval has passed. */
 const NEARLY_DUE_FRACTION = 0.9;
 /**
- * How many intervals the timer waits after a nudge. The extra half interval makes up for the tick that came
- * early with that nudge. It is also when a follower checks whether a heartbeat is late, so both share one
- * wake-up.
+ * How many tick intervals the timer waits after `nudge` was called. The extra half interval makes up for the
+ * tick that `nudge` fired early. A follower also checks for a late heartbeat after 1.5 intervals, so both
+ * timers share one wake-up.
  */
-const NUDGED_INTERVALS = 1.5;
+const INTERVALS_AFTER_NUDGE = 1.5;
 
 /**
- * Calls `tick` at regular intervals. After a pause of the process there is one tick, not one for every missed
- * interval. It comes after the messages that already wait on the sockets. Several ticks at once could start
- * an election although heartbeats have arrived.
+ * Calls `tick` at regular intervals. After a pause of the process there is a single tick, not one for every
+ * missed interval. That tick runs after the messages that already wait on the sockets. Several ticks at once
+ * could start an election although heartbeats have arrived.
  */
 export class Ticker implements Disposable {
   #timer: Timer | undefined;
-  #startedAt: Instant = 0;
+  #intervalStartedAt: Instant = 0;
   #isNudged = false;
-  #stopped = false;
+  #isStopped = false;
 
   constructor(
     private readonly options: { readonly intervalMs: number },
@@ -32,34 +32,34 @@ export class Ticker implements Disposable {
   start(): void {
     const { clock } = this.dependencies;
     const { intervalMs } = this.options;
-    this.#startedAt = clock.now();
-    this.#timer = clock.setTimer(intervalMs * (this.#isNudged ? NUDGED_INTERVALS : 1), () => this.#post());
+    this.#intervalStartedAt = clock.now();
+    this.#timer = clock.setTimer(intervalMs * (this.#isNudged ? INTERVALS_AFTER_NUDGE : 1), () => this.#postTick());
     this.#isNudged = false;
   }
 
   /**
-   * Called while this process is awake for another reason. A tick that is nearly due comes now, and needs no
-   * wake-up of its own. Regular calls take over from the timer, which then waits a little longer for the next
-   * one.
+   * Fires the next tick now if it is nearly due. Call this while the process is awake for another reason, so
+   * that the tick needs no wake-up of its own. Regular calls replace the timer, which then waits a little
+   * longer for the next call.
    */
   nudge(): void {
     this.#isNudged = true;
-    const elapsedMs = this.dependencies.clock.now() - this.#startedAt;
-    if (this.#timer !== undefined && elapsedMs >= NEARLY_DUE_FRACTION * this.options.intervalMs) this.#post();
+    const elapsedMs = this.dependencies.clock.now() - this.#intervalStartedAt;
+    if (this.#timer !== undefined && elapsedMs >= NEARLY_DUE_FRACTION * this.options.intervalMs) this.#postTick();
   }
 
-  #post(): void {
+  #postTick(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
     this.dependencies.scheduler.post(() => {
-      if (this.#stopped) return;
+      if (this.#isStopped) return;
       this.dependencies.tick();
       this.start();
     });
   }
 
   [Symbol.dispose](): void {
-    this.#stopped = true;
+    this.#isStopped = true;
     this.#timer?.cancel();
   }
 }

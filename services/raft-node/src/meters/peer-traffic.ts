@@ -1,6 +1,6 @@
 import type { MemberId } from "@quorate/raft";
 
-/** What this member has exchanged with another one since its start. */
+/** The traffic between this member and one peer since this member started. */
 export interface PeerCounts {
   sentBytes: number;
   receivedBytes: number;
@@ -11,7 +11,7 @@ export interface PeerCounts {
 /** Counts the messages between this member and the others. */
 export class PeerTraffic {
   readonly #peers = new Map<MemberId, PeerCounts>();
-  /** Heartbeats among the messages that could not be sent. */
+  /** How many of the messages that could not be sent contained a heartbeat. */
   heartbeatFailures = 0;
 
   get peers(): ReadonlyMap<MemberId, Readonly<PeerCounts>> {

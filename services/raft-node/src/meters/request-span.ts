@@ -17,19 +17,19 @@ export interface RequestSteps extends Pick<
 }
 
 /**
- * The trace of one sampled request through this node: a span for all of it, and one for each step. Other
- * requests have none, so that disabled tracing costs only an `undefined` check.
+ * The trace of one sampled request through this node: a root span for the whole request, and a child span for
+ * each step. Unsampled requests have no `RequestSpan`, so disabled tracing costs only an `undefined` check.
  */
 export class RequestSpan {
-  #step: Span | undefined;
-  #sync: Span | undefined;
+  #stepSpan: Span | undefined;
+  #fsyncSpan: Span | undefined;
 
   constructor(
     private readonly tracer: Tracer,
     private readonly root: Span,
     private readonly agreement: AgreementStep,
   ) {
-    this.#step = tracer.startSpan(agreement, root.context);
+    this.#stepSpan = tracer.startSpan(agreement, root.context);
   }
 
   /** The parent of spans that this request causes elsewhere. */
@@ -44,25 +44,28 @@ export class RequestSpan {
 
   /** Called when the log writer receives the write with the entry. */
   syncBegins(): void {
-    this.#sync = this.tracer.startSpan("fsync", this.root.context);
+    this.#fsyncSpan = this.tracer.startSpan("fsync", this.root.context);
   }
 
-  /** The entry is durable on this member. Other members may be faster or slower. */
+  /** Called when the entry is durable on this member. Other members may sync it earlier or later. */
   synced(): void {
-    this.#sync?.end();
+    this.#fsyncSpan?.end();
   }
 
-  /** A majority has the entry. It still has to be applied and answered. */
+  /**
+   * Called when a majority has the entry, or has confirmed the read. The request still has to be applied and
+   * answered.
+   */
   committed(): void {
-    this.#step?.end();
-    this.#step = this.tracer.startSpan(this.agreement === "replicate" ? "apply" : "read", this.root.context);
+    this.#stepSpan?.end();
+    this.#stepSpan = this.tracer.startSpan(this.agreement === "replicate" ? "apply" : "read", this.root.context);
   }
 
   /** @param error The reason of a refusal. `undefined`: the request succeeded. */
   end(error: string | undefined): void {
     if (error !== undefined) this.root.fail(error);
-    this.#sync?.end();
-    this.#step?.end();
+    this.#fsyncSpan?.end();
+    this.#stepSpan?.end();
     this.root.end();
   }
 }

@@ -13,19 +13,19 @@ export function waitHistograms(): WaitHistograms {
 }
 
 /**
- * Only a response that took at least this long reports its waits in headers, because headers cost time on
- * each hop.
+ * A response carries headers with the time spent in each step only if the request took at least this long,
+ * because headers cost time on each hop.
  */
-const REPORT_WAITS_FROM_MS = 25;
+const TIMING_HEADERS_THRESHOLD_MS = 25;
 
 /**
- * Measures where a batch of requests waits in this member. It passes each step on to the trace, if there is
- * one.
+ * Measures how long a batch of requests waits in each step on this member. Each step is also passed on to the
+ * request's trace, if the request is sampled.
  */
 export class RequestWaits implements RequestSteps {
-  readonly #waits: MemberWaits = {};
+  readonly #waitMsByStep: MemberWaits = {};
   readonly #startedAt: number;
-  #step: MemberStep | undefined;
+  #currentStep: MemberStep | undefined;
   #stepStartedAt: number;
 
   constructor(
@@ -35,23 +35,23 @@ export class RequestWaits implements RequestSteps {
   ) {
     this.#stepStartedAt = dependencies.clock.now();
     this.#startedAt = this.#stepStartedAt;
-    this.#step = kind === "write" ? "disk" : "majority";
+    this.#currentStep = kind === "write" ? "disk" : "majority";
   }
 
   get context(): TraceContext | undefined {
     return this.span?.context;
   }
 
-  /** The headers for the response. */
+  /** The response headers with the time spent in each step. `undefined` if the request was fast. */
   get headers(): Headers | undefined {
-    return this.#stepStartedAt - this.#startedAt < REPORT_WAITS_FROM_MS
+    return this.#stepStartedAt - this.#startedAt < TIMING_HEADERS_THRESHOLD_MS
       ? undefined
-      : waitHeaders(this.#waits);
+      : waitHeaders(this.#waitMsByStep);
   }
 
-  /** The time from the arrival of a write until it was applied. `undefined`: it wasn't. */
+  /** The time from the arrival of a write until it was applied. `undefined` if the write was not applied. */
   get appliedAfterMs(): number | undefined {
-    return this.#waits.apply === undefined ? undefined : this.#stepStartedAt - this.#startedAt;
+    return this.#waitMsByStep.apply === undefined ? undefined : this.#stepStartedAt - this.#startedAt;
   }
 
   appended(index: LogIndex): void {
@@ -63,7 +63,7 @@ export class RequestWaits implements RequestSteps {
   }
 
   synced(): void {
-    if (this.#step === "disk") this.#advanceTo("majority");
+    if (this.#currentStep === "disk") this.#advanceTo("majority");
     this.span?.synced();
   }
 
@@ -73,20 +73,20 @@ export class RequestWaits implements RequestSteps {
   }
 
   end(error: string | undefined): void {
-    // A serializable read is answered without a majority.
-    if (this.kind === "read") this.#step = "read";
-    if (error !== undefined) this.#step = undefined;
+    // A serializable read skips the "majority" step, so count its time as "read".
+    if (this.kind === "read") this.#currentStep = "read";
+    if (error !== undefined) this.#currentStep = undefined;
     this.#advanceTo(undefined);
     this.span?.end(error);
   }
 
-  #advanceTo(next: MemberStep | undefined): void {
-    if (this.#step === undefined) return;
-    const { clock, waits } = this.dependencies;
+  #advanceTo(nextStep: MemberStep | undefined): void {
+    if (this.#currentStep === undefined) return;
+    const { clock, waits: waitHistograms } = this.dependencies;
     const now = clock.now();
-    this.#waits[this.#step] = now - this.#stepStartedAt;
-    waits[this.#step].observe((now - this.#stepStartedAt) / 1000);
-    this.#step = next;
+    this.#waitMsByStep[this.#currentStep] = now - this.#stepStartedAt;
+    waitHistograms[this.#currentStep].observe((now - this.#stepStartedAt) / 1000);
+    this.#currentStep = nextStep;
     this.#stepStartedAt = now;
   }
 }

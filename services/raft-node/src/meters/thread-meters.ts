@@ -1,34 +1,40 @@
 import { DISK_SECONDS, Histogram } from "@quorate/base";
 import type { ApplyResult, CommittedEntry, StateMachine } from "@quorate/state-machine";
 
-/** The numbers that the applier counts. */
-const COUNTS = [
+/** The names of the counters and gauges that the applier updates. */
+const COUNTER_NAMES = [
   "puts",
   "deletes",
   "transactions",
   "leasesGranted",
   "leasesEnded",
   "slowBatches",
-  /** Not a count, but the present number of keys. -1 until they are counted. */
+  /** A gauge with the current number of keys. -1 until the background scan has counted them. */
   "keys",
-  /** The present bytes of the keys and their current values. -1 until they are counted. */
+  /**
+   * A gauge with the total bytes of the keys and their current values. -1 until the background scan has
+   * counted them.
+   */
   "liveBytes",
 ] as const;
 
-export type AppliedCount = (typeof COUNTS)[number];
+export type AppliedCount = (typeof COUNTER_NAMES)[number];
 
 export type CountedKeys = Pick<StateMachine, "keyCount" | "liveBytes">;
 
 const HISTOGRAM_CELLS = Histogram.cellCount(DISK_SECONDS);
-/** The median of this many syncs follows a change of the disk's speed soon, and ignores single slow ones. */
-const RECENT_SYNCS = 15;
-const CELLS = 2 * HISTOGRAM_CELLS + COUNTS.length + 1 + RECENT_SYNCS;
+/**
+ * How many recent fsync durations are kept. Their median soon reflects a change in the disk's speed, but
+ * ignores a single slow fsync.
+ */
+const RECENT_SYNC_COUNT = 15;
+const TOTAL_CELLS = 2 * HISTOGRAM_CELLS + COUNTER_NAMES.length + 1 + RECENT_SYNC_COUNT;
 /** etcd's default for `--warning-apply-duration`. */
-const SLOW_SECONDS = 0.1;
+const SLOW_APPLY_SECONDS = 0.1;
 
 /**
- * What the log writer and the applier measure. The numbers are in shared memory, so that the main thread
- * reads them without waiting for these threads. Each number has one thread that writes it.
+ * The metrics that the log writer and the applier collect. The numbers are in shared memory, so that the main
+ * thread reads them without waiting for these threads. Each number is written by only one thread.
  */
 export class ThreadMeters {
   /** Time that the log writer needs to write and sync a batch. */
@@ -38,26 +44,26 @@ export class ThreadMeters {
   readonly #counts: Float64Array;
   readonly #logBytes: Float64Array;
   readonly #recentSyncsMs: Float64Array;
-  #syncs = 0;
+  #syncCount = 0;
 
-  constructor(readonly memory = new SharedArrayBuffer(CELLS * Float64Array.BYTES_PER_ELEMENT)) {
+  constructor(readonly memory = new SharedArrayBuffer(TOTAL_CELLS * Float64Array.BYTES_PER_ELEMENT)) {
     let byteOffset = 0;
-    const take = (count: number): Float64Array<SharedArrayBuffer> => {
+    const allocateCells = (count: number): Float64Array<SharedArrayBuffer> => {
       const cells = new Float64Array(memory, byteOffset, count);
       byteOffset += cells.byteLength;
       return cells;
     };
-    this.syncSeconds = new Histogram(DISK_SECONDS, take(HISTOGRAM_CELLS));
-    this.commitSeconds = new Histogram(DISK_SECONDS, take(HISTOGRAM_CELLS));
-    this.#counts = take(COUNTS.length);
-    this.#logBytes = take(1);
-    this.#recentSyncsMs = take(RECENT_SYNCS);
+    this.syncSeconds = new Histogram(DISK_SECONDS, allocateCells(HISTOGRAM_CELLS));
+    this.commitSeconds = new Histogram(DISK_SECONDS, allocateCells(HISTOGRAM_CELLS));
+    this.#counts = allocateCells(COUNTER_NAMES.length);
+    this.#logBytes = allocateCells(1);
+    this.#recentSyncsMs = allocateCells(RECENT_SYNC_COUNT);
   }
 
-  /** The median time of the last syncs; `undefined` until there were enough. */
+  /** The median duration of the recent fsyncs. `undefined` until enough fsyncs were measured. */
   get recentSyncMs(): number | undefined {
-    const sorted = this.#recentSyncsMs.filter((ms) => ms > 0).sort();
-    return 2 * sorted.length < RECENT_SYNCS ? undefined : sorted[sorted.length >> 1];
+    const sortedSyncsMs = this.#recentSyncsMs.filter((ms) => ms > 0).sort();
+    return 2 * sortedSyncsMs.length < RECENT_SYNC_COUNT ? undefined : sortedSyncsMs[sortedSyncsMs.length >> 1];
   }
 
   /** The bytes of all entries that were written to the log. */
@@ -66,25 +72,25 @@ export class ThreadMeters {
   }
 
   count(name: AppliedCount): number {
-    return this.#counts[COUNTS.indexOf(name)]!;
+    return this.#counts[COUNTER_NAMES.indexOf(name)]!;
   }
 
-  synced(bytes: number, milliseconds: number): void {
-    this.syncSeconds.observe(milliseconds / 1000);
+  synced(bytes: number, durationMs: number): void {
+    this.syncSeconds.observe(durationMs / 1000);
     this.#logBytes[0]! += bytes;
-    this.#recentSyncsMs[this.#syncs % RECENT_SYNCS] = milliseconds;
-    this.#syncs += 1;
+    this.#recentSyncsMs[this.#syncCount % RECENT_SYNC_COUNT] = durationMs;
+    this.#syncCount += 1;
   }
 
-  committed(milliseconds: number): void {
-    this.commitSeconds.observe(milliseconds / 1000);
+  committed(durationMs: number): void {
+    this.commitSeconds.observe(durationMs / 1000);
   }
 
   applied(
     entries: readonly CommittedEntry[],
     { counts, leases }: Pick<ApplyResult, "counts" | "leases">,
     keys: CountedKeys,
-    milliseconds: number,
+    durationMs: number,
   ): void {
     let transactions = 0;
     for (const { commands } of entries)
@@ -94,16 +100,16 @@ export class ThreadMeters {
     this.#add("transactions", transactions);
     for (const { kind } of leases)
       if (kind !== "checkpointed") this.#add(kind === "granted" ? "leasesGranted" : "leasesEnded", 1);
-    if (milliseconds > SLOW_SECONDS * 1000) this.#add("slowBatches", 1);
+    if (durationMs > SLOW_APPLY_SECONDS * 1000) this.#add("slowBatches", 1);
     this.keysCounted(keys);
   }
 
   keysCounted({ keyCount, liveBytes }: CountedKeys): void {
-    this.#counts[COUNTS.indexOf("keys")] = keyCount ?? -1;
-    this.#counts[COUNTS.indexOf("liveBytes")] = liveBytes ?? -1;
+    this.#counts[COUNTER_NAMES.indexOf("keys")] = keyCount ?? -1;
+    this.#counts[COUNTER_NAMES.indexOf("liveBytes")] = liveBytes ?? -1;
   }
 
   #add(name: AppliedCount, count: number): void {
-    this.#counts[COUNTS.indexOf(name)]! += count;
+    this.#counts[COUNTER_NAMES.indexOf(name)]! += count;
   }
 }

@@ -5,10 +5,10 @@ import type { HealthResultCallback } from "@quorate/http-server";
 
 const PROBE_FILE = "disk-probe";
 /**
- * A probe that takes longer than this means that the disk hangs. It is three default election timeouts, and a
- * member with such a disk can't help to commit.
+ * If a probe write takes longer than this, the disk counts as hanging. The time equals three default election
+ * timeouts. A member with such a disk can't help to commit entries.
  */
-const HANG_MS = 3000;
+const HANG_TIMEOUT_MS = 3000;
 /**
  * Error codes that mean a failing disk. A full disk has its own alarm, and a lack of file descriptors is
  * transient.
@@ -16,16 +16,16 @@ const HANG_MS = 3000;
 const DISK_ERRORS = ["EIO", "EROFS"];
 
 /**
- * Writes and syncs a byte when asked. An idle member touches its disk for nothing else, and would not notice
- * that it hangs.
+ * Checks the disk on request, by writing and syncing one byte. An idle member doesn't otherwise touch its
+ * disk, and would not notice that the disk hangs.
  */
 export class DiskProbe {
   /**
-   * The callbacks that wait for the running probe. A disk that hangs gets only one probe, because each blocks
-   * a thread of Node's pool.
+   * The callbacks that wait for the running probe. Only one probe runs at a time, because on a hanging disk
+   * each probe blocks a thread of Node's pool.
    */
-  #waiting: HealthResultCallback[] | undefined;
-  #hangs = false;
+  #waitingCallbacks: HealthResultCallback[] | undefined;
+  #isDiskHanging = false;
 
   constructor(
     private readonly directory: string,
@@ -33,25 +33,25 @@ export class DiskProbe {
     private readonly write: (path: string) => Promise<void> = writeAndSync,
   ) {}
 
-  check(verdict: HealthResultCallback): void {
-    const hangMessage = `the disk has not synced a write within ${HANG_MS / 1000} s`;
-    if (this.#hangs) return verdict(hangMessage);
-    if (this.#waiting !== undefined) return void this.#waiting.push(verdict);
-    const waiting = [verdict];
-    this.#waiting = waiting;
+  check(onResult: HealthResultCallback): void {
+    const hangMessage = `the disk has not synced a write within ${HANG_TIMEOUT_MS / 1000} s`;
+    if (this.#isDiskHanging) return onResult(hangMessage);
+    if (this.#waitingCallbacks !== undefined) return void this.#waitingCallbacks.push(onResult);
+    const callbacks = [onResult];
+    this.#waitingCallbacks = callbacks;
     const notifyAll = (fault: string | undefined): void =>
-      waiting.splice(0).forEach((callback) => callback(fault));
-    const timer = this.clock.setTimer(HANG_MS, () => {
-      this.#hangs = true;
+      callbacks.splice(0).forEach((callback) => callback(fault));
+    const timer = this.clock.setTimer(HANG_TIMEOUT_MS, () => {
+      this.#isDiskHanging = true;
       notifyAll(hangMessage);
     });
-    const end = (error?: NodeJS.ErrnoException): void => {
+    const finishProbe = (error?: NodeJS.ErrnoException): void => {
       timer.cancel();
-      this.#waiting = undefined;
-      this.#hangs = false;
+      this.#waitingCallbacks = undefined;
+      this.#isDiskHanging = false;
       notifyAll(DISK_ERRORS.includes(error?.code ?? "") ? `the disk fails: ${error!.code}` : undefined);
     };
-    this.write(join(this.directory, PROBE_FILE)).then(() => end(), end);
+    this.write(join(this.directory, PROBE_FILE)).then(() => finishProbe(), finishProbe);
   }
 }
 

@@ -2,10 +2,11 @@ import { statfs } from "node:fs/promises";
 import { type Clock, type Timer, setAlignedTimer } from "@quorate/base";
 import type { MachineFacts } from "@quorate/inspection";
 
-const MEASURE_MS = 2000;
+const MEASURE_INTERVAL_MS = 2000;
 
 /**
- * Measures the disk of a directory in the background, so that nobody who asks waits for a disk that hangs.
+ * Measures the size and free space of a directory's disk in the background, so that no caller waits for a
+ * hanging disk.
  */
 export class DiskSpace implements Disposable {
   /** The last measurement. `undefined` if the file system doesn't report its size. */
@@ -24,7 +25,7 @@ export class DiskSpace implements Disposable {
       ({ bsize, bavail, blocks }) => ({ freeBytes: bavail * bsize, sizeBytes: blocks * bsize }),
       () => undefined,
     );
-    if (!this.#isDisposed) this.#timer = setAlignedTimer(this.clock, MEASURE_MS, () => void this.start());
+    if (!this.#isDisposed) this.#timer = setAlignedTimer(this.clock, MEASURE_INTERVAL_MS, () => void this.start());
   }
 
   [Symbol.dispose](): void {

@@ -11,31 +11,31 @@ export interface MeasuredNode {
 }
 
 /**
- * Creates the metrics for the raft-node's own `/metrics` endpoint. Gateways show most of them too, but know
- * for themselves who leads.
+ * Creates the metrics for the raft-node's own `/metrics` endpoint. Gateways expose most of these metrics too,
+ * but compute the metrics about the leader from their own knowledge.
  *
- * @param node `undefined` until the member runs.
+ * @param node Returns the raft-node, or `undefined` until the member runs.
  */
 export function createEndpointMetrics(node: () => MeasuredNode | undefined): MetricRegistry {
   const registry = new MetricRegistry();
   const status = (): NodeStatus | undefined => node()?.status();
-  const flag = (value: boolean): number => (value ? 1 : 0);
+  const toGaugeValue = (value: boolean): number => (value ? 1 : 0);
   registry.observe("gauge", "etcd_server_has_leader", "1 if the member knows a leader, else 0.", () =>
-    flag(status()?.leader !== undefined),
+    toGaugeValue(status()?.leader !== undefined),
   );
   registry.observe("gauge", "etcd_server_is_leader", "1 if the member leads.", () => {
-    const current = status();
-    return current && flag(current.leader === current.memberId);
+    const currentStatus = status();
+    return currentStatus && toGaugeValue(currentStatus.leader === currentStatus.memberId);
   });
   registry.observe("gauge", "etcd_server_is_learner", "1 if the member is a learner.", () => {
-    const current = status();
+    const currentStatus = status();
     return (
-      current && flag(current.members.some(({ id, role }) => id === current.memberId && isLearnerRole(role)))
+      currentStatus && toGaugeValue(currentStatus.members.some(({ id, role }) => id === currentStatus.memberId && isLearnerRole(role)))
     );
   });
   registry.observe("gauge", "etcd_server_id", "The member's id, in hex.", () => {
-    const current = status();
-    return current && [{ labels: { server_id: current.memberId.toString(16) }, value: 1 }];
+    const currentStatus = status();
+    return currentStatus && [{ labels: { server_id: currentStatus.memberId.toString(16) }, value: 1 }];
   });
   registry.observe(
     "counter",

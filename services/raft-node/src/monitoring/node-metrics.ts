@@ -17,7 +17,10 @@ export interface NodeMetricsDependencies {
   readonly standbys: () => SiteRequestHandler["standbys"];
   readonly witness: () => WitnessFacts | undefined;
   readonly quarantinedWrites: () => readonly KeptWrites[];
-  /** Returns the state of a recovery. During quorum loss, `command` is the command line that ends it. */
+  /**
+   * Returns the state of disaster recovery. During quorum loss, `command` is the command line that recovers
+   * the cluster.
+   */
   readonly recovery: () => { readonly command: string | undefined; readonly missingVoters: number } & Pick<
     OtherCluster,
     "split"
@@ -27,8 +30,8 @@ export interface NodeMetricsDependencies {
 }
 
 /**
- * Adds the metrics that only a member itself can measure, with etcd's names. Gateways ask for their text and
- * show it beside their own.
+ * Registers the metrics that only a member itself can measure, with etcd's names. Gateways fetch these
+ * metrics as text, and expose them beside their own metrics.
  */
 export function registerNodeMetrics(
   registry: MetricRegistry,
@@ -38,14 +41,14 @@ export function registerNodeMetrics(
     counts,
     standbys,
     witness,
-    quarantinedWrites: keptWrites,
+    quarantinedWrites,
     recovery,
-    peerProber: roundTrips,
-    waits,
+    peerProber,
+    waits: waitHistograms,
     disk,
   }: NodeMetricsDependencies,
 ): void {
-  for (const [step, histogram] of Object.entries(waits))
+  for (const [step, histogram] of Object.entries(waitHistograms))
     registry.registerHistogram(
       "quorate_member_wait_seconds",
       "Time that a batch of requests waited in each step.",
@@ -82,8 +85,8 @@ export function registerNodeMetrics(
     "Time to write a batch of changes to the database. Some batches are synced.",
     meters.commitSeconds,
   );
-  const registerApplyCounter = (name: string, count: AppliedCount, help: string): void =>
-    registry.observe("counter", name, help, () => meters.count(count));
+  const registerApplyCounter = (name: string, counterName: AppliedCount, help: string): void =>
+    registry.observe("counter", name, help, () => meters.count(counterName));
   registerApplyCounter("etcd_mvcc_put_total", "puts", "Keys that were put.");
   registerApplyCounter("etcd_mvcc_delete_total", "deletes", "Keys that were deleted.");
   registerApplyCounter("etcd_mvcc_txn_total", "transactions", "Transactions that were applied.");
@@ -100,7 +103,7 @@ export function registerNodeMetrics(
   );
   registry.observe("gauge", "etcd_debugging_mvcc_keys_total", "Number of keys.", () => {
     const keys = meters.count("keys");
-    return keys < 0 ? undefined : keys; // they are counted for a while after the start
+    return keys < 0 ? undefined : keys; // -1 means that the scan after the start is still counting the keys
   });
   registry.observe(
     "counter",
@@ -129,10 +132,10 @@ export function registerNodeMetrics(
     () => counts().traffic.heartbeatFailures,
   );
 
-  const peerSamples = (label: "To" | "From", read: (counts: PeerCounts) => number) => (): readonly Sample[] =>
-    [...counts().traffic.peers].map(([peer, counted]) => ({
+  const peerSamples = (label: "To" | "From", selectCount: (counts: PeerCounts) => number) => (): readonly Sample[] =>
+    [...counts().traffic.peers].map(([peer, peerCounts]) => ({
       labels: { [label]: peer.toString(16) },
-      value: read(counted),
+      value: selectCount(peerCounts),
     }));
   registry.observe(
     "counter",
@@ -153,7 +156,7 @@ export function registerNodeMetrics(
     () =>
       peerSamples("To", ({ failures }) => failures)().map(({ labels, value }) => ({
         labels: labels!,
-        value: value + roundTrips.failuresTo(labels!["To"]!),
+        value: value + peerProber.failuresTo(labels!["To"]!),
       })),
   );
   registry.observe(
@@ -163,7 +166,7 @@ export function registerNodeMetrics(
     () => counts().directPeers.map((peer) => ({ labels: { To: peer.toString(16) }, value: 1 })),
   );
   registry.observe("gauge", "etcd_network_active_peers", "1 for each other member that answers.", () =>
-    roundTrips.responsiveIds.map((peer) => ({
+    peerProber.responsiveIds.map((peer) => ({
       labels: { Local: memberId.toString(16), Remote: peer },
       value: 1,
     })),
@@ -173,12 +176,12 @@ export function registerNodeMetrics(
     "quorate_peer_up",
     "1 for each other member that answers, 0 for one that doesn't.",
     () =>
-      roundTrips.members.map(({ id, name, isResponsive: responses }) => ({
+      peerProber.members.map(({ id, name, isResponsive }) => ({
         labels: { To: id, member: name },
-        value: Number(responses),
+        value: Number(isResponsive),
       })),
   );
-  const lags = (unit: "seconds" | "revisions") => (): readonly Sample[] =>
+  const standbyLagSamples = (unit: "seconds" | "revisions") => (): readonly Sample[] =>
     Object.entries(standbys()).map(([id, { name, lag }]) => ({
       labels: { To: id, member: name },
       value: lag?.[unit] ?? Infinity,
@@ -187,13 +190,13 @@ export function registerNodeMetrics(
     "gauge",
     "quorate_standby_lag_seconds",
     "Replication lag: age of the oldest write that a standby has not stored. Only the leader has it. Infinite while it is unknown.",
-    lags("seconds"),
+    standbyLagSamples("seconds"),
   );
   registry.observe(
     "gauge",
     "quorate_standby_lag_revisions",
     "Revisions that a standby has not stored. Only the leader has it. Infinite while it is unknown.",
-    lags("revisions"),
+    standbyLagSamples("revisions"),
   );
   const witnessGauge = (predicate: (status: WitnessFacts) => boolean) => (): number | undefined => {
     const status = witness();
@@ -217,7 +220,7 @@ export function registerNodeMetrics(
     "gauge",
     "quorate_writes_quarantined",
     "1 while this member has quarantined acknowledged writes that the cluster has lost, other than by a recovery or a failover.",
-    () => Number(keptWrites().some(({ isUnconfirmed }) => isUnconfirmed)),
+    () => Number(quarantinedWrites().some(({ isUnconfirmed }) => isUnconfirmed)),
   );
   registry.observe(
     "gauge",
@@ -240,5 +243,5 @@ export function registerNodeMetrics(
     "At the member that `quorate recover` has recovered: how many of the former number of voters are not back yet.",
     () => recovery().missingVoters,
   );
-  roundTrips.registerIn(registry);
+  peerProber.registerIn(registry);
 }

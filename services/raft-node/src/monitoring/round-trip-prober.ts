@@ -15,7 +15,7 @@ export interface RoundTripProberOptions {
   readonly memberId: MemberId;
   /** How often a responsive member is probed, in milliseconds. */
   readonly everyMs: number;
-  /** How long a response may take. An unresponsive member is probed at this interval. */
+  /** The timeout of a probe. An unresponsive member is also probed at this interval. */
   readonly responseTimeoutMs: number;
 }
 
@@ -23,14 +23,14 @@ export interface RoundTripProberDependencies {
   readonly transport: Pick<Transport, "request">;
   readonly subjects: Pick<Subjects, "node">;
   readonly clock: Clock;
-  /** All members, with this one. */
+  /** Returns all members, including this member. */
   readonly members: () => readonly { readonly id: MemberId; readonly name?: string }[];
 }
 
-interface Peer {
+interface PeerProbeStats {
   readonly seconds: Histogram;
   failures: number;
-  /** The requests that have failed since the last response. */
+  /** How many probes in a row have failed since the peer's last response. */
   misses: number;
   /** The last round-trip times, in milliseconds. */
   recentMs: readonly number[];
@@ -43,18 +43,18 @@ interface Peer {
  */
 const MISSES_UNTIL_UNREACHABLE = 2;
 /**
- * How many round-trip times are kept. The shortest of them is that of the network, without a pause of a
- * process.
+ * How many round-trip times are kept per peer. The shortest of them approximates the network's latency,
+ * without any pause of a process.
  */
-const RECENT_TIMES = 3;
+const RECENT_ROUND_TRIP_COUNT = 3;
 
 /**
- * Sends the other members a request now and then, as etcd's members probe each other, and measures how long
- * the response takes.
+ * Periodically sends a request to each other member and measures the round-trip time, like etcd's peer
+ * prober.
  */
 export class RoundTripProber implements Disposable {
   /** The probe results, by the member's id in hexadecimal. */
-  readonly #peers = new Map<string, Peer>();
+  readonly #peers = new Map<string, PeerProbeStats>();
   #registry: MetricRegistry | undefined;
   readonly #timer: Timer;
 
@@ -65,12 +65,12 @@ export class RoundTripProber implements Disposable {
     this.#timer = setAlignedInterval(dependencies.clock, options.responseTimeoutMs, () => this.#probeAll());
   }
 
-  /** The current members that answered the last request. */
+  /** The ids of the current members that answered the last probe. */
   get responsiveIds(): readonly string[] {
-    return this.members.filter(({ isResponsive: responses }) => responses).map(({ id }) => id);
+    return this.members.filter(({ isResponsive }) => isResponsive).map(({ id }) => id);
   }
 
-  /** Whether each of the current members has answered the last time. */
+  /** The other members that have been probed, each with whether it answered the last probe. */
   get members(): readonly { readonly id: string; readonly name: string; readonly isResponsive: boolean }[] {
     return this.dependencies.members().flatMap(({ id, name = "" }) => {
       const peer = this.#peers.get(id.toString(16));
@@ -78,23 +78,26 @@ export class RoundTripProber implements Disposable {
     });
   }
 
-  /** The current members that this one can't reach. */
+  /** The ids of the current members that this member can't reach. */
   get unreachableIds(): string[] {
     return this.members
       .filter(({ id }) => this.#peers.get(id)!.misses >= MISSES_UNTIL_UNREACHABLE)
       .map(({ id }) => id);
   }
 
-  /** The round trip to each member that answers, in milliseconds. */
+  /** The shortest recent round-trip time to each responsive member, in milliseconds. */
   get timesMs(): Record<string, number> {
     return Object.fromEntries(this.responsiveIds.map((id) => [id, minOf(this.#peers.get(id)!.recentMs)]));
   }
 
-  failuresTo(peer: string): number {
-    return this.#peers.get(peer)?.failures ?? 0;
+  failuresTo(peerId: string): number {
+    return this.#peers.get(peerId)?.failures ?? 0;
   }
 
-  /** Sets the registry that gets a histogram for each member once it is probed. */
+  /**
+   * Sets the metric registry. Each member's round-trip histogram is added to the registry when that member is
+   * first probed.
+   */
   registerIn(registry: MetricRegistry): void {
     this.#registry = registry;
   }
@@ -111,22 +114,22 @@ export class RoundTripProber implements Disposable {
   #probe(member: MemberId): void {
     const { transport, subjects, clock } = this.dependencies;
     const { everyMs, responseTimeoutMs: timeoutMs } = this.options;
-    const peer = this.#peerOf(member.toString(16));
+    const peer = this.#getOrCreateStats(member.toString(16));
     const probedAt = clock.now();
     if (isPeerResponsive(peer) && probedAt - peer.probedAt < everyMs) return;
     peer.probedAt = probedAt;
-    // Brokers let nodes send each other maintenance requests. An empty one is refused at once, which is
-    // enough for a probe.
+    // The broker's permissions let raft-nodes send each other maintenance requests. An empty request is
+    // refused at once, and that response is enough for a probe.
     transport.request(subjects.node(member, "maintenance"), new Uint8Array(0), { timeoutMs }, ({ kind }) => {
       peer.misses = kind === "answer" ? 0 : peer.misses + 1;
       if (peer.misses > 0) return void (peer.failures += 1);
       const tookMs = clock.now() - probedAt;
       peer.seconds.observe(tookMs / 1000);
-      peer.recentMs = [...peer.recentMs, tookMs].slice(-RECENT_TIMES);
+      peer.recentMs = [...peer.recentMs, tookMs].slice(-RECENT_ROUND_TRIP_COUNT);
     });
   }
 
-  #peerOf(id: string): Peer {
+  #getOrCreateStats(id: string): PeerProbeStats {
     let peer = this.#peers.get(id);
     if (peer === undefined) {
       peer = {
@@ -148,6 +151,6 @@ export class RoundTripProber implements Disposable {
   }
 }
 
-function isPeerResponsive({ misses, recentMs }: Peer): boolean {
+function isPeerResponsive({ misses, recentMs }: PeerProbeStats): boolean {
   return misses === 0 && recentMs.length > 0;
 }
