@@ -7,42 +7,37 @@ import { parseCertificates } from "@quorate/tls";
 export interface CredentialOptions {
   readonly brokerCredentials?: string | undefined;
   readonly brokerCertFile?: string | undefined;
-  /** The secret for a member's own broker never expires. */
+  /** True if the member runs its own NATS broker. The secret for that broker never expires, so it is not checked. */
   readonly hasOwnBroker?: boolean;
 }
 
 /** The period in which a credential is valid, in Unix milliseconds. */
-interface Validity {
+interface ValidityPeriod {
   readonly from: number;
   readonly to: number;
 }
 
 const READ_INTERVAL_MS = 2000;
 const DAY_MS = 86_400_000;
-/**
- * A credential with less than this fraction of its lifetime left is overdue for renewal. Tools renew with a
- * third or a fifth left.
- */
+/** A credential with less than this fraction of its lifetime left is overdue for renewal. Renewal tools usually act earlier, when a third or a fifth of the lifetime is left. */
 const REMAINING_LIFETIME_FRACTION_MIN = 1 / 6;
 const USER_JWT = /-BEGIN NATS USER JWT-+\s+[\w-]+\.([\w-]+)\.[\w-]+\s/;
 const SEED_OR_PASSWORD = /^(?:SU[A-Z2-7]{56}|[^\s:]+:.+)$/;
 
-let activeSource: (() => readonly CredentialFacts[]) | undefined;
+let activeExpiryLister: (() => readonly CredentialFacts[]) | undefined;
 
 /**
  * Returns the expiry of each credential with which this process logs in to other servers. Credentials that
  * never expire are left out.
  */
 export function credentialExpiries(): readonly CredentialFacts[] {
-  return activeSource?.() ?? [];
+  return activeExpiryLister?.() ?? [];
 }
 
 /**
- * Keeps {@link credentialExpiries} current while the files are renewed. In a member, the raft-node does this
- * for all services.
+ * Re-reads the credential files regularly, so that {@link credentialExpiries} reflects renewals. In a member process, the raft-node calls this function on behalf of all services.
  *
- * @param otherCredentials Returns credentials that are not for the brokers. It is called regularly, and must
- *   not block.
+ * @param otherCredentials Returns the expiries of credentials other than the broker credentials. The function is called regularly, and must not block.
  */
 export async function watchCredentials(
   { brokerCredentials, brokerCertFile, hasOwnBroker }: CredentialOptions,
@@ -50,8 +45,8 @@ export async function watchCredentials(
   clock: Clock = backgroundClock,
 ): Promise<Disposable> {
   const files = [
-    new ExpiringFile("--broker-credentials", hasOwnBroker ? undefined : brokerCredentials, jwtValidity),
-    new ExpiringFile("--broker-cert-file", brokerCertFile, chainValidity),
+    new CredentialFile("--broker-credentials", hasOwnBroker ? undefined : brokerCredentials, parseJwtValidity),
+    new CredentialFile("--broker-cert-file", brokerCertFile, parseCertificateChainValidity),
   ];
   await Promise.all(files.map((file) => file.read()));
   const timer = setAlignedInterval(clock, READ_INTERVAL_MS, () => {
@@ -59,40 +54,37 @@ export async function watchCredentials(
     otherCredentials();
   });
   const listExpiries = (): CredentialFacts[] => [
-    ...files.flatMap(({ expiry: facts }) => facts ?? []),
+    ...files.flatMap(({ expiry }) => expiry ?? []),
     ...otherCredentials(),
   ];
-  activeSource = listExpiries;
+  activeExpiryLister = listExpiries;
   return {
     [Symbol.dispose]: () => {
       timer.cancel();
-      if (activeSource === listExpiries) activeSource = undefined;
+      if (activeExpiryLister === listExpiries) activeExpiryLister = undefined;
     },
   };
 }
 
 /** A credential file, and the expiry of the last valid credential that was read from it. */
-class ExpiringFile {
+class CredentialFile {
   expiry: CredentialFacts | undefined;
   #content: Buffer | undefined;
   #isReading = false;
 
-  /**
-   * @param parseValidity Returns `undefined` for a credential without an expiry, and throws if the file is
-   *   incomplete.
-   */
+  /** @param parseValidity Extracts the validity period from the file's content. Returns `undefined` if the credential never expires, and throws if the file is incomplete. */
   constructor(
     private readonly source: string,
     private readonly path: string | undefined,
-    private readonly parseValidity: (content: Buffer) => Validity | undefined,
+    private readonly parseValidity: (content: Buffer) => ValidityPeriod | undefined,
   ) {}
 
   async read(): Promise<void> {
     const { source, path } = this;
     if (path === undefined || this.#isReading) return;
-    this.#isReading = true; // no second read while the disk hangs
+    this.#isReading = true; // prevents concurrent reads from piling up while the disk hangs
     try {
-      // A pipe can be read only once, and that read belongs to the login.
+      // Skips pipes. A pipe can be read only once, and the code that logs in needs that read.
       if (!(await stat(path)).isFile()) return;
       const content = await readSmallFileAsync(path);
       if (this.#content?.equals(content)) return;
@@ -100,14 +92,14 @@ class ExpiringFile {
       const validity = this.parseValidity(content);
       this.expiry = validity && { source, path, expiresAt: validity.to, renewBy: renewalTime(validity) };
     } catch {
-      // The process goes on with the last good credential while its file is being replaced.
+      // The file may be in the middle of being replaced. The expiry of the last valid credential stays in effect.
     } finally {
       this.#isReading = false;
     }
   }
 }
 
-function renewalTime({ from, to }: Validity): number {
+function renewalTime({ from, to }: ValidityPeriod): number {
   return (
     to -
     Math.round(
@@ -116,7 +108,7 @@ function renewalTime({ from, to }: Validity): number {
   );
 }
 
-function jwtValidity(content: Buffer): Validity | undefined {
+function parseJwtValidity(content: Buffer): ValidityPeriod | undefined {
   const text = content.toString();
   if (SEED_OR_PASSWORD.test(text.trim())) return undefined;
   const claims = Buffer.from(USER_JWT.exec(text)?.[1] ?? "", "base64url").toString();
@@ -126,7 +118,7 @@ function jwtValidity(content: Buffer): Validity | undefined {
 }
 
 /** Returns the validity of the certificate that expires first, because a chain needs all its certificates. */
-function chainValidity(content: Buffer): Validity | undefined {
+function parseCertificateChainValidity(content: Buffer): ValidityPeriod | undefined {
   return parseCertificates(content)
     .map(({ validFromDate, validToDate }) => ({ from: validFromDate.getTime(), to: validToDate.getTime() }))
     .sort((a, b) => a.to - b.to)[0];

@@ -5,21 +5,15 @@ import type { Logger } from "@quorate/telemetry";
 
 const CHECK_INTERVAL_MS = 1000;
 
-/**
- * Polls files that hold a secret, to notice its rotation. A partly written secret can look like a complete
- * one. So new contents are applied only when two checks in a row have read the same bytes.
- */
+/** Polls files that hold a secret, to detect when the secret is rotated. A partly written secret can look complete, so new contents are applied only when two consecutive polls have read the same bytes. */
 export class SecretFiles implements Disposable {
-  readonly #cancel: () => void;
-  #lastRead: string | undefined;
-  #lastApplied: string | undefined;
+  readonly #stopPolling: () => void;
+  #lastReadContents: string | undefined;
+  #lastAppliedContents: string | undefined;
   #lastWarning: string | undefined;
   #isChecking = false;
 
-  /**
-   * @param apply Called with the files' contents in the order of `paths`, at first and after each change. If
-   *   it throws, the old secret stays in use.
-   */
+  /** @param apply Called with the files' contents in the order of `paths`, once at the start and then after each change. If `apply` throws, the old secret stays in use. */
   constructor(
     private readonly paths: readonly string[],
     private readonly apply: (contents: readonly Buffer[]) => Promise<void> | void,
@@ -27,26 +21,26 @@ export class SecretFiles implements Disposable {
     clock: Clock = backgroundClock,
   ) {
     const timer = setAlignedInterval(clock, CHECK_INTERVAL_MS, () => void this.check());
-    this.#cancel = () => timer.cancel();
+    this.#stopPolling = () => timer.cancel();
   }
 
   [Symbol.dispose](): void {
-    this.#cancel();
+    this.#stopPolling();
   }
 
   async check(): Promise<void> {
     if (this.#isChecking) return;
     this.#isChecking = true;
-    const previousRead = this.#lastRead;
-    this.#lastRead = undefined;
+    const previousRead = this.#lastReadContents;
+    this.#lastReadContents = undefined;
     try {
       // A pipe can be read only once, and opening it again may block for ever.
       for (const path of this.paths) if (!(await stat(path)).isFile()) return;
       const contents = await Promise.all(this.paths.map((path) => readSmallFileAsync(path)));
-      this.#lastRead = contents.map((content) => content.toString("base64")).join();
-      if (this.#lastRead !== previousRead) return;
-      if (this.#lastRead !== this.#lastApplied) await this.apply(contents);
-      this.#lastApplied = this.#lastRead;
+      this.#lastReadContents = contents.map((content) => content.toString("base64")).join();
+      if (this.#lastReadContents !== previousRead) return;
+      if (this.#lastReadContents !== this.#lastAppliedContents) await this.apply(contents);
+      this.#lastAppliedContents = this.#lastReadContents;
       this.#lastWarning = undefined;
     } catch (error) {
       const reason = messageOf(error);

@@ -1,32 +1,26 @@
 import { invariant, Heap, type HeapItem } from "@quorate/base";
 
-/**
- * Identifies a flow by its name at each level, such as user, connection and prefix. All paths of one queue
- * have the same length.
- */
+/** Identifies a flow (a group of requests that gets one share of a fair queue) by its name at each level of the hierarchy, such as user, connection and key prefix. All paths of one queue have the same length. */
 export type FlowPath = readonly (string | number)[];
 
-/** The handle of a queued item, with which it can be taken or removed. */
+/** A handle for an item in a `FairQueue`. Pass the handle to `take` or `remove`. */
 export interface Ticket<T> {
   readonly item: T;
   readonly cost: number;
 }
 
-interface Entry<T> extends Ticket<T> {
+interface QueueEntry<T> extends Ticket<T> {
   readonly arrival: number;
-  /** Unset when the item has left the queue. */
+  /** The flow in which the item waits, or `undefined` after the item has left the queue. */
   flow: Flow<T> | undefined;
-  previous: Entry<T> | undefined;
-  next: Entry<T> | undefined;
+  previous: QueueEntry<T> | undefined;
+  next: QueueEntry<T> | undefined;
 }
 
-/** Idle flows are deleted after this many new flows, so that new names can't fill the memory. */
+/** Idle flows are deleted each time this many new flows have been created, so that ever new flow names can't exhaust the memory. */
 const NEW_FLOWS_MAX = 8192;
 
-/**
- * A node in the tree of flows: a client, or a part of one such as a connection. It has child flows or items,
- * never both. Its times are virtual: they count cost.
- */
+/** A node in the fair queue's tree of flows. A flow represents a client, or a part of a client such as a connection. A flow has either child flows or items, never both. Times are virtual, as in weighted fair queuing: they are measured in units of cost. */
 class Flow<T> implements HeapItem {
   /** The virtual start and finish time of the flow's next item, on its parent's clock. */
   start = 0;
@@ -36,12 +30,9 @@ class Flow<T> implements HeapItem {
   /** The total cost of the items queued in this flow. */
   waitingCost = 0;
   /** The item that this flow serves next. */
-  first: Entry<T> | undefined;
-  last: Entry<T> | undefined;
-  /**
-   * The virtual clock of the children: the service that each would have received so far, if it had never been
-   * idle.
-   */
+  first: QueueEntry<T> | undefined;
+  last: QueueEntry<T> | undefined;
+  /** The virtual clock for the child flows: the total cost that each child would have been served so far if it had never been idle. */
   virtualTime = 0;
   children: Map<string | number, Flow<T>> | undefined;
   activeChildren: Heap<Flow<T>> | undefined;
@@ -75,14 +66,14 @@ class Flow<T> implements HeapItem {
 export class FairQueue<T> {
   readonly #root = new Flow<T>(undefined);
   #size = 0;
-  #arrivals = 0;
-  #newFlows = 0;
+  #arrivalCount = 0;
+  #newFlowCount = 0;
 
   get size(): number {
     return this.#size;
   }
 
-  /** The item that is served next. It stays in the queue. */
+  /** The item that is served next. Reading this property doesn't remove the item. */
   get next(): Ticket<T> | undefined {
     return this.#root.first;
   }
@@ -92,9 +83,7 @@ export class FairQueue<T> {
     return this.#root.activeChildren?.items.length === 1;
   }
 
-  /**
-   * Returns the total cost of the items queued under a path. The path may be shorter than those of the items.
-   */
+  /** Returns the total cost of the items queued under a path. The path may be a prefix of the items' paths. */
   waitingCost(path: FlowPath = []): number {
     let flow: Flow<T> | undefined = this.#root;
     for (const name of path) flow = flow?.children?.get(name);
@@ -104,18 +93,18 @@ export class FairQueue<T> {
   /**
    * Queues an item in the flow of `path`.
    *
-   * @param cost Above 0, in any unit.
+   * @param cost The cost of serving the item. The cost must be above 0, and may have any unit.
    */
   push(path: FlowPath, item: T, cost: number): Ticket<T> {
     const flow = this.#getOrCreateFlow(path);
     invariant(flow.children === undefined, "all paths of a fair queue have the same length");
-    const arrival = this.#arrivals++;
-    const entry: Entry<T> = { item, cost, arrival, flow, previous: flow.last, next: undefined };
+    const arrival = this.#arrivalCount++;
+    const entry: QueueEntry<T> = { item, cost, arrival, flow, previous: flow.last, next: undefined };
     if (flow.last === undefined) flow.first = entry;
     else flow.last.next = entry;
     flow.last = entry;
     this.#size += 1;
-    propagate(flow, cost, 0);
+    propagateCostChange(flow, cost, 0);
     return entry;
   }
 
@@ -126,25 +115,22 @@ export class FairQueue<T> {
     return next?.item;
   }
 
-  /** Removes an item because it is served, even if it isn't the next one. Its flows are charged for it. */
+  /** Removes an item in order to serve it, even if it isn't the next item. The item's cost is charged to its flow and to the parent flows. */
   take(ticket: Ticket<T>): void {
-    this.#unlink(ticket as Entry<T>, ticket.cost);
+    this.#unlink(ticket as QueueEntry<T>, ticket.cost);
   }
 
-  /** Removes an item that is not served. Nothing happens if it has left already. */
+  /** Removes an item without serving it, so its flow is not charged. Does nothing if the item is no longer queued. */
   remove(ticket: Ticket<T>): void {
-    this.#unlink(ticket as Entry<T>, 0);
+    this.#unlink(ticket as QueueEntry<T>, 0);
   }
 
   /** Charges the flows of a path for work whose cost was not known in advance. */
   charge(path: FlowPath, cost: number): void {
-    propagate(this.#getOrCreateFlow(path), 0, cost);
+    propagateCostChange(this.#getOrCreateFlow(path), 0, cost);
   }
 
-  /**
-   * Returns the newest item of the flow with the largest backlog, which is the first to reject under
-   * overload. O(active flows).
-   */
+  /** Returns the newest item of the flow with the largest backlog. Under overload, that item is rejected first. Takes O(active flows) time. */
   newestOfLargestFlow(): Ticket<T> | undefined {
     let flow = this.#root;
     while (flow.first !== undefined && flow.activeChildren !== undefined)
@@ -154,32 +140,32 @@ export class FairQueue<T> {
     return flow.last;
   }
 
-  /** Returns all tickets, in the order in which they came. */
+  /** Returns the handles of all queued items, in arrival order. */
   tickets(): Ticket<T>[] {
-    const entries: Entry<T>[] = [];
-    const collect = (flow: Flow<T>): void => {
-      if (flow.activeChildren !== undefined) return flow.activeChildren.items.forEach(collect);
+    const entries: QueueEntry<T>[] = [];
+    const collectEntries = (flow: Flow<T>): void => {
+      if (flow.activeChildren !== undefined) return flow.activeChildren.items.forEach(collectEntries);
       for (let entry = flow.first; entry !== undefined; entry = entry.next) entries.push(entry);
     };
-    collect(this.#root);
+    collectEntries(this.#root);
     return entries.sort((a, b) => a.arrival - b.arrival);
   }
 
   #getOrCreateFlow(path: FlowPath): Flow<T> {
-    if (this.#newFlows > NEW_FLOWS_MAX + this.#size) {
-      this.#newFlows = 0;
+    if (this.#newFlowCount > NEW_FLOWS_MAX + this.#size) {
+      this.#newFlowCount = 0;
       this.#root.forgetIdle();
     }
     let flow = this.#root;
     for (const name of path) {
       const child = flow.children?.get(name);
-      if (child === undefined) this.#newFlows += 1;
+      if (child === undefined) this.#newFlowCount += 1;
       flow = child ?? flow.add(name);
     }
     return flow;
   }
 
-  #unlink(entry: Entry<T>, chargedCost: number): void {
+  #unlink(entry: QueueEntry<T>, chargedCost: number): void {
     const { flow, previous, next } = entry;
     if (flow === undefined) return;
     if (previous === undefined) flow.first = next;
@@ -190,13 +176,13 @@ export class FairQueue<T> {
     entry.previous = undefined;
     entry.next = undefined;
     this.#size -= 1;
-    propagate(flow, -entry.cost, chargedCost);
+    propagateCostChange(flow, -entry.cost, chargedCost);
   }
 }
 
-/** Propagates a change of the waiting cost, and a charge for service, from a flow up to the root. */
-function propagate<T>(changed: Flow<T>, waitingDelta: number, chargedCost: number): void {
-  for (let flow = changed; ;) {
+/** Updates a flow and all its ancestors after the flow's queued cost has changed by `waitingDelta` and the flow was charged `chargedCost` for served work. */
+function propagateCostChange<T>(changedFlow: Flow<T>, waitingDelta: number, chargedCost: number): void {
+  for (let flow = changedFlow; ;) {
     flow.waitingCost = flow.first === undefined ? 0 : flow.waitingCost + waitingDelta;
     const { parent, first } = flow;
     if (parent === undefined) return;

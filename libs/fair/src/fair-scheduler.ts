@@ -2,20 +2,17 @@ import type { Scheduler } from "@quorate/base";
 import { FairQueue, type FlowPath } from "./fair-queue";
 
 export interface FairSchedulerOptions {
-  /** The cost of the work that is done in one turn of the event loop. */
+  /** The budget for one turn of the event loop: the total cost of the work that may run in that turn. */
   readonly costPerTurn: number;
   /** The limit for the total cost of waiting work. Default: no limit. */
   readonly waitingCostMax?: number;
 }
 
 export interface Work {
-  /** Above 0, in the unit of the options. */
+  /** The cost of this work. The cost must be above 0, and has the same unit as `costPerTurn`. */
   readonly cost: number;
   readonly run: () => void;
-  /**
-   * Called instead of `run` if the queue is over its limit. Without this function, the next queued work runs
-   * at once to make room.
-   */
+  /** Called instead of `run` if the work is rejected because the queue is over its limit. Work without this callback is never rejected: the next queued work runs at once to shorten the queue. */
   readonly refuse?: () => void;
 }
 
@@ -24,9 +21,9 @@ export interface Work {
  * the event loop, so the thread serves other requests in between.
  */
 export class FairScheduler {
-  readonly #waiting = new FairQueue<Work>();
+  readonly #queuedWork = new FairQueue<Work>();
   #remainingBudget: number;
-  #isTurnPosted = false;
+  #isNextTurnScheduled = false;
 
   constructor(
     private readonly options: FairSchedulerOptions,
@@ -41,39 +38,39 @@ export class FairScheduler {
    * @returns A function that cancels the work if it is still queued.
    */
   add(flow: FlowPath, work: Work): () => void {
-    if (this.#waiting.size === 0 && this.#remainingBudget > 0) {
+    if (this.#queuedWork.size === 0 && this.#remainingBudget > 0) {
       this.#remainingBudget -= work.cost;
       work.run();
       return () => undefined;
     }
-    const ticket = this.#waiting.push(flow, work, work.cost);
+    const ticket = this.#queuedWork.push(flow, work, work.cost);
     const { waitingCostMax = Infinity } = this.options;
-    while (this.#waiting.size > 1 && this.#waiting.waitingCost() > waitingCostMax) this.#shedLoad();
-    this.#postTurn();
-    return () => this.#waiting.remove(ticket);
+    while (this.#queuedWork.size > 1 && this.#queuedWork.waitingCost() > waitingCostMax) this.#shedLoad();
+    this.#scheduleNextTurn();
+    return () => this.#queuedWork.remove(ticket);
   }
 
-  /** Sheds load: the flow with the largest backlog loses its newest work. */
+  /** Sheds load by rejecting the newest work of the flow with the largest backlog. */
   #shedLoad(): void {
-    const largest = this.#waiting.newestOfLargestFlow()!;
-    if (largest.item.refuse === undefined) return this.#waiting.shift()!.run();
-    this.#waiting.remove(largest);
-    largest.item.refuse();
+    const ticketToReject = this.#queuedWork.newestOfLargestFlow()!;
+    if (ticketToReject.item.refuse === undefined) return this.#queuedWork.shift()!.run();
+    this.#queuedWork.remove(ticketToReject);
+    ticketToReject.item.refuse();
   }
 
-  #postTurn(): void {
-    if (this.#isTurnPosted) return;
-    this.#isTurnPosted = true;
+  #scheduleNextTurn(): void {
+    if (this.#isNextTurnScheduled) return;
+    this.#isNextTurnScheduled = true;
     this.scheduler.post(() => this.#runTurn());
   }
 
   #runTurn(): void {
-    this.#isTurnPosted = false;
+    this.#isNextTurnScheduled = false;
     this.#remainingBudget = this.options.costPerTurn;
-    for (let next = this.#waiting.next; next !== undefined; next = this.#waiting.next) {
-      if (this.#remainingBudget <= 0) return this.#postTurn();
+    for (let next = this.#queuedWork.next; next !== undefined; next = this.#queuedWork.next) {
+      if (this.#remainingBudget <= 0) return this.#scheduleNextTurn();
       this.#remainingBudget -= next.cost;
-      this.#waiting.take(next);
+      this.#queuedWork.take(next);
       next.item.run();
     }
   }

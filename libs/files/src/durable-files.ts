@@ -4,15 +4,16 @@ import { open, rename, rm, writeFile, mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
 
 /**
- * Replaces a text file atomically: a crash or power loss leaves the old file or the new one. The new file is
- * durable when this returns.
+ * Replaces a text file atomically: a crash or power loss leaves either the old or the new content. The new
+ * content is durable when this function returns.
  *
- * @param mode By default, only the owner can read the file.
+ * @param mode The file's permissions. By default, only the owner can read the file.
  * @param temporaryPath The temporary file, which is renamed to `path`. Processes that may write `path` at the
- *   same time must each give another name.
+ *   same time must use different temporary paths.
  */
 export function replaceFile(path: string, text: string, mode = 0o600, temporaryPath = `${path}.new`): void {
-  // A temporary file left by a crash would keep its old permissions.
+  // Deletes any temporary file that a crash left behind, because reusing that file would keep its old
+  // permissions.
   rmSync(temporaryPath, { force: true });
   writeFileSync(temporaryPath, text, { mode, flag: "wx", flush: true });
   renameSync(temporaryPath, path);
@@ -20,8 +21,8 @@ export function replaceFile(path: string, text: string, mode = 0o600, temporaryP
 }
 
 /**
- * Like {@link replaceFile}, but a hanging disk doesn't block the thread. The caller must not begin a second
- * write before the end.
+ * Like {@link replaceFile}, but a hanging disk doesn't block the thread. The caller must not start a second
+ * write to `path` before the first has finished.
  */
 export async function replaceFileAsync(path: string, text: string): Promise<void> {
   await rm(`${path}.new`, { force: true });
@@ -46,8 +47,8 @@ export async function syncDirectoryAsync(path: string): Promise<void> {
 }
 
 /**
- * Makes the new name of a file durable on SMB, where syncing a directory does nothing. Only a file that is
- * open for writing is flushed there.
+ * Makes the rename of a file durable on an SMB share, where syncing a directory does nothing. The file is
+ * opened for writing if possible, because SMB flushes only files that are open for writing.
  */
 export async function syncRenamedFile(path: string): Promise<void> {
   await using file = await open(path, "r+").catch((error: unknown) => {
@@ -59,14 +60,14 @@ export async function syncRenamedFile(path: string): Promise<void> {
 
 /**
  * Creates a directory and its parents. Node reports most failures of a recursive `mkdir` as `ENOENT`, so this
- * repeats the failed step to get the real error.
+ * function repeats the failed step without recursion to get the real error.
  */
 export async function makeDirectory(path: string, mode?: number): Promise<void> {
   try {
     await mkdir(path, { recursive: true, mode });
   } catch (error) {
-    const { code, path: missing } = error as NodeJS.ErrnoException;
-    if (code === "ENOENT" && missing !== undefined) await mkdir(missing, { mode });
+    const { code, path: failedPath } = error as NodeJS.ErrnoException;
+    if (code === "ENOENT" && failedPath !== undefined) await mkdir(failedPath, { mode });
     throw error;
   }
 }

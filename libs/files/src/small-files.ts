@@ -5,8 +5,8 @@ import { closeSync, openSync, readSync } from "node:fs";
 import { open } from "node:fs/promises";
 
 /**
- * The default size limit, for files with settings, certificates and keys. The largest of them are revocation
- * lists.
+ * The default size limit for a file with settings, certificates or keys. The largest such files are
+ * certificate revocation lists.
  */
 const SETTINGS_BYTES_MAX = 64 * 2 ** 20;
 const CHUNK_BYTES = 16 * 1024;
@@ -22,9 +22,9 @@ export class FileTooLargeError extends Error {
 }
 
 /**
- * Reads a file of at most `bytesMax` bytes.
+ * Reads a file of at most `bytesMax` bytes. File system errors are passed on.
  *
- * @throws {FileTooLargeError} Or an error of the file system.
+ * @throws {FileTooLargeError} The file has more than `bytesMax` bytes.
  */
 export function readSmallFile(path: string, bytesMax: number = SETTINGS_BYTES_MAX): Buffer {
   const content = new BoundedBuffer(bytesMax);
@@ -51,9 +51,9 @@ export async function readSmallFileAsync(
 }
 
 /**
- * Reads a stream to its end, such as standard input.
+ * Reads a stream, such as standard input, to its end. The stream's errors are passed on.
  *
- * @throws {FileTooLargeError} Or the stream's error.
+ * @throws {FileTooLargeError} The stream has more than `bytesMax` bytes.
  */
 export async function readSmallStream(stream: AsyncIterable<Uint8Array>, bytesMax: number): Promise<Buffer> {
   const content = new BoundedBuffer(bytesMax, "it");
@@ -62,23 +62,23 @@ export async function readSmallStream(stream: AsyncIterable<Uint8Array>, bytesMa
 }
 
 /**
- * Yields the lines of a stream without their `\n`. The last one is what follows the last `\n`, and may be
- * empty.
+ * Yields the lines of a stream without their `\n`. The last line is whatever follows the last `\n`, and may
+ * be empty.
  *
- * @throws {FileTooLargeError} A line has more than `bytesMax`.
+ * @throws {FileTooLargeError} A line has more than `bytesMax` bytes.
  */
 export async function* readSmallLines(
   stream: AsyncIterable<Uint8Array>,
   bytesMax: number,
 ): AsyncGenerator<Buffer> {
   const line = new BoundedBuffer(bytesMax, "a line");
-  for await (let unscanned of stream) {
-    for (let end = unscanned.indexOf(NEWLINE); end >= 0; end = unscanned.indexOf(NEWLINE)) {
-      line.add(unscanned.subarray(0, end));
+  for await (let unscannedBytes of stream) {
+    for (let newlineIndex = unscannedBytes.indexOf(NEWLINE); newlineIndex >= 0; newlineIndex = unscannedBytes.indexOf(NEWLINE)) {
+      line.add(unscannedBytes.subarray(0, newlineIndex));
       yield line.take();
-      unscanned = unscanned.subarray(end + 1);
+      unscannedBytes = unscannedBytes.subarray(newlineIndex + 1);
     }
-    line.add(unscanned);
+    line.add(unscannedBytes);
   }
   yield line.take();
 }
@@ -93,7 +93,7 @@ class BoundedBuffer {
     private readonly subject?: string,
   ) {}
 
-  /** Keeps a copy of `part`. Returns false if it is empty, as at the end of a file. */
+  /** Appends a copy of `part`. Returns false if `part` is empty, which indicates the end of a file. */
   add(part: Uint8Array): boolean {
     this.#bytes += part.length;
     if (this.#bytes > this.bytesMax) throw new FileTooLargeError(this.bytesMax, this.subject);

@@ -22,7 +22,12 @@ export interface CallOptions {
 }
 
 export interface GrpcStream {
-  /** @param isLast A server may wait for the end of the requests before it answers. */
+  /**
+   * Sends one message on the stream.
+   *
+   * @param isLast Half-closes the stream after this message. A server may wait for the half-close before it
+   *   responds.
+   */
   send(message: Uint8Array, isLast?: boolean): void;
   pause(): void;
   resume(): void;
@@ -35,7 +40,10 @@ export interface StreamListener {
   readonly ended: (status: GrpcStatus) => void;
 }
 
-/** The largest messages, in bytes. A call with a larger one fails with RESOURCE_EXHAUSTED. */
+/**
+ * The maximum sizes of request and response messages, in bytes. A call with a larger message fails with
+ * RESOURCE_EXHAUSTED.
+ */
 export interface MessageLimits {
   readonly request: number;
   readonly response: number;
@@ -47,7 +55,7 @@ export interface DialOptions {
   readonly bytesMax?: MessageLimits;
   readonly tls: TlsDialer | undefined;
   readonly dialTimeoutMs: number;
-  /** Times the pings. */
+  /** The clock for the keepalive pings. */
   readonly clock?: Clock;
 }
 
@@ -56,21 +64,29 @@ export const DEADLINE_EXCEEDED_STATUS: GrpcStatus = {
   message: "context deadline exceeded",
 };
 
-/** The server may send this much on a paused stream. */
+/**
+ * The HTTP/2 flow-control window of a stream: the server may send this many bytes while the stream is paused.
+ */
 const STREAM_WINDOW_BYTES = 1024 * 1024;
 /**
- * Node resets streams while more than this waits to be sent. Its default of 10 is less than an import sends
- * at once.
+ * Node's `maxSessionMemory`, in megabytes. Node resets streams while more than this amount waits to be sent.
+ * The default of 10 MB is less than a data import sends at once.
  */
-const SESSION_MEGABYTES = 256;
+const SESSION_MEMORY_MEGABYTES_MAX = 256;
 
-/** A gRPC connection to one client address. It closes itself if the server stops answering pings. */
+/**
+ * A client's gRPC connection to one server address. The connection closes itself if the server stops
+ * answering pings.
+ */
 export class GrpcConnection implements Disposable {
-  readonly #probe: ServerProbe;
-  #openStreams = 0;
+  readonly #keepaliveProbe: ServerProbe;
+  #openStreamCount = 0;
   /** The number of open streams that are unary calls, and so have a deadline. */
-  #openCalls = 0;
-  /** Set by a GOAWAY. The server may have begun the streams up to this id. */
+  #openUnaryCallCount = 0;
+  /**
+   * The last stream id in the server's GOAWAY frame. The server may have started to process the streams up to
+   * this id.
+   */
   #lastAcceptedStreamId = 0;
 
   private constructor(
@@ -81,16 +97,17 @@ export class GrpcConnection implements Disposable {
     private readonly bytesMax: MessageLimits,
   ) {
     const probe = new ServerProbe(clock, {
-      hasCalls: () => this.#openStreams > 0,
+      hasCalls: () => this.#openStreamCount > 0,
       ping: () => {
         if (this.isOpen) session.ping((error) => error ?? probe.recordActivity());
-        // Node sends no ping after a GOAWAY. A call still has its deadline, but a watch must move to another
-        // connection.
-        else if (this.#openCalls === this.#openStreams) probe.recordActivity();
+        // Node sends no ping after a GOAWAY. If only unary calls are open, their deadlines detect a dead
+        // server, so the connection counts as alive. A watch stream has no deadline, so the probe may time
+        // out and force it to reconnect.
+        else if (this.#openUnaryCallCount === this.#openStreamCount) probe.recordActivity();
       },
       giveUp: () => this.#destroy(new Error("the server answers no ping")),
     });
-    this.#probe = probe;
+    this.#keepaliveProbe = probe;
     socket.once("close", () => probe.stop());
     session.on("goaway", (_code: number, lastId: number) => {
       this.#lastAcceptedStreamId = lastId;
@@ -99,9 +116,10 @@ export class GrpcConnection implements Disposable {
   }
 
   /**
-   * Resolves when the server has sent its HTTP/2 settings. Rejects with the reason why it can't be reached.
+   * Connects to a gRPC server. Resolves when the server has sent its HTTP/2 settings, and rejects with the
+   * reason if the server can't be reached.
    *
-   * @param signal Ends the attempt. It has no effect on an open connection.
+   * @param signal Aborts the connection attempt. The signal has no effect once the connection is open.
    */
   static open(
     address: GrpcAddress,
@@ -117,10 +135,11 @@ export class GrpcConnection implements Disposable {
       const startSession = (): void => {
         const session = connect(`${isTls ? "https" : "http"}://localhost`, {
           settings: { initialWindowSize: STREAM_WINDOW_BYTES, enablePush: false },
-          maxSessionMemory: SESSION_MEGABYTES,
+          maxSessionMemory: SESSION_MEMORY_MEGABYTES_MAX,
           createConnection: () => socket,
         });
-        // The listener stays, because an error without a listener would end the process.
+        // The error listener is never removed, because an "error" event without a listener would end the
+        // process.
         session.on("error", fail);
         session.once("remoteSettings", () => {
           cleanUp();
@@ -149,12 +168,15 @@ export class GrpcConnection implements Disposable {
     });
   }
 
-  /** False if the connection takes no more calls. */
+  /** False if the connection accepts no new calls. */
   get isOpen(): boolean {
     return !this.session.closed && !this.session.destroyed;
   }
 
-  /** Sends one message and takes one as the response. A stream of the API works this way, too. */
+  /**
+   * Makes a unary call: sends one request message and receives one response message. This also works for a
+   * streaming method of the API.
+   */
   call(
     path: string,
     request: Uint8Array,
@@ -167,21 +189,21 @@ export class GrpcConnection implements Disposable {
     }
     let response: Uint8Array | undefined;
     let hasTimedOut = false;
-    this.#openCalls += 1;
-    const stream = this.#open(
+    this.#openUnaryCallCount += 1;
+    const stream = this.#openHttp2Stream(
       path,
       { "grpc-timeout": `${Math.ceil(timeoutMs)}m`, token },
       {
         message: (message) => (response = message),
         ended: (status) => {
-          this.#openCalls -= 1;
-          deadline.cancel();
+          this.#openUnaryCallCount -= 1;
+          deadlineTimer.cancel();
           if (!hasTimedOut) done(status, response);
         },
       },
     );
-    // A server that hangs doesn't enforce the deadline itself.
-    const deadline = startTimer(timeoutMs, () => {
+    // The client enforces the deadline too, because a hung server can't.
+    const deadlineTimer = startTimer(timeoutMs, () => {
       hasTimedOut = true;
       stream.cancel();
       done(DEADLINE_EXCEEDED_STATUS, undefined);
@@ -189,14 +211,18 @@ export class GrpcConnection implements Disposable {
     stream.send(request, true);
   }
 
-  /** @param needsLeader The server ends the stream while it knows no leader. */
+  /**
+   * Opens a streaming call.
+   *
+   * @param needsLeader If true, the server ends the stream when it has no leader.
+   */
   openStream(
     path: string,
     token: string | undefined,
     listener: StreamListener,
     needsLeader: boolean = false,
   ): GrpcStream {
-    return this.#open(path, { token, ...(needsLeader && { hasleader: "true" }) }, listener);
+    return this.#openHttp2Stream(path, { token, ...(needsLeader && { hasleader: "true" }) }, listener);
   }
 
   [Symbol.dispose](): void {
@@ -204,8 +230,8 @@ export class GrpcConnection implements Disposable {
   }
 
   /**
-   * Destroys the session and the socket. The session alone would wait for a dead server to read its last
-   * frames.
+   * Destroys the HTTP/2 session and the socket. If only the session were destroyed, the socket would wait for
+   * a dead server to read the last frames.
    */
   #destroy(error: Error | undefined): void {
     this.session.destroy(error);
@@ -213,10 +239,10 @@ export class GrpcConnection implements Disposable {
   }
 
   #destroyIfDrained(): void {
-    if (!this.isOpen && this.#openStreams === 0) this.#destroy(undefined);
+    if (!this.isOpen && this.#openStreamCount === 0) this.#destroy(undefined);
   }
 
-  #open(
+  #openHttp2Stream(
     path: string,
     headers: Readonly<Record<string, string | undefined>>,
     listener: StreamListener,
@@ -244,38 +270,39 @@ export class GrpcConnection implements Disposable {
       ...headers,
     });
     const id = stream.id ?? 0;
-    this.#openStreams += 1;
-    const reader = new MessageReader("", this.bytesMax.response); // no request accepts a compression
+    this.#openStreamCount += 1;
+    const reader = new MessageReader("", this.bytesMax.response); // no encoding, because this client never offers compression
     let status: GrpcStatus | undefined;
-    let failure = "";
-    const readHeaders = (received: IncomingHttpHeaders): void => {
-      this.#probe.recordActivity();
-      status ??= readGrpcStatus(received);
+    let errorSuffix = "";
+    const readHeaders = (receivedHeaders: IncomingHttpHeaders): void => {
+      this.#keepaliveProbe.recordActivity();
+      status ??= readGrpcStatus(receivedHeaders);
     };
     stream.on("response", readHeaders).on("trailers", readHeaders);
     const readData = (chunk: Buffer): void => {
-      this.#probe.recordActivity();
+      this.#keepaliveProbe.recordActivity();
       reader.push(chunk);
-      for (let next = reader.next(); next !== undefined; next = reader.next()) {
-        if (!(next instanceof Uint8Array)) {
-          if (next.code === "message-too-large")
-            status = { code: GrpcCode.RESOURCE_EXHAUSTED, message: next.detail, gotResponse: true };
-          return void stream.destroy(new Error(next.detail));
+      for (let messageOrFault = reader.next(); messageOrFault !== undefined; messageOrFault = reader.next()) {
+        if (!(messageOrFault instanceof Uint8Array)) {
+          if (messageOrFault.code === "message-too-large")
+            status = { code: GrpcCode.RESOURCE_EXHAUSTED, message: messageOrFault.detail, gotResponse: true };
+          return void stream.destroy(new Error(messageOrFault.detail));
         }
-        listener.message(next);
+        listener.message(messageOrFault);
       }
     };
     stream.on("data", readData);
     // A server or proxy may end its response while this side is still open.
     stream.on("end", () => stream.close());
-    stream.on("error", (error: Error) => (failure = `: ${messageOf(error)}`));
+    stream.on("error", (error: Error) => (errorSuffix = `: ${messageOf(error)}`));
     stream.on("close", () => {
-      this.#openStreams -= 1;
+      this.#openStreamCount -= 1;
       this.#destroyIfDrained();
-      // If the connection ends while the stream is paused, Node delivers no more of what has arrived.
+      // If the connection ends while the stream is paused, Node emits no "data" events for the buffered
+      // bytes, so they are read here.
       for (let chunk = stream.read() as Buffer | null; chunk !== null; chunk = stream.read() as Buffer | null)
         readData(chunk);
-      const message = `the connection to ${text} broke before the answer came${failure}`;
+      const message = `the connection to ${text} broke before the answer came${errorSuffix}`;
       const wasNotSent =
         stream.rstCode === constants.NGHTTP2_REFUSED_STREAM && id > this.#lastAcceptedStreamId;
       listener.ended(status ?? { code: GrpcCode.UNAVAILABLE, message, wasNotSent });

@@ -2,7 +2,9 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 import { ACCEPTED_ENCODINGS } from "./messages";
 import { type GrpcStatus, GrpcCode } from "./status";
 
-/** The headers of every response. All responses share this object, so don't change it. */
+/**
+ * The HTTP/2 headers of every gRPC response. All responses share this object, so callers must not modify it.
+ */
 export const RESPONSE_HEADERS: OutgoingHttpHeaders = {
   ":status": 200,
   "content-type": "application/grpc",
@@ -14,7 +16,10 @@ const ERROR_DETAILS_HEADER = "quorate-error-details";
 
 const OK_TRAILERS: OutgoingHttpHeaders = { "grpc-status": "0" };
 
-/** Returns the trailers of a response. Most responses share one object, so don't change it. */
+/**
+ * Returns the trailers of a gRPC response. Most successful responses share one object, so callers must not
+ * modify the result.
+ */
 export function trailersOf(status: GrpcStatus): OutgoingHttpHeaders {
   const { code, message, retryMs } = status;
   if (code === GrpcCode.OK && message === "") return OK_TRAILERS;
@@ -27,7 +32,7 @@ export function trailersOf(status: GrpcStatus): OutgoingHttpHeaders {
   };
 }
 
-/** Returns the headers that identify a failure for programs. */
+/** Returns the headers that carry a failure's machine-readable name and details. */
 export function failureHeaders({
   name,
   details,
@@ -36,8 +41,9 @@ export function failureHeaders({
 }
 
 /**
- * Percent-encodes a text as gRPC demands: printable ASCII except "%" stays, and other characters become their
- * UTF-8 bytes. So do spaces at both ends, which HTTP/2 forbids (RFC 9113, section 8.2.1).
+ * Percent-encodes a status message as gRPC requires. Printable ASCII except "%" stays unchanged, and other
+ * characters become their escaped UTF-8 bytes. Leading and trailing spaces are escaped too, because HTTP/2
+ * forbids them (RFC 9113, section 8.2.1).
  */
 export function encodeStatusMessage(text: string): string {
   return text
@@ -49,8 +55,8 @@ export function encodeStatusMessage(text: string): string {
     );
 }
 
-/** The gRPC codes for the HTTP errors of proxies, as gRPC's specification maps them. */
-const CODE_OF_HTTP_STATUS: Readonly<Record<number, number>> = {
+/** Maps the HTTP error status of a proxy to a gRPC code, as gRPC's specification defines. */
+const GRPC_CODE_BY_HTTP_STATUS: Readonly<Record<number, number>> = {
   400: GrpcCode.INTERNAL,
   401: GrpcCode.UNAUTHENTICATED,
   403: GrpcCode.PERMISSION_DENIED,
@@ -62,8 +68,8 @@ const CODE_OF_HTTP_STATUS: Readonly<Record<number, number>> = {
 };
 
 /**
- * Reads the gRPC status from the headers or trailers of a response. Returns `undefined` if the status comes
- * later.
+ * Reads the gRPC status from the headers or trailers of a response. Returns `undefined` for the headers of a
+ * normal response, whose status follows in the trailers.
  */
 export function readGrpcStatus(headers: IncomingHttpHeaders): GrpcStatus | undefined {
   const code = headers["grpc-status"];
@@ -73,10 +79,10 @@ export function readGrpcStatus(headers: IncomingHttpHeaders): GrpcStatus | undef
     const details = firstValue(headers[ERROR_DETAILS_HEADER]);
     return { code: Number(code), message, ...(name && { name }), ...(details && { details }) };
   }
-  const http = headers[":status"];
-  if (http === undefined || Number(http) === 200) return undefined;
-  const message = `the server answers with HTTP status ${String(http)}`;
-  return { code: CODE_OF_HTTP_STATUS[Number(http)] ?? GrpcCode.UNKNOWN, message };
+  const httpStatus = headers[":status"];
+  if (httpStatus === undefined || Number(httpStatus) === 200) return undefined;
+  const message = `the server answers with HTTP status ${String(httpStatus)}`;
+  return { code: GRPC_CODE_BY_HTTP_STATUS[Number(httpStatus)] ?? GrpcCode.UNKNOWN, message };
 }
 
 function decodeStatusMessage(text: string): string {
@@ -88,11 +94,11 @@ function decodeStatusMessage(text: string): string {
 }
 
 export function isGrpc(headers: IncomingHttpHeaders): boolean {
-  const type = String(headers["content-type"]);
-  return headers[":method"] === "POST" && type.startsWith("application/grpc");
+  const contentType = String(headers["content-type"]);
+  return headers[":method"] === "POST" && contentType.startsWith("application/grpc");
 }
 
-const MS_OF_UNIT: Readonly<Record<string, number>> = {
+const MS_PER_TIMEOUT_UNIT: Readonly<Record<string, number>> = {
   H: 3_600_000,
   M: 60_000,
   S: 1000,
@@ -110,7 +116,7 @@ export function parseGrpcTimeoutMs(header: string | undefined): number | undefin
   if (header === undefined) return Infinity;
   const [, digits, unit] = /^(\d{1,8})([HMSmun])$/.exec(header) ?? [];
   if (digits === undefined || unit === undefined) return undefined;
-  return Number(digits) * MS_OF_UNIT[unit]!;
+  return Number(digits) * MS_PER_TIMEOUT_UNIT[unit]!;
 }
 
 export function invalidTimeoutText(header: string | undefined): string {

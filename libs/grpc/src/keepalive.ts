@@ -11,7 +11,7 @@ export interface KeepaliveOptions {
    * too.
    */
   readonly intervalMs: number;
-  /** How long the client may take to answer before it is disconnected. */
+  /** How long the client may take to acknowledge a ping before the server disconnects the client. */
   readonly timeoutMs: number;
 }
 
@@ -23,15 +23,16 @@ export const KEEPALIVE: KeepaliveOptions = {
   intervalMs: 2 * HOUR_MS,
   timeoutMs: 20_000,
 };
-/** grpc-go's own defaults. They apply where etcd passes no value on. */
+/** grpc-go's own keepalive defaults, which apply when etcd doesn't configure a value. */
 const GRPC_MIN_TIME_MS = 5 * 60 * 1000;
 const GRPC_INTERVAL_MS_MIN = 1000;
-/** How often a client without running calls may ping. */
-const IDLE_MIN_TIME_MS = 2 * HOUR_MS;
+/** The minimum interval between the pings of a client without running calls. */
+const IDLE_PING_INTERVAL_MS_MIN = 2 * HOUR_MS;
 
 /**
- * Finds dead clients, and disconnects those that ping too often. As in etcd, clients with TLS may ping as
- * often as they like: Go's HTTP server serves them there, which doesn't count pings.
+ * Detects dead clients with keepalive pings, and disconnects clients that ping too often. As in etcd, TLS
+ * clients may ping as often as they like, because etcd serves TLS clients with Go's HTTP server, which
+ * doesn't count pings.
  */
 export function keepAlive(
   connection: Http2Connection,
@@ -40,17 +41,17 @@ export function keepAlive(
   isEncrypted: boolean,
 ): void {
   const { intervalMs, timeoutMs } = options;
-  const isSet = intervalMs > 0 && timeoutMs > 0;
-  pingWhenIdle(connection, clock, isSet ? options : KEEPALIVE);
+  const isKeepaliveConfigured = intervalMs > 0 && timeoutMs > 0;
+  pingWhenIdle(connection, clock, isKeepaliveConfigured ? options : KEEPALIVE);
   if (!isEncrypted) limitPings(connection, clock, options.minTimeMs || GRPC_MIN_TIME_MS);
 }
 
-function limitPings(connection: Http2Connection, clock: Clock, minMs: number): void {
-  const guard = new PingGuard({ minMs, idleMinMs: IDLE_MIN_TIME_MS });
-  let responseFrames = 0;
+function limitPings(connection: Http2Connection, clock: Clock, minIntervalMs: number): void {
+  const guard = new PingGuard({ minMs: minIntervalMs, idleMinMs: IDLE_PING_INTERVAL_MS_MIN });
+  let framesAtLastPing = 0;
   connection.on("ping", () => {
-    if (connection.responseFrames > responseFrames) guard.recordDataSent();
-    responseFrames = connection.responseFrames;
+    if (connection.responseFrames > framesAtLastPing) guard.recordDataSent();
+    framesAtLastPing = connection.responseFrames;
     if (!guard.recordPing(clock.now(), connection.streamCount > 0) || connection.destroyed) return;
     connection.goaway(ErrorCode.ENHANCE_YOUR_CALM, Buffer.from("too_many_pings"));
     connection.destroy();
@@ -60,20 +61,20 @@ function limitPings(connection: Http2Connection, clock: Clock, minMs: number): v
 function pingWhenIdle(connection: Http2Connection, clock: Clock, options: KeepaliveOptions): void {
   const intervalMs = Math.max(options.intervalMs, GRPC_INTERVAL_MS_MIN);
   let timer: Timer;
-  const wait = (): void => {
+  const scheduleIdleCheck = (): void => {
     const idleMs = clock.now() - connection.receivedAt;
-    timer = clock.setTimer(Math.max(0, intervalMs - idleMs), check);
+    timer = clock.setTimer(Math.max(0, intervalMs - idleMs), pingIfIdle);
   };
-  const check = (): void => {
+  const pingIfIdle = (): void => {
     const { receivedAt } = connection;
-    if (clock.now() - receivedAt < intervalMs) return wait();
+    if (clock.now() - receivedAt < intervalMs) return scheduleIdleCheck();
     connection.ping();
     timer = clock.setTimer(options.timeoutMs, () => {
-      if (connection.receivedAt > receivedAt) wait();
+      if (connection.receivedAt > receivedAt) scheduleIdleCheck();
       else connection.destroy();
     });
   };
-  wait();
+  scheduleIdleCheck();
   connection.on("close", () => timer.cancel());
 }
 
@@ -84,7 +85,7 @@ export interface PingGuardOptions {
   readonly idleMinMs: number;
 }
 
-/** The number of early pings that are tolerated. The next one closes the connection. */
+/** How many too-frequent pings are tolerated. One more such ping closes the connection. */
 const STRIKES_MAX = 2;
 
 /**
@@ -93,21 +94,28 @@ const STRIKES_MAX = 2;
  */
 export class PingGuard {
   #strikes = 0;
-  #pingedAt: Instant | undefined;
+  #lastPingAt: Instant | undefined;
 
   constructor(private readonly options: PingGuardOptions) {}
 
-  /** Called when data was sent. Resets the count, because clients may ping then to measure the connection. */
+  /**
+   * Called when the server has sent data. Resets the count of too-frequent pings, because a client that
+   * receives data may ping to estimate the bandwidth.
+   */
   recordDataSent(): void {
     this.#strikes = 0;
-    this.#pingedAt = undefined;
+    this.#lastPingAt = undefined;
   }
 
-  /** @returns True if the connection must be closed. */
+  /**
+   * Records a ping from the client.
+   *
+   * @returns True if the client has pinged too often, so the connection must be closed.
+   */
   recordPing(now: Instant, hasCalls: boolean): boolean {
     const { minMs, idleMinMs } = this.options;
-    const previousPingAt = this.#pingedAt;
-    this.#pingedAt = now;
+    const previousPingAt = this.#lastPingAt;
+    this.#lastPingAt = now;
     if (previousPingAt === undefined || now - previousPingAt >= (hasCalls ? minMs : idleMinMs)) return false;
     this.#strikes += 1;
     return this.#strikes > STRIKES_MAX;

@@ -2,7 +2,7 @@ import { CHUNK_BYTES, releaseWhenSent, type ChunkPool } from "@quorate/base";
 import type { SharedMessages } from "./shared-messages";
 import { frameMessage, PREFIX_BYTES, createPrefix, writePrefix } from "./messages";
 
-/** An HTTP/2 stream, as far as the writer needs it. */
+/** The part of an HTTP/2 stream that `MessageWriter` uses. */
 export interface MessageSink {
   readonly writable: boolean;
   /** @returns False if the writer should wait for "drain" before it writes more. */
@@ -17,16 +17,17 @@ export interface MessageWriterDependencies {
 }
 
 /**
- * Writes messages to a stream. Small messages share a chunk, so the events of thousands of watchers need only
- * a few writes. A write costs more than everything else that is done for a message.
+ * Writes gRPC messages to an HTTP/2 stream. Small messages are batched in one buffer (a chunk), so the events
+ * of thousands of watchers need only a few stream writes. A stream write costs more than all other work for a
+ * message.
  */
 export class MessageWriter {
-  #chunk: Buffer | undefined;
+  #currentChunk: Buffer | undefined;
   #usedBytes = 0;
-  #isBlocked = false;
-  /** True while a message is written only in part. */
-  #isInMessage = false;
-  /** True after a write returned false: `drained` must be called. */
+  #isWaitingForDrain = false;
+  /** True while a message that is written in several parts is incomplete. */
+  #isMessageIncomplete = false;
+  /** True after a write has returned false. The caller then waits for the `drained` callback. */
   #mustCallDrained = false;
 
   constructor(
@@ -34,7 +35,7 @@ export class MessageWriter {
     private readonly dependencies: MessageWriterDependencies,
   ) {
     stream.on("drain", () => {
-      this.#isBlocked = false;
+      this.#isWaitingForDrain = false;
       if (!this.#mustCallDrained) return;
       this.#mustCallDrained = false;
       dependencies.drained();
@@ -42,38 +43,39 @@ export class MessageWriter {
   }
 
   /**
-   * Writes one message. Its bytes are read before this returns.
+   * Writes one gRPC message, or one part of a message. A complete message is copied before this method
+   * returns.
    *
-   * @param followingBytes If it is above 0, the next calls complete the message with that many bytes. The
-   *   parts of such a message are not copied, and pooled memory is returned once they are sent.
-   * @returns False if the caller should wait for `drained`.
+   * @param followingBytes If above 0, `message` is only a part, and later calls supply this many remaining
+   *   bytes. Parts are not copied, and their pooled memory is released once they are sent.
+   * @returns False if the caller should wait for the `drained` callback.
    */
   write(message: Uint8Array, followingBytes = 0): boolean {
-    if (followingBytes > 0 || this.#isInMessage) return this.#writePart(message, followingBytes);
+    if (followingBytes > 0 || this.#isMessageIncomplete) return this.#writePart(message, followingBytes);
     const length = PREFIX_BYTES + message.length;
     this.#flushIfFull(length);
     if (length > CHUNK_BYTES) {
       this.#send(frameMessage(message));
     } else {
       const offset = this.#usedBytes + PREFIX_BYTES;
-      const chunk = this.#chunkInUse();
+      const chunk = this.#getOrTakeChunk();
       writePrefix(chunk, this.#usedBytes, message.length);
       chunk.set(message, offset);
       this.#usedBytes += length;
     }
-    return this.#canContinue();
+    return this.#checkBackpressure();
   }
 
   /**
-   * Writes many messages, until none is left or the reader is too slow. Messages that differ only in their
-   * heads are copied in bulk, and their heads are written afterwards. That takes a few nanoseconds for each
-   * message instead of most of a microsecond.
+   * Writes messages that share a common tail, until none is left or the stream applies backpressure. The tail
+   * is replicated in bulk, and each message's own leading bytes (its head) are filled in afterwards. That
+   * takes a few nanoseconds per message instead of almost a microsecond.
    */
   writeShared(messages: SharedMessages): boolean {
     while (messages.remaining > 0) {
       const length = PREFIX_BYTES + messages.nextLength;
       this.#flushIfFull(length);
-      if (this.#isBlocked) break;
+      if (this.#isWaitingForDrain) break;
       if (length > CHUNK_BYTES) {
         const [head] = messages.takeSameLength(1);
         this.#sendLarge(head!, messages.sharedTail);
@@ -82,39 +84,41 @@ export class MessageWriter {
       const heads = messages.takeSameLength(Math.floor((CHUNK_BYTES - this.#usedBytes) / length));
       this.#writeSameLength(heads, messages.sharedTail);
     }
-    return this.#canContinue();
+    return this.#checkBackpressure();
   }
 
   #writePart(part: Uint8Array, followingBytes: number): boolean {
     this.flush();
-    if (!this.#isInMessage) this.#send(createPrefix(part.length + followingBytes));
-    this.#isInMessage = followingBytes > 0;
+    if (!this.#isMessageIncomplete) this.#send(createPrefix(part.length + followingBytes));
+    this.#isMessageIncomplete = followingBytes > 0;
     this.#send(part, releaseWhenSent(part));
-    return this.#canContinue();
+    return this.#checkBackpressure();
   }
 
-  /** Writes one large message without copying the part that it shares with others. */
+  /** Writes one large message without copying the tail that the message shares with other messages. */
   #sendLarge(head: Uint8Array, sharedTail: Uint8Array): void {
-    const first = new Uint8Array(PREFIX_BYTES + head.length);
-    writePrefix(first, 0, head.length + sharedTail.length);
-    first.set(head, PREFIX_BYTES);
-    this.#send(first);
+    const prefixAndHead = new Uint8Array(PREFIX_BYTES + head.length);
+    writePrefix(prefixAndHead, 0, head.length + sharedTail.length);
+    prefixAndHead.set(head, PREFIX_BYTES);
+    this.#send(prefixAndHead);
     this.#send(sharedTail);
   }
 
-  /** Writes messages of one length. The chunk must have room for them. */
+  /**
+   * Writes messages that all have the same length. The current chunk must have room for all of the messages.
+   */
   #writeSameLength(heads: readonly Uint8Array[], sharedTail: Uint8Array): void {
-    const chunk = this.#chunkInUse();
-    const from = this.#usedBytes;
+    const chunk = this.#getOrTakeChunk();
+    const startOffset = this.#usedBytes;
     const headLength = heads[0]!.length;
     const length = PREFIX_BYTES + headLength + sharedTail.length;
-    writePrefix(chunk, from, headLength + sharedTail.length);
-    chunk.set(sharedTail, from + PREFIX_BYTES + headLength);
-    this.#usedBytes = from + heads.length * length;
-    if (heads.length > 1) chunk.fill(chunk.subarray(from, from + length), from + length, this.#usedBytes);
-    let offset = from + PREFIX_BYTES;
+    writePrefix(chunk, startOffset, headLength + sharedTail.length);
+    chunk.set(sharedTail, startOffset + PREFIX_BYTES + headLength);
+    this.#usedBytes = startOffset + heads.length * length;
+    if (heads.length > 1) chunk.fill(chunk.subarray(startOffset, startOffset + length), startOffset + length, this.#usedBytes);
+    let offset = startOffset + PREFIX_BYTES;
     for (const head of heads) {
-      for (let byte = 0; byte < headLength; byte += 1) chunk[offset + byte] = head[byte]!;
+      for (let byteIndex = 0; byteIndex < headLength; byteIndex += 1) chunk[offset + byteIndex] = head[byteIndex]!;
       offset += length;
     }
   }
@@ -123,37 +127,38 @@ export class MessageWriter {
     if (this.#usedBytes + length > CHUNK_BYTES) this.flush();
   }
 
-  #chunkInUse(): Buffer {
-    if (this.#chunk !== undefined) return this.#chunk;
+  #getOrTakeChunk(): Buffer {
+    if (this.#currentChunk !== undefined) return this.#currentChunk;
     queueMicrotask(() => this.flush());
-    return (this.#chunk = this.dependencies.chunks.take());
+    return (this.#currentChunk = this.dependencies.chunks.take());
   }
 
-  #canContinue(): boolean {
-    if (this.#isBlocked) this.#mustCallDrained = true;
-    return !this.#isBlocked;
+  #checkBackpressure(): boolean {
+    if (this.#isWaitingForDrain) this.#mustCallDrained = true;
+    return !this.#isWaitingForDrain;
   }
 
   /** Sends everything that is written so far. */
   flush(): void {
-    const chunk = this.#chunk;
+    const chunk = this.#currentChunk;
     if (chunk === undefined) return;
-    this.#chunk = undefined;
+    this.#currentChunk = undefined;
     const { chunks } = this.dependencies;
-    const used = chunk.subarray(0, this.#usedBytes);
+    const filledPart = chunk.subarray(0, this.#usedBytes);
     this.#usedBytes = 0;
-    if (used.length * 2 < CHUNK_BYTES) {
-      // Copied, because the chunk would hold all its memory until the client has read these few bytes.
-      this.#send(new Uint8Array(used));
+    if (filledPart.length * 2 < CHUNK_BYTES) {
+      // The bytes are copied, because otherwise the whole pooled chunk would stay in use until the client has
+      // read these few bytes.
+      this.#send(new Uint8Array(filledPart));
       return chunks.release(chunk);
     }
-    this.#send(used, (error) => {
-      // After an error the socket may still read from the chunk.
+    this.#send(filledPart, (error) => {
+      // After an error the socket may still read from the chunk, so the chunk is not returned to the pool.
       if (error == null) chunks.release(chunk);
     });
   }
 
-  #send(bytes: Uint8Array, sent?: (error?: Error | null) => void): void {
-    if (this.stream.writable && !this.stream.write(bytes, sent)) this.#isBlocked = true;
+  #send(bytes: Uint8Array, onSent?: (error?: Error | null) => void): void {
+    if (this.stream.writable && !this.stream.write(bytes, onSent)) this.#isWaitingForDrain = true;
   }
 }

@@ -2,21 +2,18 @@ import { gunzipSync, inflateSync } from "node:zlib";
 import { compactLastChunk, messageOf } from "@quorate/base";
 
 /**
- * A message may be larger than the largest request by this much, as in etcd. Larger messages are answered
- * RESOURCE_EXHAUSTED.
+ * The number of bytes by which a gRPC message may exceed the request size limit, as in etcd. A larger message
+ * is rejected with RESOURCE_EXHAUSTED.
  */
 export const MESSAGE_OVERHEAD_BYTES = 512 * 1024;
 
-/**
- * The size of the prefix of each message: one byte says whether the message is compressed, and four bytes
- * have its length.
- */
+/** The size of the prefix of each gRPC message: a one-byte compression flag and a four-byte length. */
 export const PREFIX_BYTES = 5;
 
 /** The first byte of the prefix of a compressed message. */
-const COMPRESSED = 1;
+const COMPRESSED_FLAG = 1;
 
-/** Why a message can't be read. `detail` is grpc-go's text. */
+/** Why a gRPC message can't be read. `detail` is the error text that grpc-go would use. */
 export interface MessageFault {
   readonly code: "message-too-large" | "unreadable-message" | "unimplemented";
   readonly detail: string;
@@ -38,8 +35,8 @@ const DECOMPRESSORS: ReadonlyMap<string, Decompress> = new Map([
 ]);
 
 /**
- * Returns the fault for an unknown `grpc-encoding`. As in grpc-go, it fails the call even if no message is
- * compressed.
+ * Returns an error description if the `grpc-encoding` is unknown. As in grpc-go, an unknown encoding fails
+ * the call even if no message is compressed.
  */
 export function encodingFault(encoding: string): MessageFault | undefined {
   if (encoding === "" || encoding === "identity" || DECOMPRESSORS.has(encoding)) return undefined;
@@ -55,37 +52,37 @@ export function encodingFault(encoding: string): MessageFault | undefined {
  */
 export class MessageReader {
   #chunks: Uint8Array[] = [];
-  #bytes = 0;
+  #bufferedBytes = 0;
 
   /**
-   * @param encoding The sender's `grpc-encoding`; it must have passed {@link encodingFault}.
-   * @param bytesMax The largest message.
+   * @param encoding The sender's `grpc-encoding`, which the caller has validated with {@link encodingFault}.
+   * @param bytesMax The maximum size of a message.
    */
   constructor(
     private readonly encoding: string,
     private readonly bytesMax: number,
   ) {}
 
-  /** True in the middle of a message. */
+  /** True if only a part of the next message has arrived. */
   get isPartial(): boolean {
-    return this.#bytes > 0;
+    return this.#bufferedBytes > 0;
   }
 
-  /** The bytes of the message that isn't complete yet. */
+  /** How many bytes of the incomplete message have arrived. */
   get partialBytes(): number {
-    return this.#bytes;
+    return this.#bufferedBytes;
   }
 
   /** The size of the incomplete message with its prefix, or 0 until the prefix has arrived. */
   get announcedBytes(): number {
-    return this.#bytes < PREFIX_BYTES
+    return this.#bufferedBytes < PREFIX_BYTES
       ? 0
       : PREFIX_BYTES + this.#contiguousBytes(PREFIX_BYTES).readUInt32BE(1);
   }
 
   push(chunk: Uint8Array): void {
     this.#chunks.push(chunk);
-    this.#bytes += chunk.length;
+    this.#bufferedBytes += chunk.length;
   }
 
   /** Merges small chunks to save memory. Call it after a `push` that has left a message incomplete. */
@@ -93,30 +90,30 @@ export class MessageReader {
     compactLastChunk(this.#chunks);
   }
 
-  /** Returns a copy of the next message; `undefined` until it is complete. */
+  /** Returns a copy of the next message, or `undefined` if that message is still incomplete. */
   next(): Uint8Array | MessageFault | undefined {
-    if (this.#bytes < PREFIX_BYTES) return undefined;
+    if (this.#bufferedBytes < PREFIX_BYTES) return undefined;
     const prefix = this.#contiguousBytes(PREFIX_BYTES);
     const length = prefix.readUInt32BE(1);
     if (length > this.bytesMax)
       return { code: "message-too-large", detail: tooLargeText(length, this.bytesMax) };
     const end = PREFIX_BYTES + length;
-    if (this.#bytes < end) return undefined;
+    if (this.#bufferedBytes < end) return undefined;
     const buffer = this.#contiguousBytes(end);
     const message = buffer.subarray(PREFIX_BYTES, end);
     if (buffer.length > end) this.#chunks[0] = buffer.subarray(end);
     else this.#chunks.shift();
-    this.#bytes -= end;
-    const format = prefix[0]!;
-    if (format === 0) return new Uint8Array(message);
-    if (format === COMPRESSED) return this.#decompress(message);
-    return { code: "unreadable-message", detail: `grpc: received unexpected payload format ${format}` };
+    this.#bufferedBytes -= end;
+    const compressionFlag = prefix[0]!;
+    if (compressionFlag === 0) return new Uint8Array(message);
+    if (compressionFlag === COMPRESSED_FLAG) return this.#decompress(message);
+    return { code: "unreadable-message", detail: `grpc: received unexpected payload format ${compressionFlag}` };
   }
 
-  /** Returns the first chunk. Joins all chunks if it has fewer than `bytes` bytes. */
-  #contiguousBytes(bytes: number): Buffer {
+  /** Returns the first chunk. If that chunk is shorter than `minLength`, all chunks are joined first. */
+  #contiguousBytes(minLength: number): Buffer {
     const [first] = this.#chunks;
-    if (first === undefined || first.length < bytes) this.#chunks = [Buffer.concat(this.#chunks)];
+    if (first === undefined || first.length < minLength) this.#chunks = [Buffer.concat(this.#chunks)];
     const { buffer, byteOffset, length } = this.#chunks[0]!;
     return Buffer.from(buffer, byteOffset, length);
   }
@@ -141,7 +138,7 @@ export class MessageReader {
   }
 }
 
-/** Returns a message with its prefix. */
+/** Returns a copy of the message with the 5-byte gRPC prefix in front. */
 export function frameMessage(message: Uint8Array): Uint8Array {
   const frame = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
   writePrefix(frame, 0, message.length);

@@ -1,8 +1,8 @@
 import type { Clock, Timer } from "@quorate/base";
 
 /**
- * The keepalive times of etcdctl. Its gRPC library pings at most every 10 seconds, because servers drop
- * clients that ping more often.
+ * The keepalive interval and timeout, as etcdctl uses them. etcdctl's gRPC library pings at most every 10
+ * seconds, because servers disconnect clients that ping more often.
  */
 const PING_AFTER_SECONDS = 10;
 const PING_TIMEOUT_SECONDS = 6;
@@ -13,11 +13,14 @@ export interface ProbedConnection {
   readonly giveUp: () => void;
 }
 
-/** Notices a server whose machine has died without closing the connection. */
+/**
+ * Client-side keepalive: pings an idle server, to detect that its machine has died without closing the
+ * connection.
+ */
 export class ServerProbe {
   /**
-   * The seconds since the server last sent something. They are counted in ticks, so the time in which this
-   * process was suspended doesn't count against the server.
+   * The seconds since the server last sent something. The seconds are counted in timer ticks, so a period in
+   * which this process was suspended doesn't count as server silence.
    */
   #idleSeconds = 0;
   #timer: Timer;
@@ -29,7 +32,7 @@ export class ServerProbe {
     this.#timer = clock.setTimer(1000, this.#tick);
   }
 
-  /** Called for everything that the server sends. */
+  /** Resets the idle time. Called whenever something arrives from the server. */
   recordActivity(): void {
     this.#idleSeconds = 0;
   }
@@ -39,7 +42,8 @@ export class ServerProbe {
   }
 
   readonly #tick = (): void => {
-    // etcd allows pings only while calls are running.
+    // Idle time accumulates only while calls are running or a ping is outstanding, because etcd allows pings
+    // only during calls.
     if (this.#idleSeconds >= PING_AFTER_SECONDS || this.connection.hasCalls()) this.#idleSeconds += 1;
     if (this.#idleSeconds === PING_AFTER_SECONDS + PING_TIMEOUT_SECONDS) return this.connection.giveUp();
     if (this.#idleSeconds === PING_AFTER_SECONDS) this.connection.ping();

@@ -1,10 +1,11 @@
 /**
- * Encoded messages that have different heads and the same tail. Events for thousands of watchers of a stream
- * are encoded once, and a message is assembled only when the client reads it.
+ * A list of encoded messages that differ only in their leading bytes (heads) and share the remaining bytes
+ * (the tail). With this, an event for thousands of watchers on one stream is encoded once, and each message
+ * is assembled only when the client can receive it.
  */
 export class SharedMessages {
-  #taken = 0;
-  /** The bytes of all messages that were taken. */
+  #takenCount = 0;
+  /** The total size of the messages that were taken so far. */
   takenBytes = 0;
 
   constructor(
@@ -14,30 +15,30 @@ export class SharedMessages {
 
   /** The number of messages not taken yet. */
   get remaining(): number {
-    return this.heads.length - this.#taken;
+    return this.heads.length - this.#takenCount;
   }
 
   /** Takes the heads of the next messages: at least one and at most `maxCount`, all of the same length. */
   takeSameLength(maxCount: number): readonly Uint8Array[] {
-    const from = this.#taken;
-    const { length } = this.heads[from]!;
-    const until = Math.min(from + maxCount, this.heads.length);
-    let end = from + 1;
-    while (end < until && this.heads[end]!.length === length) end += 1;
-    this.#taken = end;
-    this.takenBytes += (end - from) * (length + this.sharedTail.length);
-    return this.heads.slice(from, end);
+    const startIndex = this.#takenCount;
+    const { length } = this.heads[startIndex]!;
+    const endIndexMax = Math.min(startIndex + maxCount, this.heads.length);
+    let endIndex = startIndex + 1;
+    while (endIndex < endIndexMax && this.heads[endIndex]!.length === length) endIndex += 1;
+    this.#takenCount = endIndex;
+    this.takenBytes += (endIndex - startIndex) * (length + this.sharedTail.length);
+    return this.heads.slice(startIndex, endIndex);
   }
 
   /** The length of the next message. */
   get nextLength(): number {
-    return this.heads[this.#taken]!.length + this.sharedTail.length;
+    return this.heads[this.#takenCount]!.length + this.sharedTail.length;
   }
 
   /**
-   * Joins and sends messages one by one until `send` returns false.
+   * Assembles and sends the messages one by one, until `send` returns false.
    *
-   * @returns false if it did.
+   * @returns false if `send` returned false, and true otherwise.
    */
   sendEach(send: (message: Uint8Array) => boolean): boolean {
     while (this.remaining > 0) {

@@ -22,19 +22,23 @@ export const GrpcCode = {
 export interface GrpcStatus {
   readonly code: number;
   readonly message: string;
-  /** Quorate's name of the failure, such as "no-space". etcd sends none. */
+  /** Quorate's name for the failure, such as "no-space". An etcd server sends no name. */
   readonly name?: string;
-  /** The fields of the failure as JSON in ASCII, if it has any. */
+  /** The failure's structured details, if any, as ASCII-only JSON. */
   readonly details?: string;
   /** After how many milliseconds the client may repeat the request. */
   readonly retryMs?: number;
-  /** True if the server has certainly not begun the call, so that even a write may be repeated. */
+  /**
+   * True if the server has certainly not started to process the call, so that even a write may be retried.
+   */
   readonly wasNotSent?: boolean;
-  /** The server has answered, but the response was too large for this client. */
+  /** True if the server has responded, but the response was too large for this client. */
   readonly gotResponse?: boolean;
 }
 
-/** Go's names of the codes, by number. Metrics and error texts use them. */
+/**
+ * The names that grpc-go gives to the status codes, indexed by code. Metrics and error texts use these names.
+ */
 export const GO_CODE_NAMES = [
   "OK",
   "Canceled",

@@ -17,8 +17,9 @@ export function createGetRouter(routes: ReadonlyMap<string, HttpHandler>): HttpH
 }
 
 /**
- * Returns the path of a request without the query. The target may be a whole URL (RFC 9112, section 3.2.2).
- * Escapes and repeated slashes are resolved, since clients that join URLs make `//health`.
+ * Returns the path of a request without the query. The request target may be an absolute URL (RFC 9112,
+ * section 3.2.2). Percent escapes are decoded and repeated slashes are collapsed, because clients that
+ * concatenate URLs may request `//health`.
  */
 export function requestPath({ url = "" }: { readonly url?: string | undefined }): string {
   const queryStart = url.indexOf("?");

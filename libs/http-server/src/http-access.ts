@@ -1,14 +1,14 @@
 /**
  * Protects an HTTP port against cross-site requests. A browser lets any web page send a POST to any address,
- * also to `localhost` and with the user's client certificate. It only hides the response. There are two
- * defences:
+ * even to `localhost` and with the user's client certificate. The browser only hides the response from the
+ * page. There are two defences:
  *
- * - The browser names the page in `Origin`. That must be this server, or an origin of `--cors`.
+ * - The browser names the page in `Origin`. That origin must be this server, or be listed in `--cors`.
  * - With DNS rebinding, a page points its own host name at this server, and so has the same origin. But then
- *   the `Host` header has a name that this server doesn't know. With TLS the browser notices this itself,
- *   because the certificate is for another name.
+ *   the `Host` header has a name that this server doesn't know. With TLS the browser detects the attack
+ *   itself, because the certificate is for another name.
  *
- * Other programs send no `Origin`, and may use any name for this server.
+ * Programs other than browsers send no `Origin`, and may use any name for this server.
  */
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
@@ -22,17 +22,21 @@ import { sendPlainText, type HttpRequest, type HttpResponse } from "./http-excha
 export type ConnectionHandler = (request: HttpRequest, response: HttpResponse, isEncrypted: boolean) => void;
 
 export interface AccessOptions {
-  /** Other origins whose web pages may send requests and read the responses. `*`: all. */
+  /** Other origins whose web pages may send requests and read the responses. `*` allows all origins. */
   readonly corsOrigins?: readonly string[] | undefined;
-  /** As in etcd, the only hosts that any request without TLS may be addressed to. `*`: all. */
+  /**
+   * etcd's `--host-whitelist`: the only `Host` values that a request without TLS may have. `*` allows all
+   * hosts.
+   */
   readonly hostWhitelist?: readonly string[] | undefined;
   /**
-   * The URLs that this server listens at or advertises. Without a whitelist, browsers may use their host
-   * names.
+   * The URLs that this server listens on or advertises. If there is no host whitelist, browsers may use the
+   * host names of these URLs.
    */
   readonly ownUrls: readonly string[];
   /**
-   * True if the server has no `--cors` flag and no advertised names, so that a refusal must not suggest them.
+   * True if this kind of server has no `--cors` flag and no advertised names. Error messages then don't
+   * suggest those settings.
    */
   readonly lacksAccessFlags?: boolean;
 }
@@ -50,19 +54,19 @@ const CORS_HEADERS: OutgoingHttpHeaders = {
 
 /** Decides which requests an HTTP port serves. */
 export class HttpAccess {
-  readonly #origins: ReadonlySet<string>;
-  readonly #whitelist: ReadonlySet<string> | undefined;
-  readonly #knownNames: ReadonlySet<string>;
+  readonly #corsOrigins: ReadonlySet<string>;
+  readonly #hostWhitelist: ReadonlySet<string> | undefined;
+  readonly #knownHostNames: ReadonlySet<string>;
   readonly #lacksAccessFlags: boolean;
 
   constructor({ corsOrigins = [], hostWhitelist, ownUrls, lacksAccessFlags = false }: AccessOptions) {
     this.#lacksAccessFlags = lacksAccessFlags;
-    this.#origins = new Set(corsOrigins.map((origin) => origin.toLowerCase().replace(/\/$/, "")));
-    this.#whitelist = hostWhitelist && new Set(hostWhitelist.map((host) => host.toLowerCase()));
-    // A proxy may pass on the name under which it serves the web UI. The pages of `--cors` are trusted
-    // anyway.
+    this.#corsOrigins = new Set(corsOrigins.map((origin) => origin.toLowerCase().replace(/\/$/, "")));
+    this.#hostWhitelist = hostWhitelist && new Set(hostWhitelist.map((host) => host.toLowerCase()));
+    // The host names in `--cors` count as known, because a reverse proxy may forward the name under which it
+    // serves the web UI. Pages from those origins are trusted anyway.
     const authorities = [...ownUrls, ...corsOrigins].map((url) => url.split("/")[2] ?? "");
-    this.#knownNames = new Set(authorities.map(withoutPort));
+    this.#knownHostNames = new Set(authorities.map(withoutPort));
   }
 
   /**
@@ -74,9 +78,9 @@ export class HttpAccess {
       const refusal = this.findRefusal(request, isEncrypted);
       if (refusal !== undefined) return sendPlainText(response, refusal.status, `${refusal.text}\n`);
       const { origin } = request.headers;
-      if (this.#origins.has("*"))
+      if (this.#corsOrigins.has("*"))
         addHeaders(response, { ...CORS_HEADERS, "Access-Control-Allow-Origin": "*" });
-      else if (origin !== undefined && this.#origins.has(origin))
+      else if (origin !== undefined && this.#corsOrigins.has(origin))
         addHeaders(response, { ...CORS_HEADERS, "Access-Control-Allow-Origin": origin, Vary: "Origin" });
       handler(request, response, isEncrypted);
     };
@@ -94,43 +98,45 @@ export class HttpAccess {
         text: `Web pages of this origin may not send requests.${this.#lacksAccessFlags ? "" : " Add it to --cors."}`,
       };
     const needsKnownHost =
-      this.#whitelist !== undefined || (isFromBrowser(request) && !PROBE_PATH.test(request.url ?? ""));
+      this.#hostWhitelist !== undefined || (isFromBrowser(request) && !PROBE_PATH.test(request.url ?? ""));
     if (isEncrypted || !needsKnownHost) return undefined;
     const host = withoutPort(authorityOf(headers));
     if (this.#allowsHost(host)) return undefined;
     return {
       status: 421,
-      text: `The host ${JSON.stringify(host)} of this request is unknown. ${this.#hostRemedy()}.`,
+      text: `The host ${JSON.stringify(host)} of this request is unknown. ${this.#adviceForUnknownHost()}.`,
     };
   }
 
-  #hostRemedy(): string {
-    if (this.#whitelist !== undefined) return "Use https, or add it to --host-whitelist";
+  #adviceForUnknownHost(): string {
+    if (this.#hostWhitelist !== undefined) return "Use https, or add it to --host-whitelist";
     if (this.#lacksAccessFlags) return "Use https or an IP address";
     return "Use https, an IP address or an advertised name, or add this origin to --cors";
   }
 
   #allowsOrigin(headers: IncomingHttpHeaders, isEncrypted: boolean): boolean {
-    const { origin, "sec-fetch-site": site } = headers;
-    if (origin === undefined || this.#origins.has("*") || this.#origins.has(origin)) return true;
+    const { origin, "sec-fetch-site": fetchSite } = headers;
+    if (origin === undefined || this.#corsOrigins.has("*") || this.#corsOrigins.has(origin)) return true;
     // The browser's `Sec-Fetch-Site` header is right even behind a proxy that changes the scheme or the host.
-    if (site !== undefined) return site === "same-origin";
+    if (fetchSite !== undefined) return fetchSite === "same-origin";
     return origin === `${isEncrypted ? "https" : "http"}://${authorityOf(headers).toLowerCase()}`;
   }
 
   #allowsHost(host: string): boolean {
-    if (this.#whitelist !== undefined) return this.#whitelist.has("*") || this.#whitelist.has(host);
-    // Browsers don't ask DNS for the names below `localhost`.
+    if (this.#hostWhitelist !== undefined) return this.#hostWhitelist.has("*") || this.#hostWhitelist.has(host);
+    // Subdomains of `localhost` are safe from DNS rebinding, because browsers resolve them without DNS.
     const isLocal = host === "localhost" || host.endsWith(".localhost");
-    return isLocal || isIP(host) !== 0 || (host !== "" && this.#knownNames.has(host));
+    return isLocal || isIP(host) !== 0 || (host !== "" && this.#knownHostNames.has(host));
   }
 }
 
 /**
- * Guesses from the headers whether a browser has sent the request. A browser names the origin in every
- * request but a GET or HEAD of the same origin, and sends `Sec-Fetch-*` only with TLS or to `localhost`. Some
- * let a page replace `User-Agent`, but none lets it remove `Accept-Language`. Node's `fetch` sends that too,
- * with `Sec-Fetch-Mode`.
+ * Guesses from the headers whether a browser has sent the request.
+ *
+ * A browser sends `Origin` in every request except a same-origin GET or HEAD. It sends `Sec-Fetch-*` only
+ * with TLS or to `localhost`. Some browsers let a page replace `User-Agent`, but no browser lets a page
+ * remove `Accept-Language`. Node's `fetch` sends `Accept-Language` too, but can be told apart by its
+ * `Sec-Fetch-Mode`.
  */
 function isFromBrowser({ method, headers }: Pick<HttpRequest, "method" | "headers">): boolean {
   if (headers.origin !== undefined || headers["sec-fetch-site"] !== undefined) return true;

@@ -9,7 +9,7 @@ import { utf8 } from "@quorate/base";
  */
 export interface HttpRequest {
   readonly method?: string | undefined;
-  /** The path with the query. Some clients send a whole URL: see `pathOf`. */
+  /** The path with the query. Some clients send an absolute URL, which `requestPath` handles. */
   readonly url?: string | undefined;
   readonly headers: IncomingHttpHeaders;
   /** True once the whole body has arrived. */
@@ -20,7 +20,10 @@ export interface HttpRequest {
   resume(): this;
   /** Aborts the request: the rest of the body is not read, and no response is sent. */
   destroy(): unknown;
-  /** Emits "end" when the client closes its side of an HTTP/1 connection. It may still read the response. */
+  /**
+   * The socket of an HTTP/1 request. The socket emits "end" when the client half-closes the connection. The
+   * client may then still read the response.
+   */
   readonly socket?: Pick<EventEmitter, "once" | "off"> &
     Partial<Pick<Socket, "remoteAddress" | "remotePort">>;
   /** IP address and port of an HTTP/2 client, which has no `socket`. */
@@ -36,15 +39,18 @@ export interface HttpResponse {
   writeHead(status: number, headers: OutgoingHttpHeaders): unknown;
   /** @returns false if the caller should wait for "drain". */
   write(chunk: Uint8Array | string): boolean;
-  end(last?: Uint8Array): unknown;
-  /** "close": the response is sent, or the client is gone. */
+  end(lastChunk?: Uint8Array): unknown;
+  /** The "close" event means that the response was sent, or that the client has disconnected. */
   on(event: "close" | "drain", listener: () => void): this;
   once(event: "close" | "drain", listener: () => void): this;
   /** Aborts a response that can't be completed, so that the client notices. */
   destroy(): unknown;
 }
 
-/** Answers the requests for one path, also invalid ones. The response may be sent later. */
+/**
+ * Handles the HTTP requests for one path, including invalid requests. The response may be sent
+ * asynchronously.
+ */
 export type HttpHandler = (request: HttpRequest, response: HttpResponse) => void;
 
 export function sendResponse(

@@ -1,16 +1,17 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 
 export interface Http1Options {
-  /** How long the headers of a request may take, in milliseconds. */
+  /** The timeout for receiving the headers of a request, in milliseconds. */
   readonly headersMs: number;
-  /** How long the whole request may take, in milliseconds. 0 means no limit. */
+  /** The timeout for receiving the whole request, in milliseconds. 0 means no limit. */
   readonly requestMs: number;
   /** How long an idle connection stays open, in milliseconds. */
   readonly keepAliveMs: number;
 }
 
 /**
- * The largest headers of a request, as over HTTP/2. Node's default of 16 KiB is too small for some tokens.
+ * The maximum size of a request's headers, the same as over HTTP/2. Node's default of 16 KiB is too small for
+ * some auth tokens.
  */
 const HEADER_BYTES_MAX = 64 * 1024;
 /** The longest interval between two checks for requests that have timed out. */
@@ -35,6 +36,7 @@ export function createHttp1Server(
     },
     handler,
   );
-  // Node has this switch, but its types don't. Without it, Node drops the requests of such a client.
+  // Node has the option `httpAllowHalfOpen`, but its type definitions lack it. Without the option, Node drops
+  // the requests of a client that half-closes the connection.
   return Object.assign(server, { httpAllowHalfOpen: true });
 }

@@ -5,25 +5,26 @@ import { connect, createServer, isIP, type AddressInfo, type ListenOptions, type
 import { parseListenUrl, socketPathOf, withPort } from "@quorate/options";
 
 /**
- * The longest path of a Unix socket. The system silently truncates longer paths (unix(7): 108 bytes with the
- * final zero; macOS has 4 less).
+ * The maximum length of a Unix socket's path. The operating system silently truncates longer paths (unix(7):
+ * 108 bytes including the final NUL, and 104 on macOS).
  */
 const SOCKET_PATH_BYTES_MAX = process.platform === "darwin" ? 103 : 107;
 
 /**
- * The ports on which this process listens at a specific host, that is, not at `0.0.0.0`. The set is global,
- * because the listeners belong to components that don't know each other.
+ * The ports on which this process listens on a specific host address rather than on `0.0.0.0`. The set is
+ * global, because the listeners belong to independent components.
  */
-const portsOfSpecificHosts = new Set<number>();
+const portsBoundToSpecificHosts = new Set<number>();
 
 /**
- * Registers the URLs on which this process will listen. A listener on `0.0.0.0:P` normally binds IPv6 too. It
- * doesn't if an address such as `[::1]:P` is registered, whichever of the two starts first.
+ * Registers the URLs on which this process will listen, to avoid port conflicts between its own listeners. A
+ * listener on `0.0.0.0:PORT` normally binds IPv6 too. If a specific address with the same port is registered,
+ * such as `[::1]:PORT`, that listener binds only IPv4, regardless of which listener starts first.
  */
 export function registerListenUrls(urls: readonly string[]): void {
   for (const url of urls) {
     const port = /^(?!unix)\w+:\/\/(?!0\.0\.0\.0:).*:([1-9]\d*)$/.exec(url)?.[1];
-    if (port !== undefined) portsOfSpecificHosts.add(Number(port));
+    if (port !== undefined) portsBoundToSpecificHosts.add(Number(port));
   }
 }
 
@@ -38,7 +39,7 @@ export async function listenOn(server: Server, url: string): Promise<string> {
   const path = socketPathOf(url);
   try {
     if (path === undefined) await listenOnTcp(server, url);
-    else await listenOnSocket(server, path);
+    else await listenOnUnixSocket(server, path);
   } catch (cause) {
     throw new ListenError(path ?? url.replace(/^https?:\/\//, ""), { cause: cause as Error });
   }
@@ -51,10 +52,10 @@ export async function listenOn(server: Server, url: string): Promise<string> {
 }
 
 /**
- * Checks that each address can be bound now, so that a process can refuse to start before it has done
- * anything. It also calls {@link registerListenUrls}.
+ * Checks that each address can be bound now, so that a process can refuse to start before it has changed
+ * anything. Also registers the URLs with {@link registerListenUrls}.
  *
- * @throws {ListenError} The first address that can't be used.
+ * @throws {ListenError} An address can't be used.
  */
 export async function ensureAddressesFree(urls: readonly string[]): Promise<void> {
   registerListenUrls(urls);
@@ -65,20 +66,18 @@ export async function ensureAddressesFree(urls: readonly string[]): Promise<void
   }
 }
 
-/**
- * Listens on a TCP address. As in every Go program, `0.0.0.0` stands for all addresses, those of IPv6 too.
- */
+/** Listens on a TCP address. As in Go programs such as etcd, `0.0.0.0` means all IPv4 and IPv6 addresses. */
 async function listenOnTcp(server: Server, url: string): Promise<void> {
   const address = await resolveListenAddress(url);
-  if (address.host !== "0.0.0.0" || portsOfSpecificHosts.has(address.port))
+  if (address.host !== "0.0.0.0" || portsBoundToSpecificHosts.has(address.port))
     return startListening(server, address);
   // Falls back to IPv4, because the machine may have no IPv6, or another program may use this port on IPv6.
   await startListening(server, { ...address, host: "::" }).catch(() => startListening(server, address));
 }
 
 /**
- * Resolves the host of a listen URL. Prefers IPv4, as Go does for a server: `localhost` must be the 127.0.0.1
- * that most clients connect to.
+ * Resolves the host of a listen URL. IPv4 is preferred, as in Go servers, so that `localhost` resolves to
+ * 127.0.0.1, to which most clients connect.
  */
 async function resolveListenAddress(url: string): Promise<{ host: string; port: number }> {
   const { host, port } = parseListenUrl(url);
@@ -87,13 +86,13 @@ async function resolveListenAddress(url: string): Promise<{ host: string; port: 
   return { host: (addresses.find(({ family }) => family === 4) ?? addresses[0]!).address, port };
 }
 
-async function listenOnSocket(server: Server, path: string): Promise<void> {
+async function listenOnUnixSocket(server: Server, path: string): Promise<void> {
   if (Buffer.byteLength(path) > SOCKET_PATH_BYTES_MAX)
     throw new Error(`the path of a unix socket has at most ${SOCKET_PATH_BYTES_MAX} bytes`);
   try {
     await startListening(server, { path });
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE" || !(await isStale(path))) throw error;
+    if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE" || !(await isStaleSocketFile(path))) throw error;
     await unlink(path);
     await startListening(server, { path });
   }
@@ -104,11 +103,11 @@ async function startListening(server: Server, options: ListenOptions): Promise<v
 }
 
 /**
- * True for a socket file on which no process listens.
+ * Returns true for a Unix socket file on which no process listens.
  *
- * @throws {Error} The file is no socket. Such a file is never deleted.
+ * @throws {Error} The file is not a socket, and so must not be deleted.
  */
-async function isStale(path: string): Promise<boolean> {
+async function isStaleSocketFile(path: string): Promise<boolean> {
   if (!(await lstat(path)).isSocket()) throw new Error("this file exists, and is no socket");
   return new Promise((resolve) => {
     const probe = connect({ path });

@@ -21,7 +21,7 @@ export interface TextTable {
   readonly rows: readonly (readonly string[])[];
 }
 
-const TITLES: Readonly<Record<Ranking, string>> = {
+const RANKING_TITLES: Readonly<Record<Ranking, string>> = {
   connections: "Client",
   services: "Service",
   hosts: "Host",
@@ -38,7 +38,8 @@ export function loadText({ total }: Activity): string {
 }
 
 /**
- * Returns the table of a ranking, with at most `rowsMax` rows. One further row sums up the remaining entries.
+ * Builds the table of one ranking (such as the busiest clients or prefixes), with at most `rowsMax` rows. One
+ * additional row sums up the omitted entries.
  */
 export function rankingTable(
   { rankings, total }: Activity,
@@ -46,32 +47,32 @@ export function rankingTable(
   rowsMax: number,
   sortBy: LoadOrder = "requests",
 ): TextTable {
-  const hasKeys = ranking === "connections";
+  const hasKeyColumn = ranking === "connections";
   const sorted = sortedLoads(rankings[ranking], sortBy);
-  const omitted = sorted.slice(rowsMax);
+  const omittedLoads = sorted.slice(rowsMax);
   // A ranking that is at its size limit may have dropped its least busy entries already, so the count is a
   // lower bound.
-  const omittedLabel = `(${sorted.length >= ROWS_MAX ? "at least " : ""}${omitted.length} more)`;
+  const omittedLabel = `(${sorted.length >= ROWS_MAX ? "at least " : ""}${omittedLoads.length} more)`;
   const shownLoads: NamedLoad[] = [
     ...sorted.slice(0, rowsMax),
-    ...(omitted.length === 0 ? [] : [{ name: omittedLabel, ...sumLoads(omitted) }]),
+    ...(omittedLoads.length === 0 ? [] : [{ name: omittedLabel, ...sumLoads(omittedLoads) }]),
   ];
   return {
-    head: [TITLES[ranking], "Share", "Requests/s", "Writes/s", "Bytes/s", ...(hasKeys ? ["Recent key"] : [])],
+    head: [RANKING_TITLES[ranking], "Share", "Requests/s", "Writes/s", "Bytes/s", ...(hasKeyColumn ? ["Recent key"] : [])],
     rows: shownLoads.map((load) => [
       ranking === "prefixes" ? keyLabel(load.name) : truncateText(load.name),
       percentText(load[sortBy], total[sortBy]),
       numberText(load.requests / RANKING_WINDOW_SECONDS),
       numberText((load.writes - load.failedWrites) / RANKING_WINDOW_SECONDS),
       sizeText(load.bytes / RANKING_WINDOW_SECONDS),
-      ...(hasKeys ? [keyLabel(load.key ?? "", 60)] : []),
+      ...(hasKeyColumn ? [keyLabel(load.key ?? "", 60)] : []),
     ]),
   };
 }
 
 /**
- * Returns the table of watcher counts. NATS clients watch directly at fan-outs, and are listed by name. All
- * other clients are listed by their gateway.
+ * Builds the table of watcher counts. NATS clients connect their watches directly to fan-out processes, and
+ * are listed by client name. The watchers of all other clients are listed by gateway.
  */
 export function watcherTable({
   natsWatchers,
@@ -93,38 +94,38 @@ export function watcherTable({
   };
 }
 
-export function slowRequestTable({ slow }: Activity, rowsMax: number): TextTable {
+export function slowRequestTable({ slow: slowRequests }: Activity, rowsMax: number): TextTable {
   return {
     head: ["Slow request", "Took", "Waited longest for", "Client", "When"],
-    rows: slow
+    rows: slowRequests
       .slice(0, rowsMax)
-      .map(({ operation, key, ms, waits, client, secondsAgo }) => [
+      .map(({ operation, key, ms, waits: waitMsByStage, client, secondsAgo }) => [
         `${operation} ${keyLabel(key, 50)}`,
         `${numberText(ms)} ms`,
-        longestWait(waits),
+        describeLongestWait(waitMsByStage),
         client,
         `${durationText(secondsAgo)} ago`,
       ]),
   };
 }
 
-export function throttlingTable({ slowed }: Activity, rowsMax: number): TextTable {
-  const rate = (count: number): string => numberText(count / RANKING_WINDOW_SECONDS);
+export function throttlingTable({ slowed: throttledEntries }: Activity, rowsMax: number): TextTable {
+  const formatRate = (count: number): string => numberText(count / RANKING_WINDOW_SECONDS);
   return {
     head: ["Slowed down", "Over quota/s", "Overload/s", "Delayed/s", "Mean delay"],
-    rows: slowed
+    rows: throttledEntries
       .slice(0, rowsMax)
       .map(({ kind, name, overQuota, overloaded, delayed, waitedMs }) => [
         truncateText(`${kind} ${name}`, 60),
-        rate(overQuota),
-        rate(overloaded),
-        rate(delayed),
+        formatRate(overQuota),
+        formatRate(overloaded),
+        formatRate(delayed),
         delayed === 0 ? "" : `${numberText(waitedMs / delayed)} ms`,
       ]),
   };
 }
 
-function longestWait(waits: Waits): string {
-  const [[step, ms] = ["network", 0]] = Object.entries(waits).sort(([, a], [, b]) => b - a);
-  return `${WAITS[step as Wait]} (${numberText(ms)} ms)`;
+function describeLongestWait(waitMsByStage: Waits): string {
+  const [[stage, ms] = ["network", 0]] = Object.entries(waitMsByStage).sort(([, a], [, b]) => b - a);
+  return `${WAITS[stage as Wait]} (${numberText(ms)} ms)`;
 }

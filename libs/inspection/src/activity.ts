@@ -1,16 +1,23 @@
 import { mergeLatencies, type Latencies } from "./latencies";
 
-/** The window of the rankings, in seconds. */
+/**
+ * The time window over which the rankings (the busiest clients, users, prefixes and so on) are computed, in
+ * seconds.
+ */
 export const RANKING_WINDOW_SECONDS = 10;
 /** How many seconds of history the charts and the list of slow requests cover. */
 export const ACTIVITY_HISTORY_SECONDS = 300;
-/** How many rows a ranking keeps for each sort order. It also limits the list of slow requests. */
+/**
+ * The maximum number of rows that a ranking keeps for each sort order. The same limit applies to the list of
+ * slow requests.
+ */
 export const ROWS_MAX = 20;
 
+/** The dimensions by which the request load is ranked. */
 export const RANKINGS = ["connections", "services", "hosts", "users", "prefixes", "operations"] as const;
 export type Ranking = (typeof RANKINGS)[number];
 
-/** The figures by which a ranking can be sorted. */
+/** The metrics by which a ranking of the request load can be sorted. */
 export const LOAD_ORDERS = ["requests", "writes", "bytes"] as const;
 export type LoadOrder = (typeof LOAD_ORDERS)[number];
 
@@ -19,7 +26,7 @@ export interface Load {
   readonly requests: number;
   /** The requests that tried to write, whatever their outcome. */
   readonly writes: number;
-  /** The part of `writes` that failed. */
+  /** How many of `writes` failed. */
   readonly failedWrites: number;
   /** The total size of the requests and their responses, in bytes. */
   readonly bytes: number;
@@ -28,7 +35,7 @@ export interface Load {
 /** The load of one client, service, user, prefix or operation. */
 export interface NamedLoad extends Load {
   readonly name: string;
-  /** Only for a connection: the beginning of a key that it has recently used. */
+  /** The beginning of a key that the connection has recently used. Set only in the ranking of connections. */
   readonly key?: string | undefined;
 }
 
@@ -39,7 +46,7 @@ export interface Second {
   /** The requests that tried to write, whatever their outcome. */
   readonly writes: number;
   readonly failed: number;
-  /** The part of `writes` that failed. */
+  /** How many of `writes` failed. */
   readonly failedWrites: number;
   /** The sum of the requests' latencies. */
   readonly totalMs: number;
@@ -96,21 +103,21 @@ export interface Slowed extends Setbacks {
 export interface Activity {
   readonly total: Load;
   /**
-   * Each ranking has the top 20 by requests, by writes and by bytes, sorted by requests. `services` are the
-   * NATS clients with a name.
+   * The busiest connections, users, prefixes and so on. Each ranking is the union of the top 20 by requests,
+   * by writes and by bytes, and is sorted by requests. `services` are the NATS clients that have a name.
    */
   readonly rankings: Readonly<Record<Ranking, readonly NamedLoad[]>>;
   /** The statistics per second, newest first. Seconds without requests are left out. */
   readonly seconds: readonly Second[];
-  /** The slowest request of each second that had a slow one, newest first. */
+  /** The slowest request of each second that had a slow request, newest first. */
   readonly slow: readonly SlowRequest[];
   /** The throttled clients, users and prefixes, sorted by refusals and then by total delay. */
   readonly slowed: readonly Slowed[];
 }
 
 /**
- * The age up to which a gateway's rankings count. A busy gateway reports every second, so an older report is
- * from a gateway that has exited.
+ * The maximum age of a gateway's activity report for its rankings to be included. A busy gateway reports
+ * every second, so an older report comes from a gateway that has exited.
  */
 const REPORT_AGE_SECONDS_MAX = 3;
 
@@ -122,7 +129,7 @@ export function mergeActivity(
   const mergeByAge = <T extends Second | SlowRequest>(select: (activity: Activity) => readonly T[]): T[] =>
     reports
       .flatMap(({ activity, ageSeconds }) =>
-        select(activity).map((entry) => ({ ...entry, secondsAgo: entry.secondsAgo + ageSeconds })),
+        select(activity).map((sample) => ({ ...sample, secondsAgo: sample.secondsAgo + ageSeconds })),
       )
       .filter(({ secondsAgo }) => secondsAgo <= ACTIVITY_HISTORY_SECONDS)
       .sort((a, b) => a.secondsAgo - b.secondsAgo);
@@ -131,7 +138,7 @@ export function mergeActivity(
     rankings: mapRankings((ranking) =>
       mergeLoads(freshReports.flatMap(({ activity }) => activity.rankings[ranking])),
     ),
-    seconds: mergeSeconds(mergeByAge(({ seconds }) => seconds)),
+    seconds: mergePerSecondStats(mergeByAge(({ seconds }) => seconds)),
     slow: mergeByAge(({ slow }) => slow).slice(0, ROWS_MAX),
     slowed: mostThrottled(freshReports.flatMap(({ activity }) => activity.slowed)),
   };
@@ -142,8 +149,8 @@ export function mapRankings<T>(create: (ranking: Ranking) => T): Record<Ranking,
 }
 
 /**
- * Sums the loads with the same name, and returns the {@link topLoads}. Each sum keeps the `key` of its first
- * load.
+ * Sums the request counts that have the same name, and returns the busiest entries (see {@link topLoads}).
+ * Each sum keeps the sample `key` of its first entry.
  */
 export function mergeLoads(loads: readonly NamedLoad[]): NamedLoad[] {
   const sums = [...Map.groupBy(loads, ({ name }) => name)].map(([name, group]) => ({
@@ -155,8 +162,8 @@ export function mergeLoads(loads: readonly NamedLoad[]): NamedLoad[] {
 }
 
 /**
- * Returns the top `countMax` loads of each sort order, sorted by requests. Taking all orders keeps many fast
- * readers from hiding a slow writer.
+ * Returns the union of the top `countMax` entries by requests, by writes and by bytes, sorted by requests.
+ * Ranking by requests alone would let many busy readers hide a client that writes less often.
  */
 export function topLoads(loads: readonly NamedLoad[], countMax: number): NamedLoad[] {
   const byRequests = sortedLoads(loads, "requests");
@@ -165,7 +172,7 @@ export function topLoads(loads: readonly NamedLoad[], countMax: number): NamedLo
   return byRequests.filter((load) => selected.has(load));
 }
 
-/** Sorts loads by one figure, in descending order. The sort is stable. */
+/** Sorts request counts by one metric, in descending order. The sort is stable. */
 export function sortedLoads(loads: readonly NamedLoad[], sortBy: LoadOrder): NamedLoad[] {
   return loads.toSorted((a, b) => b[sortBy] - a[sortBy]);
 }
@@ -178,26 +185,29 @@ export function mostThrottled(entries: readonly Slowed[]): Slowed[] {
     .slice(0, ROWS_MAX);
 }
 
-/** A comparator that puts the most refusals first, and then the longest total delay. */
+/**
+ * Compares throttling counters, so that the entry with the most refused requests sorts first. Ties are broken
+ * by the longer total delay.
+ */
 export function compareThrottling(a: Setbacks, b: Setbacks): number {
   return b.overloaded + b.overQuota - (a.overloaded + a.overQuota) || b.waitedMs - a.waitedMs;
 }
 
 export function sumThrottling(counters: readonly Setbacks[]): Setbacks {
   return {
-    delayed: sum(counters, "delayed"),
-    waitedMs: sum(counters, "waitedMs"),
-    overloaded: sum(counters, "overloaded"),
-    overQuota: sum(counters, "overQuota"),
+    delayed: sumField(counters, "delayed"),
+    waitedMs: sumField(counters, "waitedMs"),
+    overloaded: sumField(counters, "overloaded"),
+    overQuota: sumField(counters, "overQuota"),
   };
 }
 
 export function sumLoads(loads: readonly Load[]): Load {
   return {
-    requests: sum(loads, "requests"),
-    writes: sum(loads, "writes"),
-    failedWrites: sum(loads, "failedWrites"),
-    bytes: sum(loads, "bytes"),
+    requests: sumField(loads, "requests"),
+    writes: sumField(loads, "writes"),
+    failedWrites: sumField(loads, "failedWrites"),
+    bytes: sumField(loads, "bytes"),
   };
 }
 
@@ -208,23 +218,23 @@ export function countOutcomes({
   failed,
   failedWrites,
 }: Second): Record<"reads" | "writes" | "failed", number> {
-  const written = writes - failedWrites;
-  return { reads: requests - written - failed, writes: written, failed };
+  const successfulWrites = writes - failedWrites;
+  return { reads: requests - successfulWrites - failed, writes: successfulWrites, failed };
 }
 
-function mergeSeconds(seconds: readonly Second[]): Second[] {
+function mergePerSecondStats(seconds: readonly Second[]): Second[] {
   return [...Map.groupBy(seconds, ({ secondsAgo }) => secondsAgo)].map(([secondsAgo, group]) => ({
     secondsAgo,
-    requests: sum(group, "requests"),
-    writes: sum(group, "writes"),
-    failed: sum(group, "failed"),
-    failedWrites: sum(group, "failedWrites"),
-    totalMs: sum(group, "totalMs"),
+    requests: sumField(group, "requests"),
+    writes: sumField(group, "writes"),
+    failed: sumField(group, "failed"),
+    failedWrites: sumField(group, "failedWrites"),
+    totalMs: sumField(group, "totalMs"),
     longestMs: group.reduce((longest, { longestMs }) => Math.max(longest, longestMs), 0),
     latencies: mergeLatencies(group.map(({ latencies }) => latencies)),
   }));
 }
 
-function sum<Field extends string>(items: readonly Readonly<Record<Field, number>>[], field: Field): number {
+function sumField<Field extends string>(items: readonly Readonly<Record<Field, number>>[], field: Field): number {
   return items.reduce((total, item) => total + item[field], 0);
 }

@@ -1,5 +1,5 @@
-// The diagnostic rules that `findProblems` applies to an overview. A rule returns `undefined` if it finds
-// nothing wrong.
+// The diagnostic rules that `findProblems` applies to a cluster overview. A rule returns `undefined` if it
+// finds nothing wrong.
 import {
   revisionRangeText,
   otherClusterText,
@@ -21,14 +21,17 @@ export interface Problem {
   readonly state: "warning" | "error";
   readonly text: string;
   readonly remedy: string;
-  /** The remedy in machine-readable form. It is set only for remedies that the member lifecycle defines. */
+  /**
+   * The remedy in machine-readable form. Set only if the remedy is one of those that the lifecycle library
+   * defines.
+   */
   readonly action?: Remedy | undefined;
 }
 
 /**
  * Returns the `action` and `remedy` fields of a problem.
  *
- * @param extraSentences They are appended to the remedy's text, except those that are `false`.
+ * @param extraSentences Sentences to append to the remedy's text. `false` values are skipped.
  */
 export function remedyFields(
   action: Remedy,
@@ -41,14 +44,14 @@ export function remedyFields(
 const LAG_ENTRIES_MAX = 1000;
 const QUOTA_USAGE_RATIO_MAX = 0.8;
 const DAY_SECONDS = 86_400;
-const GENERAL_REMEDY =
+const DEFAULT_SPACE_REMEDY =
   "Compact, delete, or raise --quota-backend-bytes on all members before writes are refused.";
-const SCHEDULED_REMEDY =
+const SCHEDULED_COMPACTION_REMEDY =
   "Automatic compaction is on. Lower --auto-compaction-retention, use --auto-compaction-mode space, delete keys, or raise --quota-backend-bytes.";
 
 /**
- * The warning for each compaction mode. A store that will be full within a day gets it once the fraction
- * `usageRatio` of its quota is used.
+ * The low-space warning for each compaction mode. The warning is shown if the store will be full within a day
+ * and has already used the fraction `usageRatio` of its quota.
  */
 const SPACE_ADVICE: Readonly<Record<SpaceFacts["compaction"], { usageRatio: number; remedy: string }>> = {
   off: {
@@ -61,8 +64,8 @@ const SPACE_ADVICE: Readonly<Record<SpaceFacts["compaction"], { usageRatio: numb
     remedy:
       "Automatic compaction is off, but a client compacts. Add --auto-compaction-mode space, delete keys, or raise --quota-backend-bytes.",
   },
-  periodic: { usageRatio: 0.5, remedy: SCHEDULED_REMEDY },
-  revision: { usageRatio: 0.5, remedy: SCHEDULED_REMEDY },
+  periodic: { usageRatio: 0.5, remedy: SCHEDULED_COMPACTION_REMEDY },
+  revision: { usageRatio: 0.5, remedy: SCHEDULED_COMPACTION_REMEDY },
   space: {
     usageRatio: 0.5,
     remedy:
@@ -70,15 +73,15 @@ const SPACE_ADVICE: Readonly<Record<SpaceFacts["compaction"], { usageRatio: numb
   },
 };
 
-/** The state of the cluster that decides which remedies can work now. */
+/** The facts about the cluster that determine which remedies can be advised now. */
 export interface RemedyContext {
-  /** Whether the cluster has a leader. Membership changes need one. */
+  /** Whether the cluster has a leader. Membership changes need a leader. */
   readonly hasLeader: boolean;
-  /** Whether `--auto-heal` is on. `undefined` if no member reports it, as with etcd. */
+  /** Whether `--auto-heal` is on. `undefined` if no member reports the setting, as in an etcd cluster. */
   readonly hasAutoHeal: boolean | undefined;
-  /** The revision to which the cluster was restored. Missing if it doesn't come from a restore. */
+  /** The revision to which the cluster was restored. Missing if the cluster wasn't created by a restore. */
   readonly restoredRevision?: number | undefined;
-  /** The ids of the restored cluster's members that have not joined it yet. */
+  /** The ids of the members that have not yet joined the restored cluster. */
   readonly awaitedMembers?: readonly string[] | undefined;
 }
 
@@ -87,7 +90,7 @@ const AUTO_HEAL_HINT = "With --auto-heal, a member that has lost its data replac
 /**
  * Describes a NOSPACE or CORRUPT alarm.
  *
- * @param memberId In hexadecimal.
+ * @param memberId The id of the member that the alarm names, in hexadecimal.
  */
 export function alarmProblem(
   type: string,
@@ -124,44 +127,45 @@ const REMOVAL_AFTER_SECONDS = 600;
 /**
  * Describes a member that doesn't respond to the cluster.
  *
- * @param time The time of the overview.
+ * @param now The time at which the cluster overview was taken.
  */
 export function unresponsiveMemberProblem(
-  { name, id, isUnstarted = false, role, silentSince }: MemberOverview,
+  { name, id, isUnstarted = false, role, silentSince: unresponsiveSince }: MemberOverview,
   { hasLeader, hasAutoHeal, restoredRevision, awaitedMembers }: RemedyContext,
-  time: number,
+  now: number,
 ): Problem {
   const unresponsiveText = `it doesn't answer ${hasLeader ? "the other members" : "here"}`;
-  const problem = (...extraSentences: readonly (string | false)[]): Problem => ({
+  const createProblem = (...extraSentences: readonly (string | false)[]): Problem => ({
     subject: name,
     state: "warning",
     text: isUnstarted ? "it was added, and has never started" : unresponsiveText,
     ...remedyFields({ kind: "start", members: [name] }, ...extraSentences),
   });
-  // Until a member has joined the restored cluster, nobody knows which data are on its disk.
+  // Until a member has joined the restored cluster, it is unknown which data are on the member's disk. So the
+  // advice is to keep the data directory.
   if (restoredRevision !== undefined && awaitedMembers?.includes(id) === true && !isUnstarted)
-    return problem(
+    return createProblem(
       `This cluster was restored to revision ${restoredRevision}. Leave the data directory of ${name} as it is: if that has another restore point, the start shows it.`,
     );
   if (!hasLeader)
-    return problem(
+    return createProblem(
       "Start it with its data: only a majority can replace a member.",
       hasAutoHeal === true && "Healing waits for a majority.",
     );
   // A member that has never started has no data to lose.
-  const mayRemove = isUnstarted || time - (silentSince ?? time) >= 1000 * REMOVAL_AFTER_SECONDS;
+  const mayAdviseRemoval = isUnstarted || now - (unresponsiveSince ?? now) >= 1000 * REMOVAL_AFTER_SECONDS;
   const removalAdvice = (condition: string): string =>
-    mayRemove
+    mayAdviseRemoval
       ? `${condition}, remove it: quorate member remove ${id}.`
       : `If ${name} is only restarting, wait: it catches up by itself.`;
   if (!isShownAsVoter({ role }))
-    return problem("It has no vote, so the majority doesn't need it.", removalAdvice("If it won't come"));
+    return createProblem("It has no vote, so the majority doesn't need it.", removalAdvice("If it won't come"));
   if (hasAutoHeal !== true || isUnstarted)
-    return problem(
+    return createProblem(
       removalAdvice("If it won't come"),
       hasAutoHeal === false && !isUnstarted && AUTO_HEAL_HINT,
     );
-  return problem(
+  return createProblem(
     "The cluster heals itself if this member starts with an empty disk, or if a --spare or a new machine with --join takes its place.",
     removalAdvice("If none will come"),
   );
@@ -184,31 +188,31 @@ export function notAcknowledgingProblem({
     };
   const isStalled = absence === "stalled";
   const reason = isStalled ? "its log doesn't grow" : "the leader doesn't hear it";
-  const suspect = isStalled ? "disk" : "network";
+  const suspectedComponent = isStalled ? "disk" : "network";
   const { action, remedy } = remedyFields({ kind: "replace-member", name, id, peerUrls });
   return {
     ...problem,
     text: `it runs, but acknowledges no writes: ${reason}`,
-    remedy: `Look at its ${suspect} and its log. If the member still acknowledges no writes after ${durationText(REMOVAL_AFTER_SECONDS)}, stop it, and move its data directory away. ${remedy}`,
+    remedy: `Look at its ${suspectedComponent} and its log. If the member still acknowledges no writes after ${durationText(REMOVAL_AFTER_SECONDS)}, stop it, and move its data directory away. ${remedy}`,
     action,
   };
 }
 
 /**
- * Describes a member without a leader. That member may itself be partitioned, so the text never says that the
- * whole cluster has no leader.
+ * Describes a member that has no leader. The member may only be partitioned from the others, so the text
+ * never claims that the whole cluster has no leader.
  *
- * @param members The members as far as they are known. They decide which command the remedy names.
+ * @param members The known members. Their state determines which command the remedy suggests.
  */
 export function noLeaderProblem(members: readonly MemberOverview[] = []): Problem {
-  const responding = members.filter(({ state }) => state !== undefined);
-  const conflicted = responding.find(({ state }) => {
-    const other = state!.machine?.otherCluster;
-    return other?.split === "held" || other?.restorePoints !== undefined;
+  const respondingMembers = members.filter(({ state }) => state !== undefined);
+  const memberWithConflict = respondingMembers.find(({ state }) => {
+    const otherCluster = state!.machine?.otherCluster;
+    return otherCluster?.split === "held" || otherCluster?.restorePoints !== undefined;
   });
-  if (conflicted !== undefined) return otherClusterProblem(conflicted);
+  if (memberWithConflict !== undefined) return otherClusterProblem(memberWithConflict);
   const logEndOf = ({ state }: MemberOverview): LogEnd => state!.machine?.lastEntry ?? { term: 0, index: 0 };
-  const [newest] = responding.toSorted(
+  const [mostUpToDateMember] = respondingMembers.toSorted(
     (a, b) => logEndOf(b).term - logEndOf(a).term || logEndOf(b).index - logEndOf(a).index,
   );
   const advice = {
@@ -216,16 +220,17 @@ export function noLeaderProblem(members: readonly MemberOverview[] = []): Proble
     silent: members.flatMap((member) =>
       member.state === undefined && isShownAsVoter(member) ? member.name : [],
     ),
-    at: newest && { name: newest.name, dataDir: newest.state!.machine?.dataDir },
-    standbySite: responding.find(isStandby)?.site,
+    at: mostUpToDateMember && { name: mostUpToDateMember.name, dataDir: mostUpToDateMember.state!.machine?.dataDir },
+    standbySite: respondingMembers.find(isStandby)?.site,
   } as const;
-  const { restoredRevision, awaitedMembers } = newest?.state!.machine ?? {};
-  // A restored member counts as awaited until it has had its first leader.
-  if (awaitedMembers?.includes(newest!.id) === true)
+  const { restoredRevision, awaitedMembers } = mostUpToDateMember?.state!.machine ?? {};
+  // A restored member stays in `awaitedMembers` until it has seen its first leader. So this member was just
+  // restored, and is waiting for the other members.
+  if (awaitedMembers?.includes(mostUpToDateMember!.id) === true)
     return {
       subject: "leader",
       state: "error",
-      text: `${newest!.name} was restored to revision ${restoredRevision}, and waits for a majority`,
+      text: `${mostUpToDateMember!.name} was restored to revision ${restoredRevision}, and waits for a majority`,
       ...remedyFields({ kind: "start-after-restore", members: advice.silent }),
     };
   return {
@@ -236,20 +241,20 @@ export function noLeaderProblem(members: readonly MemberOverview[] = []): Proble
   };
 }
 
-/** Returns a problem while a recovered cluster has fewer voters than before. */
+/** Returns a problem if the cluster has fewer voters than it had before its recovery from a quorum loss. */
 export function missingVotersProblem(members: readonly MemberOverview[]): Problem | undefined {
-  const recovered = members.find(({ state }) => state?.machine?.expectedVoters !== undefined);
-  if (recovered === undefined) return undefined;
-  const { expectedVoters, dataDir } = recovered.state!.machine!;
-  const voters = members.filter(isShownAsVoter).length;
-  const command = `${recoveryCommand({ at: { name: recovered.name, dataDir } })} --voters ${voters}`;
+  const recoveredMember = members.find(({ state }) => state?.machine?.expectedVoters !== undefined);
+  if (recoveredMember === undefined) return undefined;
+  const { expectedVoters, dataDir } = recoveredMember.state!.machine!;
+  const voterCount = members.filter(isShownAsVoter).length;
+  const command = `${recoveryCommand({ at: { name: recoveredMember.name, dataDir } })} --voters ${voterCount}`;
   return {
     subject: "voters",
     state: "error",
-    text: `the cluster had ${expectedVoters} voters before its recovery, and has ${voters}`,
+    text: `the cluster had ${expectedVoters} voters before its recovery, and has ${voterCount}`,
     remedy:
       "Start the other members, with or without their data, or add new ones. " +
-      `If the cluster is to stay this small, run \`${command}\` on the machine of ${recovered.name}.`,
+      `If the cluster is to stay this small, run \`${command}\` on the machine of ${recoveredMember.name}.`,
   };
 }
 
@@ -271,7 +276,10 @@ export function partitionProblem(
   };
 }
 
-/** Describes quarantined data with writes that the cluster may lack. */
+/**
+ * Describes a member's quarantined data (old data that was moved aside) that contains writes which the
+ * cluster may lack.
+ */
 export function quarantinedWritesProblem(name: string, quarantined: KeptWrites): Problem {
   return {
     subject: "kept writes",
@@ -287,7 +295,7 @@ export function quarantinedWritesProblem(name: string, quarantined: KeptWrites):
 /**
  * Reports that auto-healing is in progress.
  *
- * @param text What the leader's healing does or waits for.
+ * @param text The leader's description of what auto-healing is doing or waiting for.
  */
 export function healingProblem(text: string): Problem {
   const remedy = "The cluster heals itself. If this lasts, see docs/troubleshooting/members.md.";
@@ -297,7 +305,7 @@ export function healingProblem(text: string): Problem {
 /**
  * Reports that watches get no events.
  *
- * @param text What the gateway's probe of watches has found.
+ * @param text The fault that the gateway's watch probe has detected.
  */
 export function watchProblem(text: string): Problem {
   const remedy =
@@ -325,33 +333,36 @@ export function otherClusterProblem({ name, state: memberState }: MemberOverview
 }
 
 /**
- * Describes a leaderless member whose data last ran at another address, and so may be a clone of a live
- * cluster. `quorate recover` on a clone would declare the original lost, so this advice must come before the
- * advice for a quorum loss.
+ * Describes a leaderless member whose data directory was last used at another address, and so may be a clone
+ * of a live cluster. Running `quorate recover` on a clone would declare the original cluster lost. So this
+ * problem must be checked before the advice for a quorum loss is given.
  */
 export function leaderlessCopyProblem(members: readonly MemberOverview[]): Problem | undefined {
-  const moved = members.find(({ peerUrls: listedUrls, state }) => {
-    const { peerUrls = [], vacated = [] } = state?.machine ?? {};
+  const movedMember = members.find(({ peerUrls: listedUrls, state }) => {
+    const { peerUrls = [], vacated: formerPeerUrls = [] } = state?.machine ?? {};
     return (
-      vacated.some((url) => listedUrls.includes(url)) && !peerUrls.some((url) => listedUrls.includes(url))
+      formerPeerUrls.some((url) => listedUrls.includes(url)) && !peerUrls.some((url) => listedUrls.includes(url))
     );
   });
-  if (moved === undefined) return undefined;
+  if (movedMember === undefined) return undefined;
   return {
     subject: "copy",
     state: "error",
-    text: `the data of ${moved.name} have run at ${moved.peerUrls.join()} before, so they may be a copy of a live cluster`,
+    text: `the data of ${movedMember.name} have run at ${movedMember.peerUrls.join()} before, so they may be a copy of a live cluster`,
     remedy: `Never run \`quorate recover\` on a copy: it would stop the original from being ready. ${remedyText({ kind: "separate-copy" })}`,
   };
 }
 
-/** Returns a problem if a member runs at another peer URL than the member list has for it. */
+/**
+ * Returns a problem if a member advertises different peer URLs than the cluster's member list has for that
+ * member.
+ */
 export function addressProblem(
   member: MemberOverview,
   members: readonly MemberOverview[],
 ): Problem | undefined {
   const { id, name, peerUrls: listedUrls, state } = member;
-  const { peerUrls = [], vacated = [] } = state?.machine ?? {};
+  const { peerUrls = [], vacated: formerPeerUrls = [] } = state?.machine ?? {};
   if (peerUrls.some((url) => listedUrls.includes(url))) return undefined;
   const text = `it runs at ${peerUrls.join()}, but its data are those of the member at ${listedUrls.join()}`;
   const problem = { subject: name, state: "warning", text } as const;
@@ -360,29 +371,29 @@ export function addressProblem(
       ...problem,
       remedy: "Members have got each other's data directories. Stop them, and give each its own.",
     };
-  if (!vacated.some((url) => listedUrls.includes(url))) return undefined;
-  const update = `If it has moved, run \`etcdctl member update ${id} --peer-urls=${peerUrls.join()}\`.`;
-  return { ...problem, remedy: `${update} ${remedyText({ kind: "separate-copy" })}` };
+  if (!formerPeerUrls.some((url) => listedUrls.includes(url))) return undefined;
+  const updateAdvice = `If it has moved, run \`etcdctl member update ${id} --peer-urls=${peerUrls.join()}\`.`;
+  return { ...problem, remedy: `${updateAdvice} ${remedyText({ kind: "separate-copy" })}` };
 }
 
 /** What one member or gateway knows about a voter. */
 export interface VoterStatus {
-  /** In hexadecimal. */
+  /** The voter's member id, in hexadecimal. */
   readonly id: string;
   readonly isUnstarted: boolean;
   readonly isResponding: boolean;
 }
 
 /**
- * Returns a problem if a voter that was added but never started costs the quorum. A new voter counts at once,
- * and removing it needs a quorum too.
+ * Returns a problem if the cluster lacks a quorum and one of the missing voters was added but never started.
+ * A new voter counts towards the quorum size at once, and can't be removed without a quorum.
  */
 export function unstartedVoterProblem(voters: readonly VoterStatus[]): Problem | undefined {
   const unresponsive = voters.filter(({ isResponding }) => !isResponding);
   const unstarted = unresponsive.filter(({ isUnstarted }) => isUnstarted);
   if (unstarted.length === 0 || includesMajority(voters, ({ isResponding }) => isResponding))
     return undefined;
-  const ids = unstarted.map(({ id }) => id);
+  const unstartedIds = unstarted.map(({ id }) => id);
   const startedCount = voters.length - unstarted.length;
   const canRemove = isMajority(startedCount, voters.length);
   const survivorAdvice =
@@ -392,15 +403,15 @@ export function unstartedVoterProblem(voters: readonly VoterStatus[]): Problem |
   return {
     subject: "majority",
     state: "error",
-    text: `this member sees no majority: member ${ids.join(", ")} was added as a voter, and has never started`,
+    text: `this member sees no majority: member ${unstartedIds.join(", ")} was added as a voter, and has never started`,
     remedy:
       "Start it with --initial-cluster-state existing. " +
       (canRemove
-        ? `Or start the voters that are down, and then remove it: quorate member remove ${ids[0]}. If none of them can come, `
+        ? `Or start the voters that are down, and then remove it: quorate member remove ${unstartedIds[0]}. If none of them can come, `
         : "It can't be removed without a majority. If it will never come, ") +
       `${survivorAdvice} once with --force-new-cluster (a raft-node also needs a new ` +
       "--cluster-id). It keeps its data, and is then the only member. Add later members with --learner, which doesn't change the quorum.",
-    action: { kind: "start", members: ids.map((id) => `member ${id}`) },
+    action: { kind: "start", members: unstartedIds.map((id) => `member ${id}`) },
   };
 }
 
@@ -415,9 +426,9 @@ export function lagProblem(name: string, lagEntries: number): Problem | undefine
 }
 
 /**
- * Warns if the store is near its quota, or will reach it within a day.
+ * Warns if the store is near its quota, or will reach the quota within a day.
  *
- * @param growingPrefix The prefix or key that gets most of the written bytes.
+ * @param growingPrefix The prefix or key that receives most of the written bytes.
  */
 export function spaceProblem(
   space: Partial<SpaceFacts> & { readonly usedBytes: number; readonly quotaBytes: number },
@@ -427,17 +438,17 @@ export function spaceProblem(
   // etcd reports no compaction mode, and a newer build may report one that this build doesn't know.
   const { usageRatio, remedy } = (compaction && SPACE_ADVICE[compaction]) ?? {
     usageRatio: 0.5,
-    remedy: GENERAL_REMEDY,
+    remedy: DEFAULT_SPACE_REMEDY,
   };
   const isFullSoon = keptBytes > usageRatio * quotaBytes && (secondsLeft ?? Infinity) < DAY_SECONDS;
   if (quotaBytes === 0 || (!isFullSoon && usedBytes <= QUOTA_USAGE_RATIO_MAX * quotaBytes)) return undefined;
-  const text = [
+  const textParts = [
     `${sizeText(usedBytes)} of the quota of ${sizeText(quotaBytes)} are used`,
     secondsLeft !== undefined &&
       `at this pace the store is full in ${durationText(Math.max(1, secondsLeft))}`,
     growingPrefix !== undefined && `most written bytes go to ${growingPrefix}`,
   ];
-  return { subject: "space", state: "warning", text: text.filter(Boolean).join("; "), remedy };
+  return { subject: "space", state: "warning", text: textParts.filter(Boolean).join("; "), remedy };
 }
 
 export function versionProblem(
@@ -463,8 +474,8 @@ const BACKUP_LAG_MS_MAX = 60_000;
 const BACKUP_STATUS_REMEDY = "See quorate backup status.";
 
 /**
- * Describes which writes a restore would lose now. Returns `undefined` if the backup agent doesn't report
- * that.
+ * Describes which writes would be lost if the cluster were restored from its backups now. Returns `undefined`
+ * if the backup agent doesn't report its lag.
  */
 export function backupLagText({ lagMs, unconfirmed }: BackupFacts): string | undefined {
   if (lagMs === undefined) return undefined;
@@ -476,14 +487,14 @@ export function backupLagText({ lagMs, unconfirmed }: BackupFacts): string | und
 }
 
 /**
- * Returns the reason why the agent can't confirm that its backups are restorable, without a full stop.
- * `undefined` if they are confirmed.
+ * Returns the reason why the backup agent can't confirm that its backups are restorable, without the final
+ * full stop. Returns `undefined` if the backups are confirmed.
  */
 export function unconfirmedText({ unconfirmed }: BackupFacts): string | undefined {
   return unconfirmed?.replace(/\.$/, "");
 }
 
-/** Returns all problems of backups. Those that put a restore in doubt come first. */
+/** Returns all problems with the backups. Problems that may prevent a restore come first. */
 export function backupProblems(backups: BackupFacts): Problem[] {
   if (backups.loss !== undefined)
     return [
@@ -496,7 +507,7 @@ export function backupProblems(backups: BackupFacts): Problem[] {
       },
     ];
   return [
-    unconfirmedProblem,
+    unconfirmedBackupsProblem,
     lateBackupProblem,
     verificationProblem,
     foreignBackupsProblem,
@@ -508,7 +519,7 @@ function backupWarning(text: string, remedy: string): Problem {
   return { subject: "backups", state: "warning", text, remedy };
 }
 
-function unconfirmedProblem(backups: BackupFacts): Problem | undefined {
+function unconfirmedBackupsProblem(backups: BackupFacts): Problem | undefined {
   const reason = unconfirmedText(backups);
   if (reason === undefined) return undefined;
   return backupWarning(
@@ -519,16 +530,16 @@ function unconfirmedProblem(backups: BackupFacts): Problem | undefined {
 
 /** Checks only whether backups are missing, overdue or lagging. {@link backupProblems} applies all rules. */
 export function lateBackupProblem(backups: BackupFacts): Problem | undefined {
-  const { late, last, lastFailure, continuous, lagMs = 0, unconfirmed } = backups;
+  const { late: isOverdue, last: lastBackup, lastFailure, continuous, lagMs = 0, unconfirmed } = backups;
   const isBehind = continuous === true && lagMs > BACKUP_LAG_MS_MAX;
-  if (!late && !isBehind && last !== undefined) return undefined;
-  // The last failure may be long past. If `unconfirmed` is set, that is the current cause, and it has its own
-  // warning.
+  if (!isOverdue && !isBehind && lastBackup !== undefined) return undefined;
+  // The last failure is left out of the text if `unconfirmed` is set. That failure may be long past, whereas
+  // `unconfirmed` is the current cause and has its own warning.
   const reasonSuffix =
     lastFailure === undefined || unconfirmed !== undefined ? "" : `: ${lastFailure.reason}`;
   const symptom = isBehind
     ? backupLagText(backups)
-    : `the last one is ${last === undefined ? "missing" : "too old"}`;
+    : `the last one is ${lastBackup === undefined ? "missing" : "too old"}`;
   return backupWarning(`${symptom}${reasonSuffix}`, BACKUP_STATUS_REMEDY);
 }
 
@@ -542,23 +553,23 @@ function verificationProblem({ lastVerification }: BackupFacts): Problem | undef
 
 function foreignBackupsProblem({ target, histories }: BackupFacts): Problem | undefined {
   if (histories === undefined || histories.foreign.length === 0) return undefined;
-  const { own, foreign } = histories;
-  const others = foreign.length === 1 ? "another cluster" : "other clusters";
-  const noun = foreign.length === 1 ? "history" : "histories";
+  const { own: ownHistoryId, foreign: foreignHistoryIds } = histories;
+  const otherClustersText = foreignHistoryIds.length === 1 ? "another cluster" : "other clusters";
+  const noun = foreignHistoryIds.length === 1 ? "history" : "histories";
   return backupWarning(
-    `${target} also has backups of ${others} with the same name (${noun} ${foreign.join(", ")}). This cluster's history is ${own}`,
+    `${target} also has backups of ${otherClustersText} with the same name (${noun} ${foreignHistoryIds.join(", ")}). This cluster's history is ${ownHistoryId}`,
     "Compare them in `quorate backup list`: if this cluster has begun on an emptied disk, restore the other one. Otherwise give each cluster its own target or prefix, or remove backups that nobody needs with `quorate backup prune --remove-history ID`.",
   );
 }
 
 function unusableBackupsProblem({ target, unusable }: BackupFacts): Problem | undefined {
   if (unusable === undefined || unusable.count === 0) return undefined;
-  const { count, newest } = unusable;
+  const { count, newest: newestBackupId } = unusable;
   const faults = "corrupt, incomplete or unreadable";
   return backupWarning(
     count === 1
-      ? `1 backup in ${target} is ${faults}: ${newest}`
-      : `${count} backups in ${target} are ${faults}. The newest of them is ${newest}`,
+      ? `1 backup in ${target} is ${faults}: ${newestBackupId}`
+      : `${count} backups in ${target} are ${faults}. The newest of them is ${newestBackupId}`,
     "A restore that depends on such a backup fails. `quorate backup list` says what is wrong with each.",
   );
 }

@@ -6,14 +6,17 @@ const TIME_UNITS = [
 ] as const;
 
 export function sizeText(bytes: number): string {
-  const unit = Math.min(SIZE_UNITS.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
-  return unit === 0 ? `${Math.round(bytes)} B` : `${(bytes / 1024 ** unit).toFixed(1)} ${SIZE_UNITS[unit]!}`;
+  const unitIndex = Math.min(SIZE_UNITS.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  return unitIndex === 0 ? `${Math.round(bytes)} B` : `${(bytes / 1024 ** unitIndex).toFixed(1)} ${SIZE_UNITS[unitIndex]!}`;
 }
 
-/** Formats a duration, rounded to the largest unit that fits into it twice. */
+/**
+ * Formats a duration as a whole number of the largest unit that gives at least 2, such as "90 s" or "3
+ * minutes".
+ */
 export function durationText(seconds: number): string {
-  const [unit, length] = TIME_UNITS.find(([, unitSeconds]) => seconds >= 2 * unitSeconds) ?? ["s", 1];
-  return `${Math.round(seconds / length)} ${unit}`;
+  const [unit, secondsPerUnit] = TIME_UNITS.find(([, unitSeconds]) => seconds >= 2 * unitSeconds) ?? ["s", 1];
+  return `${Math.round(seconds / secondsPerUnit)} ${unit}`;
 }
 
 /** Formats a number for a table: rounded, with thousands separators. Numbers below 10 keep one decimal. */
@@ -33,7 +36,7 @@ export function truncateText(text: string, lengthMax = 120): string {
 /**
  * Formats a time in UTC, to the minute.
  *
- * @param time In milliseconds since 1970.
+ * @param time A Unix time in milliseconds.
  */
 export function formatUtcMinute(time: number): string {
   return `${new Date(time).toISOString().slice(0, 16).replace("T", " ")} UTC`;

@@ -1,32 +1,44 @@
 import type { ClusterEvent, EventKind, RevisionTime } from "./timeline";
 
 /**
- * A timeline event as members store and exchange it. Records with the same id merge like a CRDT: in any
- * order, with the same result.
+ * An event of the cluster's timeline (its event log), in the form that members store and exchange. Records
+ * with the same id merge like a CRDT: the result doesn't depend on the order.
  */
 export interface EventRecord extends Pick<
   ClusterEvent,
   "id" | "time" | "kind" | "text" | "memberId" | "until"
 > {
-  /** Only in an aggregated event: how often each process has seen it. A process raises only its own count. */
+  /**
+   * How often each process has seen the event. Set only if the record aggregates repeated occurrences. A
+   * process increments only its own counter.
+   */
   readonly counts?: Readonly<Record<string, number>> | undefined;
 }
 
-/** The revisions from `first` to `last` were written between two times. `earliest` is 0 if it isn't known. */
+/**
+ * States that the revisions from `first` to `last` were written between the times `earliest` and `latest`.
+ * `earliest` is 0 if it is unknown.
+ */
 export type RevisionSpan = readonly [first: number, last: number, earliest: number, latest: number];
 
-/** A message to a member about the timeline. It can both deliver events and request them. */
+/**
+ * A message to a member about the cluster's timeline (its event log). One message can both deliver events and
+ * request events.
+ */
 export interface TimelineQuery {
   /** The sender's cluster id, in hexadecimal. A member of another cluster ignores the query. */
   readonly clusterId?: string | undefined;
   readonly spans?: readonly RevisionSpan[] | undefined;
   /** The events that the sender delivers to the member. */
   readonly told?: readonly EventRecord[] | undefined;
-  /** Asks for the events that lasted until this time or later. */
+  /** Requests the events whose last occurrence was at this time or later. */
   readonly since?: number | undefined;
-  /** Asks for the times of these revisions. */
+  /** Requests the times at which these revisions were written. */
   readonly revisions?: readonly number[] | undefined;
-  /** Set by another member, to request all that has changed since the response that had this cursor. */
+  /**
+   * The cursor from an earlier response. Another member sets this field to request all timeline changes since
+   * that response.
+   */
   readonly after?: TimelineCursor | undefined;
 }
 
@@ -45,8 +57,8 @@ export interface TimelineResponse {
 }
 
 /**
- * How many events of each kind are retained, the newest ones. The limit is per kind, so that a frequent kind
- * can't evict a rare one.
+ * The maximum number of timeline events of each kind. The newest events are retained. The limit is per kind,
+ * so that frequent events can't evict rare events.
  */
 export const EVENTS_PER_KIND_MAX = 100;
 /** Frequent events are aggregated into one record for each period of this length. */
@@ -64,7 +76,7 @@ const WARNING_KINDS: ReadonlySet<EventKind> = new Set([
   "quota-refusals",
 ] as const);
 /**
- * The kinds of events that only root may see. Like the details of an overview, they name keys, users and
+ * The kinds of events that only users with the role root may see, because these events name keys, users and
  * backup targets.
  */
 const ROOT_ONLY_KINDS: ReadonlySet<EventKind> = new Set([
@@ -81,22 +93,22 @@ export function aggregatedEventId(name: string, time: number): string {
 }
 
 /**
- * Merges two records of one event. The earliest record supplies the text, but in an aggregated event the
- * latest occurrence does.
+ * Merges two records of the same event. The text comes from the earlier record. For an event that aggregates
+ * repeated occurrences, the text comes from the record with the latest occurrence.
  */
 export function mergeEventRecord(a: EventRecord, b: EventRecord): EventRecord {
-  const order = (b.until ?? 0) - (a.until ?? 0) || a.time - b.time || (a.text <= b.text ? -1 : 1);
-  const preferred = order < 0 ? a : b;
+  const preference = (b.until ?? 0) - (a.until ?? 0) || a.time - b.time || (a.text <= b.text ? -1 : 1);
+  const preferred = preference < 0 ? a : b;
   if (preferred.counts === undefined) return preferred;
   const counts = { ...a.counts };
-  for (const [counter, count] of Object.entries(b.counts ?? {}))
-    counts[counter] = Math.max(count, counts[counter] ?? 0);
+  for (const [processKey, count] of Object.entries(b.counts ?? {}))
+    counts[processKey] = Math.max(count, counts[processKey] ?? 0);
   return { ...preferred, time: Math.min(a.time, b.time), counts };
 }
 
 /**
- * Merges the records of several members, and drops the oldest of each kind beyond the limit. The result is
- * sorted oldest first.
+ * Merges the event records of several members, and keeps only the newest `EVENTS_PER_KIND_MAX` events of each
+ * kind. The result is sorted oldest first.
  */
 export function mergeEventRecords(records: Iterable<EventRecord>): EventRecord[] {
   const byId = new Map<string, EventRecord>();
@@ -122,7 +134,7 @@ export function visibleEvents(
   return records
     .filter(({ kind }) => caller.isRoot || !ROOT_ONLY_KINDS.has(kind))
     .map(({ id, time, kind, text, memberId, until, counts }) => {
-      const count = counts && Object.values(counts).reduce((sum, each) => sum + each, 0);
+      const count = counts && Object.values(counts).reduce((sum, processCount) => sum + processCount, 0);
       return {
         id,
         time,

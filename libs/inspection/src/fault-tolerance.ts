@@ -1,6 +1,6 @@
-// Computes a cluster's fault tolerance. Clients need a quorum of voters, and also a gateway, a fan-out and a
-// broker. So the cluster survives as many failures as the weakest of these four components does. The web UI,
-// `quorate top` and `quorate doctor` all show this result.
+// Computes a cluster's fault tolerance. Clients need four components: a quorum of voters, a gateway, a watch
+// fan-out and a NATS broker. So the cluster survives only as many failures as the weakest of these
+// components. The web UI, `quorate top` and `quorate doctor` all show this result.
 import type { Problem } from "./advice";
 import type { BasicOverview, Overview } from "./overview";
 import type { ServiceCounts } from "./processes";
@@ -10,7 +10,7 @@ import { assessQuorum } from "./quorum-status";
 export const FAULT_TOLERANCE = "fault tolerance";
 
 export interface FaultTolerance {
-  /** How many more processes may fail, whichever they are. */
+  /** How many more process failures the cluster survives, no matter which processes fail. */
   readonly failures: number;
   readonly state: "ok" | Problem["state"];
   /** A sentence that names the components which limit the fault tolerance. */
@@ -27,33 +27,33 @@ export function assessFaultTolerance({
   members,
   serviceCounts,
 }: Pick<Overview, "members" | "serviceCounts">): FaultTolerance {
-  const { margin: spare, state } = assessQuorum(members);
-  if (spare <= 0) return { failures: 0, state, text: "one more failure stops the cluster" };
+  const { margin: quorumMargin, state } = assessQuorum(members);
+  if (quorumMargin <= 0) return { failures: 0, state, text: "one more failure stops the cluster" };
   const services = listServiceCounts(serviceCounts);
   const { isDevelopment } = serviceCounts;
   const failures = Math.max(
     0,
-    services.reduce((least, { running }) => Math.min(least, running - 1), spare),
+    services.reduce((minimum, { running }) => Math.min(minimum, running - 1), quorumMargin),
   );
-  const weakest = services.filter(({ running }) => running - 1 <= failures);
-  // Brokers that no service uses can't be seen. That matters only if more brokers would change the result, or
-  // remove a warning.
-  const dependsOnBrokers = failures < spare && weakest.some(({ kind }) => kind === "broker");
+  const limitingServices = services.filter(({ running }) => running - 1 <= failures);
+  // A broker is visible only if some service is connected to it, so the broker count may be too low. The text
+  // mentions this only if the broker count limits the result.
+  const dependsOnBrokers = failures < quorumMargin && limitingServices.some(({ kind }) => kind === "broker");
   const caveat = dependsOnBrokers && !isDevelopment ? ". A broker that no service uses can't be seen" : "";
-  const counts = weakest.map(({ kind, running }) => `${running} ${kind}${running === 1 ? "" : "s"}`);
+  const countTexts = limitingServices.map(({ kind, running }) => `${running} ${kind}${running === 1 ? "" : "s"}`);
   if (failures === 0)
     return {
       failures,
-      // A development cluster has one of each on purpose, and a warning that never ends would hide other
-      // warnings.
+      // A development cluster intentionally runs one instance of each service. It gets no warning, because a
+      // permanent warning would hide other warnings.
       state: isDevelopment ? state : "warning",
-      text: `one more failure may stop clients: only ${listText(counts)} ${counts.length === 1 ? "is" : "are"} known to run${caveat}`,
+      text: `one more failure may stop clients: only ${formatList(countTexts)} ${countTexts.length === 1 ? "is" : "are"} known to run${caveat}`,
     };
-  const names = [...(spare === failures ? ["the voters"] : []), ...counts.map((count) => `the ${count}`)];
+  const limitingComponents = [...(quorumMargin === failures ? ["the voters"] : []), ...countTexts.map((count) => `the ${count}`)];
   return {
     failures,
     state,
-    text: `the cluster survives ${failuresText(failures)}. The limit is set by ${listText(names)}${caveat}`,
+    text: `the cluster survives ${failuresText(failures)}. The limit is set by ${formatList(limitingComponents)}${caveat}`,
   };
 }
 
@@ -61,10 +61,10 @@ export function assessFaultTolerance({
 export function singleServiceProblem({ members, serviceCounts }: BasicOverview): Problem | undefined {
   if (serviceCounts === undefined || serviceCounts.isDevelopment || assessQuorum(members).margin <= 0)
     return undefined;
-  const single = listServiceCounts(serviceCounts).filter(({ running }) => running <= 1);
-  if (single.length === 0) return undefined;
-  const runAdvice = `Run ${listText(single.map(({ kind }) => `two ${kind}s`))}, on different machines.`;
-  const brokerAdvice = single.some(({ kind }) => kind === "broker")
+  const nonRedundantServices = listServiceCounts(serviceCounts).filter(({ running }) => running <= 1);
+  if (nonRedundantServices.length === 0) return undefined;
+  const runAdvice = `Run ${formatList(nonRedundantServices.map(({ kind }) => `two ${kind}s`))}, on different machines.`;
+  const brokerAdvice = nonRedundantServices.some(({ kind }) => kind === "broker")
     ? " Give each service all brokers in --nats-url. It picks any one."
     : "";
   return {
@@ -87,6 +87,6 @@ function failuresText(count: number): string {
   return `${count} more failure${count === 1 ? "" : "s"}`;
 }
 
-function listText(items: readonly string[]): string {
+function formatList(items: readonly string[]): string {
   return new Intl.ListFormat("en-GB").format(items);
 }

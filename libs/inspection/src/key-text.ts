@@ -5,10 +5,12 @@ const ENCODER = new TextEncoder();
 const DECODER = new TextDecoder("utf-8", { ignoreBOM: true });
 
 const PERCENT = 0x25;
-const DIGITS = "0123456789abcdef";
-/** The value of each byte as a hexadecimal digit, or -1. */
-const DIGIT_VALUES = Int8Array.from({ length: 256 }, (_, byte) =>
-  DIGITS.indexOf(String.fromCharCode(byte).toLowerCase()),
+const HEX_DIGITS = "0123456789abcdef";
+/**
+ * Maps each ASCII code to its value as a hexadecimal digit, or to -1 if the character is not such a digit.
+ */
+const HEX_DIGIT_VALUES = Int8Array.from({ length: 256 }, (_, byte) =>
+  HEX_DIGITS.indexOf(String.fromCharCode(byte).toLowerCase()),
 );
 const NEEDS_NO_ESCAPE = /^[ -$&-~]*$/;
 const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u;
@@ -32,19 +34,23 @@ export function keyText(key: Uint8Array): string {
       escaped[length++] = byte;
     } else {
       escaped[length++] = PERCENT;
-      escaped[length++] = DIGITS.charCodeAt(byte >> 4);
-      escaped[length++] = DIGITS.charCodeAt(byte & 0x0f);
+      escaped[length++] = HEX_DIGITS.charCodeAt(byte >> 4);
+      escaped[length++] = HEX_DIGITS.charCodeAt(byte & 0x0f);
     }
   }
   return DECODER.decode(escaped.subarray(0, length));
 }
 
-/** Spaces that a reader would overlook: at an end, beside a slash, or beside another space. */
+/**
+ * Matches spaces that are easy to overlook: at the start or end of the text, beside a slash, or beside
+ * another space.
+ */
 const HIDDEN_SPACE = /(?<=^|[ /]) | (?=$|[ /])/g;
 
 /**
- * Prepares a {@link keyText} for a list. Spaces that are easy to overlook become `%20`, which still denotes
- * the same key. A long key loses its middle, because the keys of a list mostly differ at their ends.
+ * Formats a percent-encoded key (see {@link keyText}) for display in a list. Spaces that are easy to overlook
+ * become `%20`, which still denotes the same key. A long key is shortened in the middle, because the keys in
+ * a list mostly differ at their ends.
  */
 export function keyLabel(text: string, lengthMax = 120): string {
   const label = text.replace(HIDDEN_SPACE, "%20");
@@ -53,11 +59,14 @@ export function keyLabel(text: string, lengthMax = 120): string {
   return `${label.slice(0, half)}…${label.slice(-half)}`;
 }
 
-/** Decodes a {@link keyText}. A `%` without two hexadecimal digits stands for itself. */
+/**
+ * Decodes a percent-encoded key (see {@link keyText}). A `%` that isn't followed by two hexadecimal digits is
+ * taken literally.
+ */
 export function parseKeyText(text: string): Uint8Array {
   const bytes = ENCODER.encode(text);
   if (!text.includes("%")) return bytes;
-  const digitAt = (offset: number): number => DIGIT_VALUES[bytes[offset] ?? 0]!;
+  const digitAt = (offset: number): number => HEX_DIGIT_VALUES[bytes[offset] ?? 0]!;
   let length = 0;
   for (let offset = 0; offset < bytes.length;) {
     const isEscape = bytes[offset] === PERCENT && digitAt(offset + 1) >= 0 && digitAt(offset + 2) >= 0;
@@ -69,12 +78,12 @@ export function parseKeyText(text: string): Uint8Array {
 
 /** Returns the byte length of the UTF-8 character at `offset`, or 0 if it is invalid or must be escaped. */
 function printableCharLength(key: Uint8Array, offset: number): number {
-  const first = key[offset]!;
-  if (first < 0xc0 || first >= 0xf8) return first >= 0x20 && first < 0x7f && first !== PERCENT ? 1 : 0;
-  const length = first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
-  let codePoint = first & (0x7f >> length);
-  for (let next = offset + 1; next < offset + length; next += 1) {
-    const byte = key[next] ?? 0;
+  const firstByte = key[offset]!;
+  if (firstByte < 0xc0 || firstByte >= 0xf8) return firstByte >= 0x20 && firstByte < 0x7f && firstByte !== PERCENT ? 1 : 0;
+  const length = firstByte < 0xe0 ? 2 : firstByte < 0xf0 ? 3 : 4;
+  let codePoint = firstByte & (0x7f >> length);
+  for (let byteOffset = offset + 1; byteOffset < offset + length; byteOffset += 1) {
+    const byte = key[byteOffset] ?? 0;
     if (byte >> 6 !== 0b10) return 0;
     codePoint = (codePoint << 6) | (byte & 0x3f);
   }

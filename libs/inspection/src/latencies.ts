@@ -7,24 +7,24 @@ export interface Latencies {
 
 const BUCKETS_PER_DOUBLING = 3;
 /** The lower bound of bucket 0, which also counts all faster requests. */
-const SHORTEST_MS = 1 / 32;
-/** The number of buckets. The last one begins at two minutes, and has no upper bound. */
+const FIRST_BUCKET_MS = 1 / 32;
+/** The number of latency buckets. The last bucket begins at two minutes, and has no upper bound. */
 export const LATENCY_BUCKETS = 67;
 
 export function latencyBucketOf(ms: number): number {
-  if (ms <= SHORTEST_MS) return 0;
-  return Math.min(LATENCY_BUCKETS - 1, Math.floor(BUCKETS_PER_DOUBLING * Math.log2(ms / SHORTEST_MS)));
+  if (ms <= FIRST_BUCKET_MS) return 0;
+  return Math.min(LATENCY_BUCKETS - 1, Math.floor(BUCKETS_PER_DOUBLING * Math.log2(ms / FIRST_BUCKET_MS)));
 }
 
 /**
- * Converts the counts of all buckets to a histogram without the empty buckets at both ends.
+ * Converts the counts of all latency buckets to a histogram that omits the empty buckets at both ends.
  *
- * @param counts A count for each range.
+ * @param counts The request count of each bucket.
  */
 export function trimLatencies(counts: Uint32Array): Latencies | undefined {
   const first = counts.findIndex((count) => count > 0);
-  const last = counts.findLastIndex((count) => count > 0);
-  return first < 0 ? undefined : { first, counts: [...counts.subarray(first, last + 1)] };
+  const lastBucket = counts.findLastIndex((count) => count > 0);
+  return first < 0 ? undefined : { first, counts: [...counts.subarray(first, lastBucket + 1)] };
 }
 
 /** Merges histograms. Unlike percentiles, bucket counts can be summed across gateways and seconds. */
@@ -36,13 +36,15 @@ export function mergeLatencies(histograms: readonly (Latencies | undefined)[]): 
   return trimLatencies(total);
 }
 
-/** Estimates the time within which `percent` of the requests ended. */
-export function percentileMs({ first, counts }: Latencies, percent: number): number {
+/**
+ * Estimates a latency percentile from a histogram: the time within which `percent` % of the requests ended.
+ */
+export function percentileMs({ first: firstBucket, counts }: Latencies, percent: number): number {
   let rank = (percent / 100) * counts.reduce((sum, count) => sum + count, 0);
   let index = 0;
   while (index < counts.length - 1 && rank > counts[index]!) {
     rank -= counts[index]!;
     index += 1;
   }
-  return SHORTEST_MS * 2 ** ((first + index + rank / counts[index]!) / BUCKETS_PER_DOUBLING);
+  return FIRST_BUCKET_MS * 2 ** ((firstBucket + index + rank / counts[index]!) / BUCKETS_PER_DOUBLING);
 }

@@ -15,51 +15,57 @@ import type { ShownRole } from "./shown-role";
 import type { NamedWatchers } from "./watchers";
 
 /**
- * The state of a whole cluster, as one gateway sees it. It is available without a quorum. Times are
- * milliseconds since 1970.
+ * The state of a whole cluster, as one gateway sees it. A gateway can produce an overview even without a
+ * quorum. Times are milliseconds since 1970.
  */
 export interface Overview {
   readonly time: number;
   /** The name of the cluster. */
   readonly cluster: string;
-  /** Empty if no member has answered yet. */
+  /** The cluster's members. Empty if no member has responded to the gateway yet. */
   readonly members: readonly MemberOverview[];
   readonly alarms: readonly { readonly type: string; readonly memberId: string }[];
   /**
    * What auto-healing is doing or waiting for, as the leader reports it. Missing if there is nothing to heal.
    */
   readonly healing?: string | undefined;
-  /** Why watches get no events through this gateway. Missing while they work. */
+  /** Why watches get no events through this gateway. Missing while watches work. */
   readonly watchFault?: string | undefined;
   /**
-   * Set while this gateway has no connection to a broker. Members that seem unresponsive may then well be
+   * Set while this gateway has no connection to a broker. Members that seem unresponsive may then still be
    * running.
    */
   readonly isWithoutBroker?: boolean | undefined;
   readonly serviceCounts: ServiceCounts;
-  /** The cluster's origin. Missing until the gateway has received a message from a leader. */
+  /**
+   * Where the cluster's data came from, such as a restore or a recovery. Missing until the gateway has
+   * received a message from a leader.
+   */
   readonly lineage?: LineageFacts | undefined;
   /**
-   * The details for administrators. Missing for users without the role root, because they name keys, users
-   * and clients.
+   * The details for administrators. Missing for users without the role root, because the details name keys,
+   * users and clients.
    */
   readonly details?: OverviewDetails;
 }
 
 /**
- * The part of an overview that can be built from the members' statuses alone. It is all that `quorate doctor`
- * has for an etcd cluster.
+ * The part of a cluster overview that can be built from the members' statuses alone. For an etcd cluster,
+ * `quorate doctor` has only this part.
  */
 export type BasicOverview = Omit<Overview, "cluster" | "serviceCounts"> &
   Partial<Pick<Overview, "serviceCounts">>;
 
-/** The origin of a cluster's data, beyond what its cluster id says. */
+/**
+ * Describes where a cluster's data came from (its lineage). The cluster id alone can't show that, because
+ * different clusters can have the same id.
+ */
 export interface LineageFacts {
   /** A nonce that distinguishes this cluster from others with the same cluster id. */
   readonly mark?: number | undefined;
   /**
-   * The cluster from which this one was restored or recovered, with its id in hexadecimal, and the last
-   * revision that the two share.
+   * The cluster from which this cluster was restored or recovered. `clusterId` is in hexadecimal, and
+   * `revision` is the last revision that both clusters share.
    */
   readonly source?:
     | {
@@ -69,7 +75,7 @@ export interface LineageFacts {
         readonly revision: number;
       }
     | undefined;
-  /** Set if the cluster was made from another cluster, but its data don't record how. */
+  /** Set if the cluster was created from another cluster's data, but the data don't record that source. */
   readonly hasUnknownSource?: boolean;
 }
 
@@ -77,9 +83,15 @@ export interface LineageFacts {
 export interface OverviewDetails {
   readonly activity: Activity;
   readonly gateways: readonly GatewayFacts[];
-  /** The watchers of NATS clients, which no gateway counts. */
+  /**
+   * The watcher counts of NATS clients. These clients connect directly to fan-out processes, so the gateways'
+   * counts don't include them.
+   */
   readonly natsWatchers: readonly NamedWatchers[];
-  /** The names of the fan-outs that clients can't choose. Only gateways of 0.4.0 send it. */
+  /**
+   * The names of outdated fan-out processes, which clients can't select individually. Only gateways of
+   * version 0.4.0 send this field.
+   */
   readonly earlierFanouts?: readonly string[] | undefined;
   /** Gateways, fan-outs, brokers and backup agents. */
   readonly services: readonly ServiceOverview[];
@@ -94,7 +106,7 @@ export interface OverviewDetails {
    * the last day.
    */
   readonly reportedBackups?: BackupRecency | undefined;
-  /** Only with `isWithoutBroker`: the broker of the gateway's last connection. */
+  /** The broker to which the gateway was last connected. Set only with `isWithoutBroker`. */
   readonly lostBroker?: BrokerFacts | undefined;
   /** The most used quotas of prefixes and users, sorted by the used fraction of their limit. */
   readonly quotas: readonly QuotaGauge[];
@@ -108,42 +120,50 @@ export interface MemberOverview {
   readonly id: string;
   readonly name: string;
   readonly clientUrls: readonly string[];
-  /** Empty for a raft-node that runs alone. */
+  /** The member's peer URLs. Empty for a raft-node that runs as a separate process. */
   readonly peerUrls: readonly string[];
   readonly role: ShownRole;
-  /** The member's `--site`. Missing if it has none, or if no responding member knows it. */
+  /** The member's `--site`. Missing if the member has no site, or if no responding member knows the site. */
   readonly site?: string | undefined;
   /** Set for a spare: a learner that waits to replace an unresponsive voter. */
   readonly isSpare?: boolean | undefined;
   /** Set for a standby: a learner that waits for a site switch or a failover. */
   readonly isStandby?: boolean | undefined;
-  /** The replication lag. Only for a standby, and only if the leader knows how much of the log it has. */
+  /**
+   * The replication lag of a standby member. Missing for other members, and if the leader doesn't know how
+   * much of the log the standby has.
+   */
   readonly lag?: Lag | undefined;
   /** Set if the member was added, and has not published its name yet. */
   readonly isUnstarted?: boolean | undefined;
-  /** Why the member would acknowledge no write now, as the leader reports it. Missing if it would. */
+  /**
+   * Why the member can't acknowledge writes now, as the leader reports it. Missing if the member acknowledges
+   * writes.
+   */
   readonly absence?: Absence | undefined;
   /** The member's own status. Missing if the member doesn't respond. */
   readonly state?: MemberState | undefined;
   /**
-   * Only without `state`: since when the member has been unresponsive to the leader, or else to this gateway.
-   * It may have been down for longer.
+   * Since when the member has been unresponsive to the leader or, if that is unknown, to this gateway. The
+   * member may have been down for longer. Set only if `state` is missing.
    */
   readonly silentSince?: number | undefined;
 }
 
-/** What a standby would lose if it failed over now. */
+/**
+ * The replication lag of a standby member: the writes that would be lost in a failover to that standby now.
+ */
 export interface Lag {
-  /** The age of the oldest write that is not on its disk. */
+  /** The age of the oldest write that is not yet on the standby's disk. */
   readonly seconds: number;
   readonly revisions: number;
 }
 
 /**
  * Why a member acknowledges no writes.
- * - "unheard": the leader's Raft gets no responses from it.
- * - "stalled": it answers heartbeats, but its log doesn't grow.
- * - "snapshot": it needs a snapshot first.
+ * - "unheard": the leader gets no Raft responses from the member.
+ * - "stalled": the member answers heartbeats, but its log doesn't grow.
+ * - "snapshot": the member needs a snapshot first.
  */
 export type Absence = "unheard" | "stalled" | "snapshot";
 
@@ -159,7 +179,7 @@ export interface MemberState {
   readonly usedBytes: number;
   /** The storage quota. 0 means no limit. */
   readonly quotaBytes: number;
-  /** Why the member can't serve although it answers. */
+  /** Why the member can't serve requests, although it responds to status queries. */
   readonly fault?: string | undefined;
   /** The status of the member's process and machine. Missing if the member couldn't collect it. */
   readonly machine?: MachineFacts | undefined;
@@ -168,7 +188,10 @@ export interface MemberState {
 /** The memory of a member and its broker. */
 export interface MemoryFacts {
   readonly limitBytes: number;
-  /** The memory of the container or the machine. Only set if that is below the smallest supported limit. */
+  /**
+   * The memory of the container or the machine. Set only if that memory is below the smallest supported
+   * memory limit.
+   */
   readonly availableBytes?: number | undefined;
   /** The resident bytes, broken down by what uses them. */
   readonly uses: Readonly<Record<string, number>>;
@@ -182,10 +205,10 @@ export interface MachineFacts {
   /** When the member responded, by its own clock. */
   readonly time: number;
   readonly memoryBytes: number;
-  /** Missing if the process has no memory limit. */
+  /** The member's memory limit and usage. Missing if the process has no memory limit. */
   readonly memory?: MemoryFacts | undefined;
   readonly disk?: { readonly freeBytes: number; readonly sizeBytes: number } | undefined;
-  /** The median latency of the log's recent fsyncs. Missing until there were enough of them. */
+  /** The median latency of the log's recent fsyncs. Missing until enough fsyncs have been measured. */
   readonly syncMs?: number | undefined;
   readonly space: SpaceFacts;
   /** The settings that should be equal on all members. */
@@ -202,7 +225,10 @@ export interface MachineFacts {
   readonly roundTripsMs: Readonly<Record<string, number>>;
   /** The former peer URLs that this member or others have moved away from. */
   readonly vacated?: readonly string[] | undefined;
-  /** The last entry of the member's log. `quorate recover` picks the most up-to-date replica by it. */
+  /**
+   * The last entry of the member's log. `quorate recover` compares these entries to pick the most up-to-date
+   * replica.
+   */
   readonly lastEntry: LogEnd;
   /**
    * The lineage: the identity of the member's cluster, and of the clusters that it has replaced. The cluster
@@ -210,42 +236,56 @@ export interface MachineFacts {
    */
   readonly histories: readonly (Omit<Ancestor, "clusterId"> & { readonly clusterId: string })[];
   /**
-   * If the cluster comes from a restore or from `--force-new-cluster`: the revision of the backup or replica
-   * that it started from.
+   * The revision of the backup or replica from which the cluster started. Set only if the cluster was created
+   * by a restore or by `--force-new-cluster`.
    */
   readonly restoredRevision?: number | undefined;
-  /** The members of such a cluster that have not joined it yet, by their ids in hexadecimal. */
+  /** The hexadecimal ids of the members that have not yet joined the restored cluster. */
   readonly awaitedMembers?: readonly string[] | undefined;
-  /** Data that this member has quarantined, with writes that the cluster lacks. */
+  /**
+   * The old data that this member has quarantined (moved aside), and that contains writes which the cluster
+   * lacks.
+   */
   readonly keptWrites?: readonly KeptWrites[] | undefined;
-  /** After a recovery: the former number of voters. Only set while the cluster has fewer. */
+  /**
+   * The number of voters that the cluster had before its recovery. Set only while the cluster has fewer
+   * voters than that.
+   */
   readonly expectedVoters?: number | undefined;
   /** The state of the witness. Only a voter of a cluster with a witness reports it. */
   readonly witness?: WitnessFacts | undefined;
 }
 
-/** What one voter knows about the witness. */
+/**
+ * One voter's view of the witness: the external store that breaks the tie when exactly half of the voters can
+ * be reached.
+ */
 export interface WitnessFacts {
-  /** The address of the store that holds the witness's object. */
+  /**
+   * The address of the external store that holds the witness object (the tie-breaker that half of the voters
+   * may claim).
+   */
   readonly address: string;
   /**
+   * The state of the witness object (the tie-breaker that half of the voters may claim).
+   *
    * - "open": either half of the voters could claim the object.
-   * - "claimed": one half has done so, and needs no other voter.
-   * - "changing": the object is open, but not all voters know it yet.
+   * - "claimed": one half has claimed the object, and needs no other voter.
+   * - "changing": the object is open, but not all voters know about it yet.
    * - "missing", "unknown": the store doesn't have the object, or a voter can't read or write there.
    * - "none": the voters have no object yet.
-   * - "idle": an odd number of voters needs none.
+   * - "idle": the number of voters is odd, so no object is needed.
    */
   readonly state: "open" | "claimed" | "changing" | "missing" | "unknown" | "none" | "idle";
-  /** The address of the object. */
+  /** The address of the witness object. */
   readonly object?: string | undefined;
-  /** The ids of the voters that have claimed it, in hexadecimal. */
+  /** The hexadecimal ids of the voters that have claimed the witness object. */
   readonly half?: readonly string[] | undefined;
-  /** Why this voter can't use the store. */
+  /** Why this voter can't use the witness's store. */
   readonly failure?: string | undefined;
   /**
-   * Set if this voter has no leader, and lacks an entry that the witness records as committed. It then
-   * doesn't claim the witness.
+   * Set if this voter has no leader, and lacks a log entry that the witness records as committed. Such a
+   * voter doesn't claim the witness.
    */
   readonly isBehind?: true | undefined;
 }
@@ -253,17 +293,20 @@ export interface WitnessFacts {
 /** How fast the store of a member fills, and how it is compacted. */
 export interface SpaceFacts {
   /**
-   * The mode of automatic compaction. Without one: "clients" if a client has compacted in the last hour, else
-   * "off".
+   * The mode of automatic compaction. If automatic compaction is disabled, the value is "clients" if a client
+   * has compacted in the last hour, and "off" otherwise.
    */
   readonly compaction: "off" | "clients" | "periodic" | "revision" | "space";
   /** The size of the store without the history that the compaction mode "space" may remove. */
   readonly keptBytes: number;
-  /** The time until the store is full if it goes on growing as it did. Missing if it doesn't grow. */
+  /** The time until the store is full at its recent growth rate. Missing if the store isn't growing. */
   readonly secondsLeft?: number | undefined;
 }
 
-/** The key in a member's `settings` for automatic compaction. Its value is `NO_COMPACTION` if that is off. */
+/**
+ * The key in a member's `settings` for automatic compaction. The value is `NO_COMPACTION` if automatic
+ * compaction is off.
+ */
 export const COMPACTION_SETTING = "automatic compaction";
 export const NO_COMPACTION = "none";
 
@@ -283,13 +326,13 @@ export interface GatewayFacts {
   }[];
   readonly security: GatewaySecurity;
   /**
-   * The addresses at which applications reach the broker that this gateway's member runs. Missing if it runs
-   * none.
+   * The URLs at which applications reach the NATS broker that is embedded in this gateway's member. Missing
+   * if the member runs no broker.
    */
   readonly ownBrokerUrls?: readonly string[] | undefined;
   /**
    * A sample of the applications that reach a gateway through the NATS queue group, because their client
-   * library can't choose one.
+   * library can't select a specific gateway.
    */
   readonly queueGroupClients: readonly string[];
 }
@@ -317,8 +360,8 @@ export interface BackupFacts {
   readonly late: boolean;
   readonly continuous: boolean;
   /**
-   * The age of the oldest write that no backup has, in milliseconds; 0: there is none. Missing until a member
-   * has answered.
+   * The age of the oldest write that isn't backed up yet, in milliseconds, or 0 if every write is backed up.
+   * Missing until a member has responded to the backup agent.
    */
   readonly lagMs?: number | undefined;
   readonly last?:
@@ -331,18 +374,26 @@ export interface BackupFacts {
       }
     | undefined;
   readonly lastFailure?: { readonly reason: string } | undefined;
-  /** Why the agent can't confirm that a restore would contain the cluster's writes. Missing if it can. */
+  /**
+   * Why the backup agent can't confirm that a restore would contain the cluster's writes. Missing if the
+   * backups are confirmed.
+   */
   readonly unconfirmed?: string | undefined;
-  /** Set if the target has lost its backups, with an explanation. The agent then makes no new ones. */
+  /**
+   * An explanation, set if the existing backups have vanished from the backup target. The agent then makes no
+   * new backups.
+   */
   readonly loss?: string | undefined;
   /** The last verification since the agent's start, with its time in milliseconds since 1970. */
   readonly lastVerification?: { readonly at: number; readonly hasPassed: boolean } | undefined;
   /**
-   * The ids of this cluster's history, and of those of other clusters that have backups in the same target.
+   * The ids of the backup histories in the target. A history is the set of backups of one cluster. `own` is
+   * this cluster's history, and `foreign` lists the histories of other clusters.
    */
   readonly histories?: { readonly own: string; readonly foreign: readonly string[] } | undefined;
   /**
-   * The backups in the target that are corrupt, incomplete or unreadable, and the id of the newest of them.
+   * The number of corrupt, incomplete or unreadable backups in the target, and the id of the newest such
+   * backup.
    */
   readonly unusable?: { readonly count: number; readonly newest: string } | undefined;
 }
@@ -354,22 +405,30 @@ export interface BackupRecency {
 }
 
 /**
- * The status reports that processes exchange for overviews, by kind. Members of different releases read them,
- * so any change but an added field needs a new kind.
+ * The status reports that processes exchange to build a cluster overview, by kind of report. Processes of
+ * different releases read these reports, so fields may only be added. Any other change needs a new kind of
+ * report.
  */
 export interface StatusReports {
   readonly machine: MachineFacts &
     Pick<OverviewDetails, "growingPrefix"> & {
       readonly credentials: readonly CredentialFacts[];
-      /** The ids of the spares, in hexadecimal. */
+      /** The hexadecimal ids of the spare members (learners that wait to replace a failed voter). */
       readonly spares: readonly string[];
-      /** The lag of each standby, by its id in hexadecimal. Only a leader reports it. */
+      /**
+       * The replication lag of each standby member, by hexadecimal member id. Only the leader reports these
+       * lags.
+       */
       readonly standbys: Readonly<Record<string, Pick<MemberOverview, "lag">>>;
-      /** Why members acknowledge no writes, by their ids in hexadecimal. Only a leader reports it. */
+      /**
+       * Why members acknowledge no writes, by hexadecimal member id. Only the leader reports these reasons.
+       */
       readonly absences: Readonly<Record<string, Absence>>;
       /** The site of each member as far as this member knows it, including its own, by id in hexadecimal. */
       readonly sites: Readonly<Record<string, string>>;
-      /** How long each unresponsive member has been so, by id in hexadecimal. */
+      /**
+       * For how many milliseconds each unresponsive member has been unresponsive, by hexadecimal member id.
+       */
       readonly silentMs: Readonly<Record<string, number>>;
     };
   readonly gateway: GatewayFacts &
@@ -381,12 +440,15 @@ export interface StatusReports {
     readonly name: string;
     readonly streams: number;
     readonly natsWatchers: readonly NamedWatchers[];
-    /** Only gateways of 0.4.0 read it. Without it, their overview would call this fan-out outdated. */
+    /**
+     * Exists only for gateways of version 0.4.0, which would report this fan-out as outdated without the
+     * field.
+     */
     readonly canBeChosen: true;
   };
   /**
-   * A small heartbeat that each separate service sends to all members. They retain it long after the service
-   * has exited.
+   * A small heartbeat that each service that runs as a separate process sends to all members. The members
+   * retain the last heartbeat long after the service has exited.
    */
   readonly presence: {
     readonly kind: Exclude<ServiceOverview["kind"], "broker">;
@@ -397,7 +459,7 @@ export interface StatusReports {
     readonly uptimeMs: number;
     /** True in the last report of a graceful shutdown. */
     readonly hasStopped: boolean;
-    /** Only a backup agent sets this. */
+    /** How recent the backups are. Only a backup agent sets this field. */
     readonly backups?: BackupRecency | undefined;
   };
   readonly backups: BackupFacts &

@@ -42,14 +42,14 @@ import { summarizeWitness, witnessProblem } from "./witness";
  */
 const SYNC_MS_MAX = 25;
 const FREE_DISK_RATIO_MIN = 0.1;
-/** A disk with this much free space gets no warning, however large it is. */
-const FREE_BYTES_ENOUGH = 16 * 2 ** 30;
+/** A disk with this much free space gets no warning, even if that is only a small fraction of the disk. */
+const SUFFICIENT_FREE_BYTES = 16 * 2 ** 30;
 /** A certificate that expires within this many days gets a warning. */
 export const CERTIFICATE_DAYS_MIN = 30;
-const WATCH_LAG_MAX = 10_000;
+const WATCH_LAG_REVISIONS_MAX = 10_000;
 /**
- * The clock skew above which members get a warning. It leaves a margin, because the responses for one
- * overview may be two seconds apart.
+ * The clock skew between members above which a warning is shown. The threshold includes a margin, because the
+ * members' responses for one overview may be two seconds apart.
  */
 const CLOCK_SKEW_MS_MAX = 5000;
 
@@ -61,17 +61,17 @@ export interface HealthSummary {
 /** Says whether the cluster works, and how many more failures it survives. */
 export function summarizeHealth(overview: Overview): HealthSummary {
   const { members, alarms, watchFault } = overview;
-  const { voters, up, margin } = assessQuorum(members);
-  const countText = `${up} of ${voters} voting members ${up === 1 ? "is" : "are"} up.`;
+  const { voters, up: votersUp, margin: quorumMargin } = assessQuorum(members);
+  const countText = `${votersUp} of ${voters} voting members ${votersUp === 1 ? "is" : "are"} up.`;
   if (overview.isWithoutBroker === true && !getRemedyContext(overview).hasLeader)
     return { state: "error", text: "This gateway has no broker, so it can't reach the members." };
   if (voters === 0) return { state: "error", text: "No member answers." };
-  if (margin < 0 && isMajority(up, voters))
+  if (quorumMargin < 0 && isMajority(votersUp, voters))
     return { state: "error", text: `${countText} No majority of them can reach each other, so writes wait.` };
-  if (margin < 0)
+  if (quorumMargin < 0)
     return {
       state: "error",
-      text: `As this gateway sees it, ${countText} Writes need a majority: start ${-margin} more.`,
+      text: `As this gateway sees it, ${countText} Writes need a majority: start ${-quorumMargin} more.`,
     };
   if (otherClusterProblems(members)[0]?.state === "error")
     return { state: "error", text: `${countText} Another cluster runs beside this one.` };
@@ -87,7 +87,7 @@ export function summarizeHealth(overview: Overview): HealthSummary {
 }
 
 /**
- * Returns everything that is wrong, errors first. The web UI, `quorate top` and `quorate doctor` all show
+ * Returns all problems of a cluster, errors first. The web UI, `quorate top` and `quorate doctor` all show
  * this list.
  *
  * @param context The state of the whole cluster. Needed if the overview lists only some of the members.
@@ -103,13 +103,13 @@ export function findProblems(overview: BasicOverview, context = getRemedyContext
   const blockingVoterProblem = context.hasLeader ? undefined : blockedQuorumProblem(overview);
   // If no member answers, the gateway knows nothing about their leader.
   const isLeaderless = !context.hasLeader && members.some(({ state }) => state !== undefined);
-  const witness = witnessProblem(members);
+  const witnessIssue = witnessProblem(members);
   // If the other half of the voters has claimed the witness, that is why there is no leader. So this problem
   // comes first.
-  const witnessError = witness?.state === "error" ? witness : undefined;
-  // These members were restored to another point. The problem about the other cluster already has the advice
-  // for them.
-  const restoredElsewhere = members
+  const witnessError = witnessIssue?.state === "error" ? witnessIssue : undefined;
+  // Collects the members that were restored from a different backup point. They get no warning of their own,
+  // because the "two clusters" problem already has the advice for them.
+  const membersRestoredToOtherPoint = members
     .flatMap(({ state }) => state?.machine?.otherCluster?.restorePoints?.slice(1) ?? [])
     .flatMap((side) => side.members);
   return [
@@ -124,14 +124,15 @@ export function findProblems(overview: BasicOverview, context = getRemedyContext
     ...alarms.map(({ type, memberId }) => alarmProblem(type, memberId, context)),
     ...members
       .filter(({ isUnstarted }) => !(blockingVoterProblem && isUnstarted))
-      .filter(({ name, state }) => state !== undefined || !restoredElsewhere.includes(name))
+      .filter(({ name, state }) => state !== undefined || !membersRestoredToOtherPoint.includes(name))
       .map((member) => memberProblem(member, context, overview.time)),
-    // Without a leader, this gateway may be the one that is cut off.
+    // Unresponsive standby sites are reported only if there is a leader. Without a leader, this gateway
+    // itself may be partitioned.
     ...(context.hasLeader ? standbySiteProblems(members) : []),
     ...serviceProblems(details?.services ?? [], overview.time),
     context.hasLeader ? singleServiceProblem(overview) : undefined,
     linkProblem(members),
-    witnessError ? undefined : witness,
+    witnessError ? undefined : witnessIssue,
     ...machineProblems(overview),
     versionProblem(members),
     ...fullQuotaProblems(details?.quotas ?? []),
@@ -143,8 +144,8 @@ export function findProblems(overview: BasicOverview, context = getRemedyContext
 }
 
 /**
- * Whether a problem reports a split brain. That explains why members are missing, and the advice to remove
- * them would be wrong.
+ * Returns whether a problem reports a split brain. A split brain is listed first, because it explains why
+ * members are missing, and the usual advice to remove those members would be wrong.
  */
 function isSplitBrain(problem: Problem | undefined): boolean {
   return problem?.action?.kind === "keep-side" || problem?.action?.kind === "choose-restore";
@@ -155,14 +156,14 @@ function errorsFirst(a: Problem, b: Problem): number {
 }
 
 /**
- * Derives the context for remedies from an overview. A leader without a quorum doesn't count: it takes a
- * moment to step down, and can change nothing meanwhile.
+ * Derives from an overview the cluster facts that determine which remedies can be advised. A leader that has
+ * lost its quorum doesn't count as a leader: it is about to step down, and can't commit anything meanwhile.
  */
 export function getRemedyContext({ members }: BasicOverview): RemedyContext {
-  const settings = members.flatMap(({ state }) => state?.machine?.settings[HEALING_SETTING] ?? []);
+  const autoHealSettings = members.flatMap(({ state }) => state?.machine?.settings[HEALING_SETTING] ?? []);
   return {
     hasLeader: members.some(({ role }) => role === "leader") && hasMajority(members),
-    hasAutoHeal: settings.length === 0 ? undefined : settings.every((setting) => setting === "on"),
+    hasAutoHeal: autoHealSettings.length === 0 ? undefined : autoHealSettings.every((setting) => setting === "on"),
     restoredRevision: members.flatMap(({ state }) => state?.machine?.restoredRevision ?? [])[0],
     awaitedMembers: members.find(({ state }) => state?.machine?.awaitedMembers)?.state!.machine!
       .awaitedMembers,
@@ -170,8 +171,8 @@ export function getRemedyContext({ members }: BasicOverview): RemedyContext {
 }
 
 /**
- * Whether a quorum of the voters responds. A member that responds keeps the leader from stepping down, even
- * while it acknowledges no writes.
+ * Returns whether a quorum of the voters responds. A responding voter counts even if it acknowledges no
+ * writes, because its responses keep the leader from stepping down.
  */
 function hasMajority(members: readonly MemberOverview[]): boolean {
   return (
@@ -182,7 +183,9 @@ function hasMajority(members: readonly MemberOverview[]): boolean {
   );
 }
 
-/** Returns a problem if a voter that has never started costs the quorum. */
+/**
+ * Returns a problem if the cluster lacks a quorum and one of the missing voters was added but never started.
+ */
 export function blockedQuorumProblem({ members }: BasicOverview): Problem | undefined {
   return unstartedVoterProblem(
     members
@@ -233,14 +236,14 @@ function otherClusterProblems(members: readonly MemberOverview[]): Problem[] {
 }
 
 /**
- * Returns at most one warning about space, because all members have the same keys. It prefers a member that
- * reports a forecast, and among those the leader.
+ * Returns at most one warning about the storage quota, because all members store the same keys. The warning
+ * preferably comes from a member that reports a growth forecast, and among such members from the leader.
  */
 function spaceProblems(members: readonly MemberOverview[], growingPrefix: string | undefined): Problem[] {
-  const rank = ({ role, state }: MemberOverview): number =>
+  const preferenceScore = ({ role, state }: MemberOverview): number =>
     (state?.machine ? 2 : 0) + Number(role === "leader");
   return members
-    .toSorted((a, b) => rank(b) - rank(a))
+    .toSorted((a, b) => preferenceScore(b) - preferenceScore(a))
     .flatMap(({ state }) => {
       return (state && spaceProblem({ ...state, ...state.machine?.space }, growingPrefix)) ?? [];
     })
@@ -259,7 +262,7 @@ function diskProblems({ name, state }: MemberOverview): Problem[] {
     });
   if (
     disk !== undefined &&
-    disk.freeBytes < Math.min(FREE_DISK_RATIO_MIN * disk.sizeBytes, FREE_BYTES_ENOUGH)
+    disk.freeBytes < Math.min(FREE_DISK_RATIO_MIN * disk.sizeBytes, SUFFICIENT_FREE_BYTES)
   )
     problems.push({
       subject: name,
@@ -291,10 +294,10 @@ function memoryProblems({ name, state }: MemberOverview): Problem[] {
 
 /** Says how much memory a member takes, and for what. */
 export function memoryText({ limitBytes, uses }: MemoryFacts): string {
-  const parts = Object.entries(uses).filter(([, bytes]) => bytes > 0);
-  const total = parts.reduce((sum, [, bytes]) => sum + bytes, 0);
-  const list = parts.map(([use, bytes]) => `${use} ${sizeText(bytes)}`).join(", ");
-  return `${sizeText(total)} of ${sizeText(limitBytes)} (${list})`;
+  const nonZeroUses = Object.entries(uses).filter(([, bytes]) => bytes > 0);
+  const total = nonZeroUses.reduce((sum, [, bytes]) => sum + bytes, 0);
+  const usesText = nonZeroUses.map(([use, bytes]) => `${use} ${sizeText(bytes)}`).join(", ");
+  return `${sizeText(total)} of ${sizeText(limitBytes)} (${usesText})`;
 }
 
 function gatewayProblems(
@@ -304,20 +307,20 @@ function gatewayProblems(
 ): Problem[] {
   const problems: Problem[] = [];
   for (const { flag, path, expiresAt } of certificates) {
-    // If the certificate is also a tracked credential, `credentialProblem` judges it, relative to its
-    // lifetime.
+    // Skips a certificate that the process also uses to log in to the brokers. `credentialProblem` reports
+    // such a certificate, with a threshold that depends on its lifetime.
     if (credentials.some(({ source, owner }) => source === flag && [name, `gateway ${name}`].includes(owner)))
       continue;
-    const seconds = (expiresAt - time) / 1000;
-    if (seconds >= CERTIFICATE_DAYS_MIN * 86_400) continue;
+    const secondsUntilExpiry = (expiresAt - time) / 1000;
+    if (secondsUntilExpiry >= CERTIFICATE_DAYS_MIN * 86_400) continue;
     problems.push({
       subject: name,
-      state: seconds < 0 ? "error" : "warning",
-      text: `the certificate of ${flag} ${seconds < 0 ? "has expired" : `expires in ${durationText(seconds)}`}`,
+      state: secondsUntilExpiry < 0 ? "error" : "warning",
+      text: `the certificate of ${flag} ${secondsUntilExpiry < 0 ? "has expired" : `expires in ${durationText(secondsUntilExpiry)}`}`,
       remedy: `Renew ${path}: from ${formatUtcMinute(expiresAt)} on, new TLS connections that use it fail. Replaced files are read without a restart.`,
     });
   }
-  if (watchLag > WATCH_LAG_MAX)
+  if (watchLag > WATCH_LAG_REVISIONS_MAX)
     problems.push({
       subject: name,
       state: "warning",
@@ -345,14 +348,14 @@ function clockProblems(members: readonly MemberOverview[]): Problem[] {
       state?.machine?.time === undefined ? [] : { name, time: state.machine.time },
     )
     .sort((a, b) => a.time - b.time);
-  const slow = clocks[0];
-  const fast = clocks.at(-1);
-  if (slow === undefined || fast === undefined || fast.time - slow.time <= CLOCK_SKEW_MS_MAX) return [];
+  const slowestClock = clocks[0];
+  const fastestClock = clocks.at(-1);
+  if (slowestClock === undefined || fastestClock === undefined || fastestClock.time - slowestClock.time <= CLOCK_SKEW_MS_MAX) return [];
   return [
     {
       subject: "clocks",
       state: "warning",
-      text: `the clock of ${slow.name} is ${durationText((fast.time - slow.time) / 1000)} behind that of ${fast.name}`,
+      text: `the clock of ${slowestClock.name} is ${durationText((fastestClock.time - slowestClock.time) / 1000)} behind that of ${fastestClock.name}`,
       remedy:
         "Synchronise them with a time server (NTP). JSON Web Tokens, certificates and the times in logs depend on them.",
     },

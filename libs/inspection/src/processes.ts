@@ -14,7 +14,7 @@ export interface ProcessFacts {
 export interface BrokerFacts {
   readonly name: string;
   readonly version: string;
-  /** The address that this process uses for it. */
+  /** The address at which this process reaches the broker. */
   readonly address: string;
 }
 
@@ -29,8 +29,8 @@ export interface ServiceOverview {
   /** A human-readable summary of what the service is doing. */
   readonly work: string;
   /**
-   * Since when the service has sent no status report. It may be down or partitioned. Without `isSeparate`, it
-   * may also have been stopped on purpose.
+   * Since when the service has sent no status report. The service may be down or partitioned. If `isSeparate`
+   * is not set, the service may also have been stopped on purpose.
    */
   readonly silentSince?: number | undefined;
   /** Set if the service runs as its own process, and notifies the members of a graceful shutdown. */
@@ -38,13 +38,16 @@ export interface ServiceOverview {
 }
 
 /**
- * How many services of each kind are known to run, in members and as separate processes. One whose report is
- * overdue doesn't count.
+ * How many services of each kind are known to run, inside members or as separate processes. A service whose
+ * status report is overdue doesn't count.
  */
 export interface ServiceCounts {
   readonly gateways: number;
   readonly fanouts: number;
-  /** Only a broker that a running service uses can be seen, so there may be more. */
+  /**
+   * The number of brokers to which some running service is connected. Other brokers are invisible, so more
+   * may be running.
+   */
   readonly brokers: number;
   /** Set for the cluster of `quorate dev`. */
   readonly isDevelopment?: boolean | undefined;
@@ -53,7 +56,7 @@ export interface ServiceCounts {
 /** The name of the only broker of `quorate dev`. */
 export const DEVELOPMENT_BROKER = "broker1";
 
-/** How often a separate service sends its heartbeat to the members. */
+/** How often a service that runs as a separate process sends its heartbeat to the members. */
 export const PRESENCE_INTERVAL_MS = 2000;
 
 /**
@@ -61,18 +64,18 @@ export const PRESENCE_INTERVAL_MS = 2000;
  * since 1970.
  */
 export interface CredentialFacts {
-  /** The flag that names its file, or "S3". */
+  /** The command-line flag that names the credential's file, or "S3". */
   readonly source: string;
   readonly path?: string | undefined;
   readonly expiresAt: number;
   /**
-   * The time from which the credential's renewal is overdue. The shorter its lifetime, the closer this is to
-   * its expiry.
+   * The time from which the credential's renewal is overdue. For a short-lived credential, this time is close
+   * to the expiry.
    */
   readonly renewBy: number;
 }
 
-/** A credential in an overview. */
+/** A credential in a cluster overview, with the process that uses the credential. */
 export interface OwnedCredential extends CredentialFacts {
   /** The member's name, or the kind and the name of a separate service. */
   readonly owner: string;

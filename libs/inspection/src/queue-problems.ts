@@ -2,21 +2,21 @@ import type { Problem } from "./advice";
 import { durationText, numberText, truncateText } from "./amounts";
 import type { QueueFacts } from "./queues";
 
-const WAIT_SECONDS_MAX = 15 * 60;
+const JOB_WAIT_SECONDS_MAX = 15 * 60;
 const PROBLEMS_MAX = 5;
 
 export function queueProblems(queues: readonly QueueFacts[]): Problem[] {
   const worstFirst = queues.toSorted(
     (a, b) => b.dead - a.dead || (b.oldestSeconds ?? 0) - (a.oldestSeconds ?? 0),
   );
-  const candidates = worstFirst.flatMap(({ name, dead, isPaused, oldestSeconds = 0 }) => [
-    dead > 0 && {
-      text: `${truncateText(name)} has ${numberText(dead)} dead ${dead === 1 ? "job" : "jobs"}`,
+  const candidates = worstFirst.flatMap(({ name, dead: deadJobCount, isPaused, oldestSeconds: oldestJobWaitSeconds = 0 }) => [
+    deadJobCount > 0 && {
+      text: `${truncateText(name)} has ${numberText(deadJobCount)} dead ${deadJobCount === 1 ? "job" : "jobs"}`,
       remedy:
         "See why with `quorate queue dead`. Then use `quorate queue retry` or `quorate queue delete-dead`.",
     },
-    oldestSeconds > WAIT_SECONDS_MAX && {
-      text: `a job of ${truncateText(name)} has waited for ${durationText(oldestSeconds)}`,
+    oldestJobWaitSeconds > JOB_WAIT_SECONDS_MAX && {
+      text: `a job of ${truncateText(name)} has waited for ${durationText(oldestJobWaitSeconds)}`,
       remedy:
         isPaused === true
           ? "The queue is paused. `quorate queue resume` lets its workers go on."

@@ -2,22 +2,25 @@
 import type { TextTable } from "./activity-rows";
 import { durationText, numberText, truncateText } from "./amounts";
 
-/** How many queues a member reports. It may add as many again that have dead jobs. */
+/**
+ * The maximum number of work queues that a member reports. The member may report up to the same number of
+ * additional queues if they have dead jobs.
+ */
 export const QUEUES_MAX = 100;
 
 export const JOB_STATES = ["waiting", "delayed", "running", "dead"] as const;
 
-/** The jobs of a queue by their state. `waiting` doesn't include the delayed ones. */
+/** The number of jobs in a work queue, by job state. `waiting` doesn't include delayed jobs. */
 interface QueueJobs extends Readonly<Record<(typeof JOB_STATES)[number], number>> {
   /** The queue's name, percent-encoded like the prefix of a quota. */
   readonly name: string;
-  /** Set only while the queue is paused. A member of 0.4.0 never reports it. */
+  /** Set only while the queue is paused. A member of version 0.4.0 never sets this field. */
   readonly isPaused?: boolean | undefined;
 }
 
 /** A queue as a member reports it. */
 export interface CountedQueue extends QueueJobs {
-  /** The revision since which the oldest job is ready. */
+  /** The revision at which the oldest waiting job became ready to run. */
   readonly readyRevision?: number | undefined;
   /** When the first delayed job is due, in milliseconds since 1970. */
   readonly dueTime?: number | undefined;
@@ -26,8 +29,8 @@ export interface CountedQueue extends QueueJobs {
 /** A work queue in an overview. */
 export interface QueueFacts extends QueueJobs {
   /**
-   * How long the oldest ready job has waited for a worker. 0 if there is none, and missing if its age is
-   * unknown.
+   * How long the oldest ready job has waited for a worker. 0 if no job is ready, and missing if the job's age
+   * is unknown.
    */
   readonly oldestSeconds?: number | undefined;
 }

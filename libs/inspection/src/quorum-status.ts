@@ -24,14 +24,14 @@ export interface QuorumStatus {
   readonly state: "ok" | Problem["state"];
 }
 
-/** True if the member answers, can serve, and takes part in the leader's Raft. */
+/** Returns true if the member responds, can serve requests, and acknowledges the leader's writes. */
 export function isUp({ state, absence }: QuorumMember): boolean {
   return state !== undefined && (state.fault ?? absence) === undefined;
 }
 
 /**
- * Whether the link between two members works. It counts as broken only if both report the other as
- * unreachable. If only one does, the other has just started.
+ * Returns whether the network link between two members works. The link counts as broken only if both members
+ * report each other as unreachable. A one-sided report means that the other member has just started.
  */
 export function canReachEachOther(a: QuorumMember, b: QuorumMember): boolean {
   const reportsUnreachable = ({ state }: QuorumMember, { id = "" }: QuorumMember): boolean =>
@@ -50,30 +50,31 @@ export function assessQuorum(
   witness = summarizeWitness(members),
 ): QuorumStatus {
   const voters = members.filter(isShownAsVoter);
-  const up = voters.filter(isUp);
-  const margin = faultToleranceOverLinks(up, voters.length, canReachEachOther, {
+  const votersUp = voters.filter(isUp);
+  const margin = faultToleranceOverLinks(votersUp, voters.length, canReachEachOther, {
     isOpen: witness?.state === "open",
-    isHalfUp: witness?.half?.every((id) => up.some((voter) => voter.id === id)) === true,
+    isHalfUp: witness?.half?.every((id) => votersUp.some((voter) => voter.id === id)) === true,
   });
-  // A single voter is the operator's choice, and a warning that never ends would hide other warnings.
-  const isAtRisk = up.length < voters.length || (margin === 0 && voters.length > 1);
+  // A single-voter cluster gets no warning: that size is the operator's choice, and a permanent warning would
+  // hide other warnings.
+  const isAtRisk = votersUp.length < voters.length || (margin === 0 && voters.length > 1);
   const state = margin < 0 ? "error" : isAtRisk ? "warning" : "ok";
-  return { voters: voters.length, up: up.length, margin, state };
+  return { voters: voters.length, up: votersUp.length, margin, state };
 }
 
 /** Returns one warning for all pairs of members that run, but can't reach each other. */
 export function linkProblem(members: readonly MemberOverview[]): Problem | undefined {
-  const pairs = members.flatMap((member, index) =>
+  const disconnectedPairs = members.flatMap((member, index) =>
     members
       .slice(index + 1)
       .filter((other) => !canReachEachOther(member, other))
       .map((other) => `${member.name} and ${other.name}`),
   );
-  if (pairs.length === 0) return undefined;
+  if (disconnectedPairs.length === 0) return undefined;
   return {
     subject: "network",
     state: "warning",
-    text: `these members run, but can't reach each other: ${pairs.join("; ")}`,
+    text: `these members run, but can't reach each other: ${disconnectedPairs.join("; ")}`,
     remedy: "Check the firewall between them, and that the names in their peer URLs lead to their machines.",
   };
 }

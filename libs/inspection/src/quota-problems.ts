@@ -6,10 +6,10 @@ const WARNING_USAGE_RATIO = 0.8;
 const PROBLEMS_MAX = 5;
 
 /**
- * The remedy for each quota that is nearly used up. Rate limits get no warning, because a client may well use
- * all of its rate.
+ * The remedy for each kind of quota, shown when the quota is nearly used up. Rate limits get no warning,
+ * because using the full rate is normal.
  */
-const REMEDIES: Partial<Record<QuotaLimitName, string>> = {
+const REMEDY_BY_QUOTA_RESOURCE: Partial<Record<QuotaLimitName, string>> = {
   bytes: "Delete keys",
   keys: "Delete keys",
   "history-bytes": "Compact",
@@ -20,11 +20,11 @@ const REMEDIES: Partial<Record<QuotaLimitName, string>> = {
 /**
  * Returns warnings for the first few quotas that are nearly used up.
  *
- * @param gauges Sorted by utilization, highest first.
+ * @param gauges The quotas with their usage, sorted by utilization, highest first.
  */
 export function fullQuotaProblems(gauges: readonly QuotaGauge[]): Problem[] {
   return gauges
-    .filter(({ resource, limit, used }) => resource in REMEDIES && used > limit * WARNING_USAGE_RATIO)
+    .filter(({ resource, limit, used }) => resource in REMEDY_BY_QUOTA_RESOURCE && used > limit * WARNING_USAGE_RATIO)
     .slice(0, PROBLEMS_MAX)
     .map(({ kind, name, resource, limit, used }) => ({
       subject: "quota",
@@ -32,6 +32,6 @@ export function fullQuotaProblems(gauges: readonly QuotaGauge[]): Problem[] {
       text:
         `${kind} ${truncateText(name)} uses ${percentText(used, limit)} of its quota on ${resource}: ` +
         `${quotaAmountText(resource, used)} of ${quotaAmountText(resource, limit)}`,
-      remedy: `${REMEDIES[resource]!}, or set the quota again with a higher --${resource}.`,
+      remedy: `${REMEDY_BY_QUOTA_RESOURCE[resource]!}, or set the quota again with a higher --${resource}.`,
     }));
 }

@@ -15,23 +15,26 @@ export const QUOTA_LIMITS = {
 export type QuotaLimitName = keyof typeof QUOTA_LIMITS;
 export const QUOTA_LIMIT_NAMES = Object.keys(QUOTA_LIMITS) as QuotaLimitName[];
 
-type Amounts = { readonly [field in (typeof QUOTA_LIMITS)[QuotaLimitName]]?: number | undefined };
+type QuotaAmounts = { readonly [field in (typeof QUOTA_LIMITS)[QuotaLimitName]]?: number | undefined };
 
-/** One limit of a prefix or a user, and its use. */
+/** One quota limit of a key prefix or a user, with the current usage. */
 export interface QuotaGauge {
   readonly kind: "prefix" | "user";
-  /** In a prefix, `%` and bytes that can't be printed are written as `%` and two hexadecimal digits. */
+  /** The key prefix or user name. In a prefix, `%` and unprintable bytes are percent-encoded. */
   readonly name: string;
   readonly resource: QuotaLimitName;
   readonly limit: number;
   readonly used: number;
 }
 
-/** Returns a gauge for each limit whose use is known. */
+/**
+ * Pairs each quota limit of a prefix or user with its current usage. Limits whose usage is unknown are left
+ * out.
+ */
 export function toQuotaGauges(
   { kind, name }: Pick<QuotaGauge, "kind" | "name">,
-  limits: Amounts,
-  usage: Amounts,
+  limits: QuotaAmounts,
+  usage: QuotaAmounts,
 ): QuotaGauge[] {
   const gauges: QuotaGauge[] = [];
   for (const resource of QUOTA_LIMIT_NAMES) {

@@ -3,27 +3,27 @@ import { durationText, formatUtcMinute } from "./amounts";
 import type { BrokerFacts, OwnedCredential, ServiceOverview } from "./processes";
 
 /**
- * Returns a warning for each separate service that has vanished without a graceful shutdown. A member that is
- * down is reported elsewhere.
+ * Returns a warning for each service that runs as a separate process and has vanished without a graceful
+ * shutdown. Services inside a member are covered by the warning about that member.
  */
 export function serviceProblems(services: readonly ServiceOverview[], time: number): Problem[] {
   return services.flatMap(({ kind, name, address, silentSince, isSeparate }) => {
     if (silentSince === undefined || isSeparate !== true) return [];
-    const isLast = services.every((other) => other.kind !== kind || other.silentSince !== undefined);
-    const effect = kind === "backup agent" && isLast ? ", and no other agent makes backups" : "";
+    const isNoneOfKindRunning = services.every((other) => other.kind !== kind || other.silentSince !== undefined);
+    const consequenceText = kind === "backup agent" && isNoneOfKindRunning ? ", and no other agent makes backups" : "";
     return {
       subject: `${kind} ${name}`,
       state: "warning",
-      text: `it is down or cut off from the brokers: last seen ${durationText((time - silentSince) / 1000)} ago at ${address}${effect}`,
+      text: `it is down or cut off from the brokers: last seen ${durationText((time - silentSince) / 1000)} ago at ${address}${consequenceText}`,
       remedy: `See its log, and start it again. If a new ${kind} replaces it, this warning ends within ten minutes, and otherwise after a day.`,
     };
   });
 }
 
 /**
- * Describes a gateway that has lost its broker.
+ * Describes a gateway that has lost its broker connection.
  *
- * @param broker Missing for users who may not see the brokers.
+ * @param broker The lost broker, or `undefined` if the user may not see the brokers.
  */
 export function lostBrokerProblem(broker: BrokerFacts | undefined, hasLeader: boolean): Problem {
   return {
@@ -38,21 +38,21 @@ export function lostBrokerProblem(broker: BrokerFacts | undefined, hasLeader: bo
 export function expiryText({ source, expiresAt }: OwnedCredential, time: number): string {
   const credentialKind =
     { "--broker-credentials": "user JWT", "--broker-cert-file": "certificate" }[source] ?? "access key";
-  const when = expiresAt <= time ? "has expired" : `expires in ${durationText((expiresAt - time) / 1000)}`;
-  return `the ${credentialKind} of ${source} ${when}`;
+  const expiryPhrase = expiresAt <= time ? "has expired" : `expires in ${durationText((expiresAt - time) / 1000)}`;
+  return `the ${credentialKind} of ${source} ${expiryPhrase}`;
 }
 
 export function credentialProblem(credential: OwnedCredential, time: number): Problem | undefined {
   const { owner, path, expiresAt, renewBy } = credential;
   if (time < renewBy) return undefined;
-  const effect = `from ${formatUtcMinute(expiresAt)} on, it is refused`;
+  const consequenceText = `from ${formatUtcMinute(expiresAt)} on, it is refused`;
   return {
     subject: owner,
     state: expiresAt <= time ? "error" : "warning",
     text: expiryText(credential, time),
     remedy:
       path === undefined
-        ? `Check the profile, token file or service that should renew it: ${effect}.`
-        : `Renew ${path}: ${effect}. Replaced files are read without a restart.`,
+        ? `Check the profile, token file or service that should renew it: ${consequenceText}.`
+        : `Renew ${path}: ${consequenceText}. Replaced files are read without a restart.`,
   };
 }

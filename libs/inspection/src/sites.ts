@@ -16,61 +16,64 @@ export interface SiteOverview {
   /** Whether the members that are up now would keep a quorum without this site. */
   readonly isLossSurvived: boolean;
   /**
-   * Set if the site has standbys and no voter. `lag` is that of its most up-to-date running standby, from
-   * which a failover would continue.
+   * Set if the site has only standby members (learners kept for failover) and no voter. `lag` is the
+   * replication lag of the most up-to-date running standby, from which a failover would continue.
    */
   readonly standby?: Pick<MemberOverview, "lag"> | undefined;
-  /** The longest round trip from a member here to a member of each other site, as far as it is measured. */
+  /**
+   * For each other site, the longest measured round-trip time between a member of this site and a member of
+   * that site.
+   */
   readonly roundTrips: readonly { readonly site: string; readonly ms: number }[];
 }
 
-/** Groups the members by their sites, which are sorted by name. A member without a site belongs to none. */
+/** Groups the members by site, sorted by site name. Members without a site are left out. */
 export function groupBySite(members: readonly MemberOverview[]): SiteOverview[] {
-  const names = [...new Set(members.flatMap(({ site }) => site ?? []))].sort();
-  const membersAt = (name: string): MemberOverview[] => members.filter(({ site }) => site === name);
-  return names.map((name) => {
-    const withoutSite = members.map((member) =>
+  const siteNames = [...new Set(members.flatMap(({ site }) => site ?? []))].sort();
+  const membersOfSite = (name: string): MemberOverview[] => members.filter(({ site }) => site === name);
+  return siteNames.map((name) => {
+    const membersIfSiteIsLost = members.map((member) =>
       member.site === name ? { ...member, state: undefined } : member,
     );
-    const [mostUpToDate] = membersAt(name)
+    const [mostUpToDateStandby] = membersOfSite(name)
       .filter(isStandby)
       .filter(isUp)
       .sort((a, b) => (a.lag?.seconds ?? Number.MAX_VALUE) - (b.lag?.seconds ?? Number.MAX_VALUE));
     return {
       name,
-      members: membersAt(name).map((member) => member.name),
-      down: membersAt(name).flatMap((member) => (isUp(member) ? [] : member.name)),
-      isLossSurvived: assessQuorum(withoutSite, summarizeWitness(members)).margin >= 0,
-      ...(standbySitesOf(members, isShownAsVoter).includes(name) && { standby: { lag: mostUpToDate?.lag } }),
-      roundTrips: names.flatMap((site) => {
-        const times = membersAt(name).flatMap(({ state }) =>
-          membersAt(site).flatMap(({ id }) => state?.machine?.roundTripsMs[id] ?? []),
+      members: membersOfSite(name).map((member) => member.name),
+      down: membersOfSite(name).flatMap((member) => (isUp(member) ? [] : member.name)),
+      isLossSurvived: assessQuorum(membersIfSiteIsLost, summarizeWitness(members)).margin >= 0,
+      ...(standbySitesOf(members, isShownAsVoter).includes(name) && { standby: { lag: mostUpToDateStandby?.lag } }),
+      roundTrips: siteNames.flatMap((site) => {
+        const roundTripTimesMs = membersOfSite(name).flatMap(({ state }) =>
+          membersOfSite(site).flatMap(({ id }) => state?.machine?.roundTripsMs[id] ?? []),
         );
-        return site === name || times.length === 0
+        return site === name || roundTripTimesMs.length === 0
           ? []
-          : { site, ms: times.reduce((a, b) => Math.max(a, b)) };
+          : { site, ms: roundTripTimesMs.reduce((a, b) => Math.max(a, b)) };
       }),
     };
   });
 }
 
 /**
- * Returns an error for each standby site of which no standby answers. After a failover that is the lost site,
- * until it returns.
+ * Returns an error for each standby site (a site kept for failover) in which no standby member responds.
+ * After a failover, the failed site is reported this way until it returns.
  */
 export function standbySiteProblems(members: readonly MemberOverview[]): Problem[] {
   return standbySitesOf(members, isShownAsVoter).flatMap((site) => {
     const standbys = members.filter((member) => member.site === site && isStandby(member));
     if (standbys.some(({ state }) => state !== undefined)) return [];
     const names = standbys.map(({ name }) => name).join(", ");
-    const removals = standbys.map(({ id }) => `quorate member remove ${id}`).join("; ");
+    const removalCommands = standbys.map(({ id }) => `quorate member remove ${id}`).join("; ");
     return {
       subject: `site ${site}`,
       state: "error",
       text: "none of its standbys answers, so it can't take over if the voters are lost",
       remedy:
         `Start ${names}, or repair the network to this site. After a failover, former voters rejoin as standbys by themselves. ` +
-        `If the site won't return, remove its standbys: ${removals}.`,
+        `If the site won't return, remove its standbys: ${removalCommands}.`,
     };
   });
 }
@@ -96,6 +99,6 @@ function standbyText({ lag }: Pick<MemberOverview, "lag">): string {
  * Describes a site in one line: its members, whether the cluster survives its loss, and its round-trip times.
  */
 export function siteText(site: SiteOverview): string {
-  const survives = `survives the loss of site ${site.name}: ${site.isLossSurvived ? "yes" : "no"}`;
-  return [siteMembersText(site), survives, roundTripsText(site)].filter((part) => part !== "").join("; ");
+  const survivalText = `survives the loss of site ${site.name}: ${site.isLossSurvived ? "yes" : "no"}`;
+  return [siteMembersText(site), survivalText, roundTripsText(site)].filter((part) => part !== "").join("; ");
 }

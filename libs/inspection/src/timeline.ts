@@ -1,4 +1,7 @@
-/** The recent events of a cluster. It is available without a quorum. Times are milliseconds since 1970. */
+/**
+ * The recent events of a cluster. The timeline is available even without a quorum. Times are milliseconds
+ * since 1970.
+ */
 export interface Timeline {
   readonly time: number;
   /** The events, oldest first. */
@@ -30,7 +33,8 @@ export type EventKind =
 /** An entry of the timeline. */
 export interface ClusterEvent {
   /**
-   * The event's id, which is the same on all members. An aggregated event keeps its id while its count grows.
+   * The event's id, which is the same on all members. An event that aggregates repeated occurrences keeps its
+   * id while its count grows.
    */
   readonly id: string;
   readonly time: number;
@@ -40,7 +44,10 @@ export interface ClusterEvent {
   readonly text: string;
   /** The id of the member that the event is about, in hexadecimal. */
   readonly memberId?: string | undefined;
-  /** Only in an aggregated event: how often it happened between `time` and `until`. */
+  /**
+   * How often the event happened between `time` and `until`. Set only if the event aggregates repeated
+   * occurrences.
+   */
   readonly count?: number | undefined;
   readonly until?: number | undefined;
 }
@@ -57,15 +64,18 @@ export interface RevisionTimes {
   readonly times: readonly RevisionTime[];
 }
 
-/** One request asks for the times of this many revisions at most. */
+/** The maximum number of revisions whose write times one request may ask for. */
 export const TIMED_REVISIONS_MAX = 1000;
 
-/** Returns since when a member hasn't answered; `undefined` if the timeline doesn't have it as down. */
+/**
+ * Returns since when a member has been down according to the timeline, or `undefined` if the timeline doesn't
+ * show the member as down.
+ */
 export function downSince(events: readonly ClusterEvent[], memberId: string): number | undefined {
-  const last = events.findLast(
+  const lastUpOrDownEvent = events.findLast(
     (event) => event.memberId === memberId && (event.kind === "member-down" || event.kind === "member-back"),
   );
-  return last?.kind === "member-down" ? last.time : undefined;
+  return lastUpOrDownEvent?.kind === "member-down" ? lastUpOrDownEvent.time : undefined;
 }
 
 /** Formats a time in ISO 8601, in UTC and to the second. */
@@ -75,13 +85,13 @@ export function formatUtcSecond(time: number): string {
 
 /** Formats the midpoint of a revision's time interval, with its uncertainty: "2026-01-31T12:00:00Z ±1 s". */
 export function revisionTimeText({ earliest, latest }: Pick<RevisionTime, "earliest" | "latest">): string {
-  const middle = Math.round((earliest + latest) / 2000) * 1000;
-  const seconds = Math.max(1, Math.max(middle - earliest, latest - middle) / 1000);
-  const [size, unit] = UNITS.find(([size]) => seconds >= 2 * size) ?? [1, "s"];
-  return `${formatUtcSecond(middle)} ±${Math.ceil(seconds / size)} ${unit}`;
+  const midpoint = Math.round((earliest + latest) / 2000) * 1000;
+  const uncertaintySeconds = Math.max(1, Math.max(midpoint - earliest, latest - midpoint) / 1000);
+  const [size, unit] = TIME_UNITS.find(([size]) => uncertaintySeconds >= 2 * size) ?? [1, "s"];
+  return `${formatUtcSecond(midpoint)} ±${Math.ceil(uncertaintySeconds / size)} ${unit}`;
 }
 
-const UNITS = [
+const TIME_UNITS = [
   [86_400, "days"],
   [3600, "h"],
   [60, "min"],

@@ -12,7 +12,10 @@ export interface UsageEntry {
   readonly keys: number;
   /** Bytes of the keys and their current values, without history. */
   readonly bytes: number;
-  /** The change within the last `seconds`, an hour at most. Missing if no earlier size is known. */
+  /**
+   * The change in size within the last `seconds` seconds, which cover at most an hour. Missing if no earlier
+   * size is known.
+   */
   readonly growth?: { readonly keys: number; readonly bytes: number; readonly seconds: number } | undefined;
 }
 
@@ -21,8 +24,8 @@ export interface Usage {
   readonly revision: number;
   readonly total: UsageEntry;
   /**
-   * Up to 200 entries in key order. The first page also has every later entry with more than 1/32 of the
-   * bytes.
+   * Up to 200 entries in key order. The first page also includes any entry beyond those 200 that has more
+   * than 1/32 of the total bytes.
    */
   readonly entries: readonly UsageEntry[];
   /** The key at which the next page begins. */
@@ -48,13 +51,13 @@ export const USAGE_ORDERS = {
 } as const;
 
 /**
- * Only a prefix with at least this fraction of the total is expanded. So a level of the tree takes about ten
- * requests at most.
+ * A prefix is expanded in the usage tree only if it has at least this fraction of the total. So at most about
+ * ten prefixes per level need a request.
  */
 const EXPANDED_FRACTION_MIN = 0.1;
 /**
- * Below the first level, a single key is shown only with at least this fraction of the total. One of a
- * million equal keys would say nothing.
+ * Below the first level of the usage tree, a single key is shown only if it has at least this fraction of the
+ * total. Listing a few of a million equally small keys would not help the user.
  */
 const SHOWN_KEY_FRACTION_MIN = 0.05;
 
@@ -66,16 +69,16 @@ export async function usageTree(
 ): Promise<UsageRow[]> {
   const weightOf = USAGE_ORDERS[order];
   const root = await fetchUsage(prefix);
-  const hasFraction = (entry: UsageEntry, fraction: number): boolean =>
+  const reachesFractionOfTotal = (entry: UsageEntry, fraction: number): boolean =>
     weightOf(entry) > 0 && weightOf(entry) >= fraction * Math.abs(weightOf(root.total));
   const rows: UsageRow[] = [{ ...root.total, depth: 0 }];
   const addRows = async ({ entries }: Usage, depth: number): Promise<void> => {
-    const shown = entries.filter(
-      (entry) => depth === 1 || entry.isPrefix || hasFraction(entry, SHOWN_KEY_FRACTION_MIN),
+    const shownEntries = entries.filter(
+      (entry) => depth === 1 || entry.isPrefix || reachesFractionOfTotal(entry, SHOWN_KEY_FRACTION_MIN),
     );
-    for (const entry of shown.sort((a, b) => weightOf(b) - weightOf(a)).slice(0, entriesMax)) {
+    for (const entry of shownEntries.sort((a, b) => weightOf(b) - weightOf(a)).slice(0, entriesMax)) {
       rows.push({ ...entry, depth });
-      if (entry.isPrefix && depth < depthMax && hasFraction(entry, EXPANDED_FRACTION_MIN))
+      if (entry.isPrefix && depth < depthMax && reachesFractionOfTotal(entry, EXPANDED_FRACTION_MIN))
         await addRows(await fetchUsage(entry.name), depth + 1);
     }
   };
@@ -83,7 +86,10 @@ export async function usageTree(
   return rows;
 }
 
-/** Explains why the store is larger than its current keys, and what removes the rest. */
+/**
+ * Returns a text that explains why the store is larger than its current keys, and how compaction frees the
+ * history.
+ */
 export function historyText({ members }: Overview): string {
   const retention = members.find(({ state }) => state?.machine)?.state?.machine?.settings[COMPACTION_SETTING];
   const text =

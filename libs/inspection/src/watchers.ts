@@ -1,4 +1,6 @@
-/** The watchers that all instances of a service have over NATS. */
+/**
+ * The total number of watchers that the NATS clients with one name (all instances of an application) have.
+ */
 export interface NamedWatchers {
   readonly name: string;
   readonly watchers: number;
@@ -6,14 +8,16 @@ export interface NamedWatchers {
 
 /** The label for NATS clients that give no name. */
 export const UNNAMED_CLIENTS = "(no name)";
-const OTHERS = "(other)";
+const OTHER_CLIENTS_LABEL = "(other)";
 /**
- * How many names are listed. The limit bounds the cardinality, because each name is a series in Prometheus.
+ * The maximum number of client names for which watcher counts are listed. The limit bounds the metric's
+ * cardinality, because each name is a series in Prometheus.
  */
 const NAMES_MAX = 100;
 
 /**
- * Adds up the watchers of each name. Those with the most come first, and the rest share the name `(other)`.
+ * Sums the watcher counts by client name, and sorts them in descending order. Names beyond `NAMES_MAX` are
+ * summed up under the name `(other)`.
  */
 export function topWatchers(entries: Iterable<NamedWatchers>): NamedWatchers[] {
   const counts = new Map<string, number>();
@@ -22,9 +26,9 @@ export function topWatchers(entries: Iterable<NamedWatchers>): NamedWatchers[] {
   const sorted = Array.from(counts, ([name, watchers]) => ({ name, watchers })).sort(
     (a, b) => b.watchers - a.watchers,
   );
-  const top = sorted.filter(({ name }) => name !== OTHERS).slice(0, NAMES_MAX);
-  const otherCount = countWatchers(sorted) - countWatchers(top);
-  return otherCount === 0 ? top : [...top, { name: OTHERS, watchers: otherCount }];
+  const topEntries = sorted.filter(({ name }) => name !== OTHER_CLIENTS_LABEL).slice(0, NAMES_MAX);
+  const otherCount = countWatchers(sorted) - countWatchers(topEntries);
+  return otherCount === 0 ? topEntries : [...topEntries, { name: OTHER_CLIENTS_LABEL, watchers: otherCount }];
 }
 
 export function countWatchers(entries: readonly NamedWatchers[]): number {

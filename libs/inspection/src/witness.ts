@@ -2,7 +2,10 @@ import type { Problem } from "./advice";
 import type { MemberOverview, WitnessFacts } from "./overview";
 import { isShownAsVoter } from "./shown-role";
 
-/** The state of the witness, combined from the reports of all responding voters. */
+/**
+ * The state of the witness (the external tie-breaker for an even number of voters), combined from the reports
+ * of all responding voters.
+ */
 export interface WitnessOverview extends Pick<WitnessFacts, "address" | "state" | "half"> {
   /** One text for each voter that can't use the witness, with the reason. */
   readonly faults: readonly string[];
@@ -16,8 +19,9 @@ export interface WitnessReporter extends Pick<MemberOverview, "role"> {
 }
 
 /**
- * Combines the voters' reports about the witness. It is "open" only if every responding voter has found the
- * same open object. Returns `undefined` if the cluster has no witness.
+ * Combines the voters' reports about the witness (the external tie-breaker). The combined state is "open"
+ * (unclaimed) only if every responding voter reports the same witness object as open. Returns `undefined` if
+ * the cluster has no witness.
  */
 export function summarizeWitness(members: readonly WitnessReporter[]): WitnessOverview | undefined {
   const reports = members
@@ -25,34 +29,34 @@ export function summarizeWitness(members: readonly WitnessReporter[]): WitnessOv
     .flatMap(({ name, role, state }) =>
       state?.machine?.witness ? { name, role, ...state.machine.witness } : [],
     );
-  const reference = reports.find(({ role }) => role === "leader") ?? reports[0];
-  if (reference === undefined) return undefined;
-  const agreeing = reports.filter(({ object }) => object === reference.object);
-  const faults = agreeing.flatMap(({ name, state, failure }) => {
+  const referenceReport = reports.find(({ role }) => role === "leader") ?? reports[0];
+  if (referenceReport === undefined) return undefined;
+  const reportsOfSameObject = reports.filter(({ object }) => object === referenceReport.object);
+  const faults = reportsOfSameObject.flatMap(({ name, state, failure }) => {
     const reason = failure ?? (state === "missing" ? "its object is missing" : undefined);
     return reason === undefined ? [] : `${name}: ${reason}`;
   });
-  const { state, half } =
-    agreeing.find((report) => report.state === "claimed") ??
-    agreeing.find((report) => report.state !== "open") ??
-    reference;
+  const { state, half: claimantIds } =
+    reportsOfSameObject.find((report) => report.state === "claimed") ??
+    reportsOfSameObject.find((report) => report.state !== "open") ??
+    referenceReport;
   return {
-    address: reference.address,
-    state: state === "open" && agreeing.length < reports.length ? "changing" : state,
-    half,
+    address: referenceReport.address,
+    state: state === "open" && reportsOfSameObject.length < reports.length ? "changing" : state,
+    half: claimantIds,
     faults,
   };
 }
 
 /** Describes in one line what protection the witness gives now. */
 export function witnessText(
-  { state, half = [], faults }: WitnessOverview,
+  { state, half: claimantIds = [], faults }: WitnessOverview,
   members: readonly MemberOverview[],
 ): string {
-  const names = members.flatMap(({ id, name }) => (half.includes(id) ? name : [])).join(" and ");
-  const serves = half.length === 1 ? "serves" : "serve";
-  const disks = half.length === 1 ? "one disk" : "their disks only";
-  if (state === "claimed") return `degraded mode: ${names} ${serves} alone, so new writes may be on ${disks}`;
+  const claimantNames = members.flatMap(({ id, name }) => (claimantIds.includes(id) ? name : [])).join(" and ");
+  const serveVerb = claimantIds.length === 1 ? "serves" : "serve";
+  const disksText = claimantIds.length === 1 ? "one disk" : "their disks only";
+  if (state === "claimed") return `degraded mode: ${claimantNames} ${serveVerb} alone, so new writes may be on ${disksText}`;
   if (state === "idle") return "it is idle, because the number of voters is odd";
   if (state === "open") return "either half of the voters may be lost";
   if (faults.length === 0)
@@ -62,26 +66,27 @@ export function witnessText(
 
 export function witnessProblem(members: readonly MemberOverview[]): Problem | undefined {
   const witness = summarizeWitness(members);
-  const behind = members.flatMap(({ name, state }) =>
+  const laggingVoterNames = members.flatMap(({ name, state }) =>
     state?.machine?.witness?.isBehind === true ? name : [],
   );
-  if (behind.length > 0 && !members.some(({ role }) => role === "leader"))
+  if (laggingVoterNames.length > 0 && !members.some(({ role }) => role === "leader"))
     return {
       subject: "witness",
       state: "error",
-      text: `the cluster has committed writes that ${behind.join(" and ")} ${behind.length === 1 ? "lacks" : "lack"}, so the witness allows no failover`,
+      text: `the cluster has committed writes that ${laggingVoterNames.join(" and ")} ${laggingVoterNames.length === 1 ? "lacks" : "lack"}, so the witness allows no failover`,
       remedy:
         "A disk may have been restored from an older image. Start the other voters. If their data are lost, `quorate recover` says what a recovery costs.",
     };
   if (witness === undefined || witness.state === "open" || witness.state === "idle") return undefined;
-  const { half, faults } = witness;
+  const { half: claimantIds, faults } = witness;
   const problem = { subject: "witness", state: "warning", text: witnessText(witness, members) } as const;
-  const unresponsive = members.filter((member) => isShownAsVoter(member) && member.state === undefined);
+  const unresponsiveVoters = members.filter((member) => isShownAsVoter(member) && member.state === undefined);
   const hasLeader = members.some(({ role }) => role === "leader");
-  const remedy = witnessRemedy(witness, { hasLeader, hasUnresponsiveVoter: unresponsive.length > 0 });
-  if (half === undefined) return { ...problem, remedy };
-  const lostClaimants = unresponsive.filter(({ id }) => half.includes(id)).map(({ name }) => name);
-  // If there is a leader, the remaining voters are a majority, and need no claim on the witness.
+  const remedy = witnessRemedy(witness, { hasLeader, hasUnresponsiveVoter: unresponsiveVoters.length > 0 });
+  if (claimantIds === undefined) return { ...problem, remedy };
+  const lostClaimants = unresponsiveVoters.filter(({ id }) => claimantIds.includes(id)).map(({ name }) => name);
+  // Unresponsive voters that have claimed the witness block the cluster only if there is no leader. With a
+  // leader, the remaining voters are a majority and don't need the witness.
   if (lostClaimants.length > 0 && !hasLeader)
     return {
       subject: "witness",
@@ -96,21 +101,22 @@ export function witnessProblem(members: readonly MemberOverview[]): Problem | un
 }
 
 function witnessRemedy(
-  { address, half, faults }: WitnessOverview,
+  { address, half: claimantIds, faults }: WitnessOverview,
   { hasLeader, hasUnresponsiveVoter }: Record<"hasLeader" | "hasUnresponsiveVoter", boolean>,
 ): string {
-  const check = `Check that each voter can read and write at ${address}`;
-  // Only a leader can move the witness.
+  const accessCheckAdvice = `Check that each voter can read and write at ${address}`;
+  // Without a leader, the advice can't be to move the witness to another address, because only a leader can
+  // do that.
   if (faults.length > 0 && !hasLeader)
-    return `${check}, or start the other voters. If they and the object are lost, run \`quorate recover\`, but only once: a recovery deletes the object.`;
+    return `${accessCheckAdvice}, or start the other voters. If they and the object are lost, run \`quorate recover\`, but only once: a recovery deletes the object.`;
   const splitBrainHint =
-    half === undefined
+    claimantIds === undefined
       ? ""
       : " If `quorate recover` has deleted the object, both halves serve: stop one of them.";
   if (faults.length > 0)
-    return `${check}, or move the witness with \`quorate witness set\`.${splitBrainHint}`;
+    return `${accessCheckAdvice}, or move the witness with \`quorate witness set\`.${splitBrainHint}`;
   if (hasUnresponsiveVoter) return "Bring the other voters back, or replace them.";
-  return half === undefined
+  return claimantIds === undefined
     ? "Wait a few seconds."
     : "Degraded mode ends within a minute, once the others have caught up.";
 }

@@ -9,17 +9,10 @@
 //   original may still run.
 // - lineage: a cluster's identity, with its ancestors and its origin.
 
-/**
- * The identity of a cluster, which distinguishes it from all others, even from those with the same name and
- * data. Bootstrap, takeover, restore, `--force-new-cluster` and `quorate recover` each create a new identity.
- */
+/** The identity of a cluster, which distinguishes the cluster from all others, even from clusters with the same name and data. A bootstrap, a takeover from etcd, a restore, `--force-new-cluster` and `quorate recover` each create a new identity. */
 export interface ClusterIdentity {
   readonly clusterId: bigint;
-  /**
-   * A nonce that distinguishes two clusters with the same cluster id, which flags and etcd's restore can
-   * repeat. It has 32 bits, and is never 0. `undefined`: the cluster has none, as when its cluster id is
-   * random. Then the cluster id alone counts.
-   */
+  /** A nonce that distinguishes two clusters with the same cluster id. Ids can repeat because they may be derived from flags or from etcd's restore. The nonce has 32 bits, and is never 0. `undefined` if the cluster has no nonce, for example because its id is random. Then only the cluster id is compared. */
   readonly mark?: number | undefined;
 }
 
@@ -31,96 +24,60 @@ export interface LogEnd {
   readonly index: number;
 }
 
-/** Where a successor branches off its ancestor: the last log entry of the copy from which it was made. */
+/** The point at which a recovered cluster branches off the cluster that it replaces: the last log entry of the replica from which the recovered cluster was made. */
 export interface Fork extends LogEnd {
-  /** The newest revision that this copy knew to be committed. */
+  /** The newest revision that the replica knew to be committed. */
   readonly revision: number;
 }
 
 /** A cluster that `quorate recover` or a failover has replaced. */
 export interface Ancestor extends ClusterIdentity {
-  /**
-   * Where the successor branches off. `undefined` if that was not recorded, or if the successor was made from
-   * another ancestor.
-   */
+  /** The last log entry that the replacing cluster has from this cluster. `undefined` if that entry was not recorded, or if the replacing cluster took its data from another cluster. */
   readonly fork?: Fork | undefined;
-  /**
-   * The time up to which the operator has accepted the loss of this cluster's writes, in milliseconds since 1970.
-   * That is the time of the recovery, unless `quorate recover --keep` has set a later one. `undefined` if it
-   * was not recorded.
-   */
+  /** The time up to which the operator has accepted the loss of this cluster's writes, in milliseconds since 1970. This is the time of the recovery, unless `quorate recover --keep` has set a later time. `undefined` if the time was not recorded. */
   readonly replacedAt?: number | undefined;
-  /**
-   * Set if `quorate site failover` has replaced this cluster. Its voters at other sites then return as
-   * standbys.
-   */
+  /** Set if `quorate site failover` has replaced this cluster. This cluster's voters at other sites then rejoin the new cluster as standby members. */
   readonly isFailover?: boolean | undefined;
-  /**
-   * Set if the successor continues this cluster's Raft log. A failover does that even without this flag, so
-   * use {@link continuesLog}.
-   */
+  /** Set if the replacing cluster continues this cluster's Raft log. After a failover the log is continued even without this flag, so check with {@link continuesLog}. */
   readonly isInPlace?: boolean | undefined;
-  /**
-   * The revision at which the successor began. Only set on the ancestor that the successor's data came from.
-   */
+  /** The revision at which the replacing cluster began. Set only on the replaced cluster whose data the replacing cluster started with. */
   readonly nextRevision?: number | undefined;
 }
 
-/**
- * Identifies one recovery intent that the operator has confirmed. A later `quorate recover --keep` is another
- * intent for the same cluster.
- */
+/** Identifies one confirmation of a recovery by the operator. A later `quorate recover --keep` counts as another confirmation for the same recovered cluster. */
 export interface RecoveryId {
-  /** The cluster that the recovery has made. */
+  /** The id of the cluster that the recovery created. */
   readonly clusterId: bigint;
-  /** When the operator confirmed the intent. See {@link recoveryConfirmedAt}. */
+  /** When the operator confirmed the recovery, in milliseconds since 1970. See {@link recoveryConfirmedAt}. */
   readonly orderedAt: number;
 }
 
-/**
- * The state from which a restore or `--force-new-cluster` has made a cluster. Unlike an ancestor, its cluster
- * may live on.
- */
+/** The cluster and the state from which a restore or `--force-new-cluster` has created a new cluster. Unlike a cluster that a recovery has replaced, this original cluster may still be running. */
 export interface Origin extends ClusterIdentity {
   readonly index: number;
   readonly revision: number;
-  /** The branch of the backup: see `Branch` in libs/backup. `undefined`: the cluster's last one. */
+  /** Identifies the branch of the backup history that was restored, by its number of rollbacks (see `Branch` in libs/backup). `undefined` means the original cluster's latest branch. */
   readonly rollbacks?: number | undefined;
-  /**
-   * Set if the new cluster's revision was bumped by the wall clock, so that it has reused none of the
-   * origin's later revisions.
-   */
+  /** Set if the new cluster's revision was bumped to a value derived from the wall clock, so that the new cluster has reused none of the original cluster's later revisions. */
   readonly hasJumped?: boolean | undefined;
 }
 
 /** A cluster's identity, with the clusters that it has replaced. */
 export interface Lineage extends ClusterIdentity {
-  /** The replaced clusters. The first one is the source: the cluster whose data this one began with. */
+  /** The clusters that this cluster has replaced. This cluster began with the data of the first cluster in the list (the source). */
   readonly ancestors: readonly Ancestor[];
-  /**
-   * The recoveries that this cluster has outlived: it accepted writes after they were confirmed, so they
-   * don't replace it.
-   */
+  /** The recoveries that were meant to replace this cluster but don't, because this cluster accepted writes after the operator confirmed them. */
   readonly outlived?: readonly RecoveryId[] | undefined;
-  /**
-   * The last log index of the copy that this cluster began with. Only set after a restore or
-   * `--force-new-cluster` from a copy that may lack writes.
-   */
+  /** The last log index of the backup or replica that this cluster began with. Set only after a restore or `--force-new-cluster` from data that may lack writes. */
   readonly restoredIndex?: number | undefined;
-  /**
-   * The state that this cluster was restored from. Only backups use it, to distinguish this cluster's past
-   * from the backups of unrelated clusters.
-   */
+  /** The cluster and state that this cluster was restored from. Only the backup code uses this field, to distinguish this cluster's earlier backups from the backups of unrelated clusters. */
   readonly origin?: Origin | undefined;
 }
 
-/**
- * A wildcard that matches every mark. It is used for an ancestor of which only the id is known, as from a
- * backup without a lineage.
- */
+/** A wildcard that matches every `mark` (the nonce in a cluster's identity). The wildcard is used for a replaced cluster of which only the id is known, as from a backup that records no nonce. */
 export const ANY_MARK = 0xffff_ffff;
 
-/** How many ancestors a lineage lists. Members of older ancestors are reported as another cluster. */
+/** The maximum number of replaced clusters that a cluster's lineage lists. Members of older replaced clusters are reported as belonging to an unrelated cluster. */
 export const ANCESTORS_MAX = 4;
 
 export function isSameCluster(a: ClusterIdentity, b: ClusterIdentity): boolean {
@@ -128,11 +85,9 @@ export function isSameCluster(a: ClusterIdentity, b: ClusterIdentity): boolean {
 }
 
 /**
- * Finds a cluster among the ancestors of `successor`. Returns `undefined` if `successor` hasn't replaced it.
+ * Finds a cluster among the clusters that `successor` has replaced. Returns `undefined` if `successor` hasn't replaced that cluster.
  *
- * A cluster with a mark matches only an ancestor with that mark. An ancestor without one may be an older
- * cluster with the same id, and a member that yielded to its successor would drop data that were restored on
- * purpose.
+ * A cluster with a `mark` (identity nonce) matches only an entry with the same nonce. An entry without a nonce may refer to an older cluster with the same id. If that entry matched, members would give way to `successor` and drop data that were restored on purpose.
  */
 export function findAncestor(
   successor: Pick<Lineage, "ancestors">,
@@ -143,41 +98,32 @@ export function findAncestor(
       clusterId === clusterIdentity.clusterId &&
       (clusterIdentity.mark === undefined || mark === clusterIdentity.mark || mark === ANY_MARK),
   );
-  // A wildcard ancestor comes from a backup, which may be of another cluster with this id. So its fork says
-  // nothing about this cluster.
+  // An entry with the wildcard nonce comes from a backup, which may belong to a different cluster with the same id. So the entry's branch point (`fork`) may not apply to this cluster, and is dropped.
   return ancestor?.mark === ANY_MARK && clusterIdentity.mark !== undefined
     ? { ...ancestor, fork: undefined }
     : ancestor;
 }
 
-/**
- * Whether the successor has kept the Raft log of this ancestor. Otherwise it was restored, and its terms
- * restarted.
- */
+/** Returns whether the replacing cluster continues the Raft log of this replaced cluster. If not, the replacing cluster was restored from a backup, and its terms started over. */
 export function continuesLog({ isInPlace, isFailover }: Ancestor): boolean {
   return isInPlace === true || isFailover === true;
 }
 
 /**
- * Returns the log position of the recovery entry, if a member still lacks it. A member that follows a
- * recovery must not take part in Raft before it has that entry.
+ * Checks whether a member's log still lacks the recovery entry: the log entry with which a recovery starts the new cluster. A member that joins a recovered cluster must not take part in Raft before it has that entry.
  *
- * @returns The position that its log must reach. `undefined`: a log that ends at `last` has that entry, or
- *   needs none.
+ * @returns The position that the member's log must reach. `undefined` if a log that ends at `logEnd` has the recovery entry, or needs no such entry.
  */
 export function missingRecoveryEntry(
-  { ancestors: [source] }: Pick<Lineage, "ancestors">,
-  last: LogEnd,
+  { ancestors: [sourceCluster] }: Pick<Lineage, "ancestors">,
+  logEnd: LogEnd,
 ): LogEnd | undefined {
-  const fork = source !== undefined && continuesLog(source) ? source.fork : undefined;
-  // That entry is the first one with a later term than the fork.
-  return fork === undefined || last.term > fork.term ? undefined : { term: fork.term + 1, index: 0 };
+  const branchPoint = sourceCluster !== undefined && continuesLog(sourceCluster) ? sourceCluster.fork : undefined;
+  // The recovery entry is the first entry with a higher term than the last entry inherited from the replaced cluster.
+  return branchPoint === undefined || logEnd.term > branchPoint.term ? undefined : { term: branchPoint.term + 1, index: 0 };
 }
 
-/**
- * Returns when the operator last confirmed a recovery for this cluster, in milliseconds since 1970. Of
- * several successors of one cluster, the latest wins.
- */
+/** Returns when the operator last confirmed a recovery for this cluster, in milliseconds since 1970. If one cluster was recovered several times independently, the recovery with the latest confirmation wins. */
 export function recoveryConfirmedAt({ ancestors }: Pick<Lineage, "ancestors">): number {
   return ancestors.reduce((latest, { replacedAt = 0 }) => Math.max(latest, replacedAt), 0);
 }
@@ -187,33 +133,30 @@ export function recoveryIdOf(lineage: Lineage): RecoveryId {
 }
 
 /**
- * Whether a member has yet to apply the log entry of the recovery that created its cluster.
+ * Returns whether a member has yet to apply the log entry of the recovery that created its cluster.
  *
- * @param applied The cluster id in the member's applied state.
+ * @param appliedState The cluster id in the member's applied state.
  */
 export function precedesRecovery(
-  { clusterId, ancestors: [source] }: Lineage,
-  applied: Pick<Lineage, "clusterId">,
+  { clusterId, ancestors: [sourceCluster] }: Lineage,
+  appliedState: Pick<Lineage, "clusterId">,
 ): boolean {
-  return source !== undefined && continuesLog(source) && applied.clusterId !== clusterId;
+  return sourceCluster !== undefined && continuesLog(sourceCluster) && appliedState.clusterId !== clusterId;
 }
 
 /**
- * Returns the log index after which a restore or recovery may have lost writes, or 0. An unlock may be among
- * them, so a lease that was granted up to this index can't be renewed. If a recovery has recorded no
- * revision, the leases stay valid, because their holders have relied on them since.
+ * Returns the log index after which a restore or recovery may have lost writes, or 0 if there is no such index.
+ *
+ * The lost writes may include the release of a lock, so a lease that was granted up to this index must not be renewed. If a recovery has recorded no `nextRevision`, the result is 0 and the leases stay valid, because their holders have relied on them since.
  */
-export function lossIndexOf({ restoredIndex, ancestors: [source] }: Omit<Lineage, "clusterId">): number {
-  return restoredIndex ?? (source?.nextRevision === undefined ? 0 : (source.fork?.index ?? 0));
+export function lossIndexOf({ restoredIndex, ancestors: [sourceCluster] }: Omit<Lineage, "clusterId">): number {
+  return restoredIndex ?? (sourceCluster?.nextRevision === undefined ? 0 : (sourceCluster.fork?.index ?? 0));
 }
 
-/**
- * Derives a cluster's mark from its initial members' random directory ids, by FNV-1a. So all initial members
- * get the same mark without a vote.
- */
-export function deriveLineageMark(directories: ReadonlyMap<bigint, string>): number {
+/** Derives a cluster's identity nonce (`mark`) as the FNV-1a hash of its initial members' random directory ids. So all initial members compute the same nonce without a vote. */
+export function deriveLineageMark(directoryIdsByMember: ReadonlyMap<bigint, string>): number {
   let hash = 0x811c9dc5;
-  for (const character of [...directories.values()].sort().join())
+  for (const character of [...directoryIdsByMember.values()].sort().join())
     hash = Math.imul(hash ^ character.charCodeAt(0), 0x01000193);
   return hash >>> 0 || 1;
 }

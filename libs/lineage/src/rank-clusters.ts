@@ -1,10 +1,9 @@
 import { findAncestor, isSameCluster, recoveryConfirmedAt, type Ancestor, type Lineage } from "./lineage";
 
 /**
- * Whether `lineage` has replaced or outlived `other`, and so is the cluster to keep. Members, gateways,
- * `quorate recover` and backups all rank clusters by this relation. It is not a partial order: unrelated
- * clusters supersede each other in neither direction, and after a cancelled recovery three clusters can form
- * a cycle. `quorate recover` refuses to choose then.
+ * Returns whether the cluster `lineage` takes precedence over the cluster `other`. That is the case if it has replaced `other` in a recovery, or if it kept accepting writes after the recovery that created `other`.
+ *
+ * Members, gateways, `quorate recover` and backups all rank clusters by this relation. The relation is not a partial order: of two unrelated clusters neither takes precedence, and after a cancelled recovery three clusters can form a cycle. `quorate recover` refuses to choose in such cases.
  */
 export function supersedes(lineage: Lineage, other: Lineage): boolean {
   if (hasOutlived(other, lineage)) return false;
@@ -12,38 +11,33 @@ export function supersedes(lineage: Lineage, other: Lineage): boolean {
 }
 
 /**
- * Returns the ancestor entry by which `successor` replaces `own`, or `undefined` if it doesn't.
+ * Returns the entry that describes how the cluster `successor` replaces the cluster `own`, or `undefined` if `successor` doesn't replace `own`.
  *
- * Two recoveries of one cluster may know nothing of each other, or may each list the other as an ancestor.
- * Then the later recovery wins. If it doesn't list the earlier one, the operator has not accepted the loss of
- * any write there.
+ * Two recoveries of one cluster may know nothing of each other, or may each list the other as replaced. Then the later recovery wins. If the later recovery doesn't list the earlier recovery, the result has `replacedAt: 0`, because the operator has not accepted the loss of any write of the earlier recovery.
  */
 export function findReplacement(successor: Lineage, own: Lineage): Ancestor | undefined {
   const ownAsAncestor = findAncestor(successor, own);
   const successorAsAncestor = findAncestor(own, successor);
   if (isSameCluster(successor, own)) return undefined;
   if ((ownAsAncestor === undefined) !== (successorAsAncestor === undefined)) return ownAsAncestor;
-  const recency =
+  const successorNewerBy =
     recoveryConfirmedAt(successor) - recoveryConfirmedAt(own) || Number(successor.clusterId - own.clusterId);
-  if (recency < 0) return undefined;
+  if (successorNewerBy < 0) return undefined;
   if (ownAsAncestor !== undefined) return ownAsAncestor;
-  return areSiblings(successor, own)
+  return areRecoveriesOfSameCluster(successor, own)
     ? { clusterId: own.clusterId, mark: own.mark, replacedAt: 0 }
     : undefined;
 }
 
-/**
- * Whether both clusters are recoveries of a common ancestor. A forced cluster only inherits its ancestors, so
- * it has no siblings.
- */
-function areSiblings(a: Lineage, b: Lineage): boolean {
+/** Returns whether both clusters were created by recovering the same earlier cluster. A cluster from `--force-new-cluster` doesn't count, because it only inherits the list of replaced clusters. */
+function areRecoveriesOfSameCluster(a: Lineage, b: Lineage): boolean {
   return (
     [a, b].every(({ ancestors }) => ancestors[0]?.nextRevision !== undefined) &&
     a.ancestors.some((ancestor) => findAncestor(b, ancestor) !== undefined)
   );
 }
 
-/** Whether a cluster has accepted writes after the latest recovery intent that `successor` knows of. */
+/** Returns whether a cluster kept accepting writes after the operator last confirmed the recovery that created `successor`. That recovery then doesn't replace the cluster. */
 export function hasOutlived({ outlived = [] }: Pick<Lineage, "outlived">, successor: Lineage): boolean {
   return outlived.some(
     (recovery) =>
@@ -51,10 +45,7 @@ export function hasOutlived({ outlived = [] }: Pick<Lineage, "outlived">, succes
   );
 }
 
-/**
- * Sorts topologically by a relation such as {@link supersedes}, which is no comparator for `sort`. Where the
- * relation gives no order or has a cycle, the order of `items` stays.
- */
+/** Sorts topologically by a relation such as {@link supersedes}, which can't serve as a comparator for `Array.sort`. Items that the relation doesn't order, or that form a cycle, keep their original order. */
 export function sortTopologically<T>(items: readonly T[], precedes: (item: T, other: T) => boolean): T[] {
   const remaining = [...items];
   return items.map(() => {

@@ -1,53 +1,38 @@
-/**
- * One hash for the changes of each of a copy's newest revisions. They show where two copies of a cluster
- * diverge. Terms and indexes can't: after disks were rolled back, two leaders may have written different
- * entries under the same term and index.
- */
+/** A hash of the changes in each of a replica's newest revisions. Comparing these hashes shows where two replicas of a cluster diverge. Terms and indexes can't show that: after disks were rolled back, two leaders may have written different entries with the same term and index. */
 export interface RecentChanges {
-  /** The revision of the first hash. The last hash is that of the copy's last revision. */
+  /** The revision of the first hash. The last hash belongs to the replica's last revision. */
   readonly fromRevision: number;
   readonly hashes: readonly number[];
 }
 
-/** The first revision that two copies don't share. */
+/** The first revision that two replicas of a cluster don't share. */
 export interface Divergence {
   readonly revision: number;
-  /**
-   * Whether this is certainly the first such revision. False if they differ in the oldest revision that both
-   * have a hash for, so they may diverge earlier.
-   */
+  /** True if `revision` is certainly the first differing revision. False if the replicas already differ in the oldest revision for which both have a hash, so they may have diverged earlier. */
   readonly isFirst: boolean;
-  /**
-   * True if both copies have this revision, with different changes. Otherwise one of them just ends before
-   * it.
-   */
+  /** True if both replicas have this revision, but with different changes. False if one replica simply ends before this revision. */
   readonly isConflict: boolean;
 }
 
 /** The revision of the first change. A new store is at revision 1, without any change. */
 export const FIRST_CHANGE_REVISION = 2;
 
-/**
- * Finds the first revision that two copies don't share. Returns `undefined` if their hashes cover no common
- * revision.
- *
- * @returns `undefined` if the two know no revision in common.
- */
+/** Finds the first revision that two replicas don't share. Returns `undefined` if their hashes cover no common revision. */
 export function findDivergence(
   a: RecentChanges | undefined,
   b: RecentChanges | undefined,
 ): Divergence | undefined {
   if (a === undefined || b === undefined) return undefined;
-  const from = Math.max(a.fromRevision, b.fromRevision);
-  const end = Math.min(endRevisionOf(a), endRevisionOf(b));
-  if (from >= end && end > FIRST_CHANGE_REVISION) return undefined;
-  for (let revision = from; revision < end; revision += 1)
+  const firstCommonRevision = Math.max(a.fromRevision, b.fromRevision);
+  const commonEndRevision = Math.min(endRevisionOf(a), endRevisionOf(b));
+  if (firstCommonRevision >= commonEndRevision && commonEndRevision > FIRST_CHANGE_REVISION) return undefined;
+  for (let revision = firstCommonRevision; revision < commonEndRevision; revision += 1)
     if (hashAt(a, revision) !== hashAt(b, revision))
-      return { revision, isFirst: revision > from || revision === FIRST_CHANGE_REVISION, isConflict: true };
-  return { revision: end, isFirst: true, isConflict: false };
+      return { revision, isFirst: revision > firstCommonRevision || revision === FIRST_CHANGE_REVISION, isConflict: true };
+  return { revision: commonEndRevision, isFirst: true, isConflict: false };
 }
 
-/** Returns the first revision that the copy lacks. */
+/** Returns the revision that follows the replica's last revision. */
 export function endRevisionOf({ fromRevision, hashes }: RecentChanges): number {
   return fromRevision + hashes.length;
 }

@@ -9,10 +9,7 @@ import { isQuarantining, listQuarantined } from "./node/quarantine";
 import { readRecord, writeRecord } from "./record/record-file";
 import { RECORD_FILE } from "./record-schema";
 
-/**
- * A `--data-dir` of either kind: that of a separate raft-node, or that of `quorate member`, which contains
- * the raft-node's directory.
- */
+/** Access to a `--data-dir` of either kind: the directory of a separate raft-node, or the directory of `quorate member`, which has the raft-node's directory inside. */
 export interface DataDirectoryHandle {
   readonly directory: string;
   readonly nodeDir: string;
@@ -21,7 +18,7 @@ export interface DataDirectoryHandle {
   write(record: MemberRecord): Promise<void>;
 }
 
-/** Detects the kind of a data directory. An empty one counts as that of `quorate member`. */
+/** Detects whether a data directory belongs to a separate raft-node or to `quorate member`, and returns a handle for it. An empty directory is assumed to belong to `quorate member`. */
 export function dataDirectoryHandle(directory: string): DataDirectoryHandle {
   const isSeparateNode =
     [LOG_DIRECTORY, RECORD_FILE].some((name) => existsSync(join(directory, name))) ||

@@ -16,26 +16,23 @@ export function hasData(options: DirectoryOptions): boolean {
   try {
     return hasActiveLog(join(dataDir, "member")) || readStoredIdentity(options)?.hasRun === true;
   } catch {
-    return true; // the start reports the corruption
+    return true; // a file is corrupt; the member's startup reports that later
   }
 }
 
-/**
- * Returns the name of the cluster of a member that has run. So neither a restart nor the first start after a
- * restore needs the token.
- */
+/** Returns the cluster name that is stored in the data directory, if the member has run before. With the stored name, neither a restart nor the first start after a restore needs the cluster token. */
 export function storedCluster(options: DirectoryOptions): string | undefined {
   try {
-    const stored = readStoredIdentity(options);
-    return stored?.hasRun === true ? stored.cluster : undefined;
+    const storedIdentity = readStoredIdentity(options);
+    return storedIdentity?.hasRun === true ? storedIdentity.cluster : undefined;
   } catch {
-    return undefined; // the start reports the corruption
+    return undefined; // a file is corrupt; the member's startup reports that later
   }
 }
 
 function readStoredIdentity(options: DirectoryOptions): Identity | undefined {
   const dataDir = configuredDataDir(options);
-  // A member that has taken over etcd's data keeps its own in a subdirectory beside it.
+  // A member that has taken over an etcd data directory keeps its own files in the subdirectory `quorate`.
   const identities = [dataDir, join(dataDir, "quorate")].map(readMember);
-  return identities.find((stored) => stored?.hasRun === true);
+  return identities.find((identity) => identity?.hasRun === true);
 }

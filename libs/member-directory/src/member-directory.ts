@@ -8,20 +8,17 @@ export interface DirectoryOptions {
   readonly dataDir?: string | undefined;
 }
 
-/** Quorate's directory inside a directory of etcd, which has its own files in `member/`. */
+/** The subdirectory that Quorate uses inside a data directory that it has taken over from etcd. etcd's own files are in `member/`. */
 export const TAKEOVER_SUBDIRECTORY = "quorate";
 export const TAKEOVER_FILE = "takeover.json";
 
-/**
- * Returns the absolute path of a member's directory. This is `--data-dir`, except for a directory that etcd
- * has left: there it is the directory `quorate` in it, so that no file of etcd is touched.
- */
+/** Returns the absolute path of a member's directory, which is normally `--data-dir`. If `--data-dir` is an etcd data directory, the result is its subdirectory `quorate`, so that no file of etcd is touched. */
 export function memberDirectory(options: DirectoryOptions): string {
   return resolveMemberDirectory(configuredDataDir(options));
 }
 
 export function resolveMemberDirectory(directory: string): string {
-  return hasTakenOver(directory) || isUntouchedEtcd(directory)
+  return hasTakenOver(directory) || isEtcdOnlyDirectory(directory)
     ? join(directory, TAKEOVER_SUBDIRECTORY)
     : directory;
 }
@@ -35,10 +32,7 @@ export function etcdDirectory(options: DirectoryOptions): string | undefined {
   return isEtcdDirectory(dataDir) && memberDirectory(options) !== dataDir ? dataDir : undefined;
 }
 
-/**
- * Returns the absolute path of `--data-dir`. The default is `NAME.quorate`, or `NAME.etcd` if only that
- * exists.
- */
+/** Returns the absolute path of `--data-dir`. The default is `NAME.quorate`, or `NAME.etcd` if only the latter exists. */
 export function configuredDataDir({ dataDir, name }: DirectoryOptions): string {
   return resolve(dataDir ?? etcdDefaultDirectory(name) ?? `${name}.quorate`);
 }
@@ -48,21 +42,15 @@ export function etcdDefaultDirectory(name: string): string | undefined {
   return existsSync(`${name}.etcd`) && !existsSync(`${name}.quorate`) ? `${name}.etcd` : undefined;
 }
 
-/**
- * Whether Quorate has taken over this etcd data directory. It stays true if etcd's files were moved away
- * since.
- */
+/** Returns whether Quorate has taken over this etcd data directory. The result stays true if etcd's files have been moved away since. */
 export function hasTakenOver(directory: string): boolean {
   return [MEMBER_FILE, TAKEOVER_FILE].some((name) =>
     existsSync(join(directory, TAKEOVER_SUBDIRECTORY, name)),
   );
 }
 
-/**
- * Whether this is an etcd data directory that Quorate hasn't used. An etcd that was started by mistake in a
- * Quorate member's directory leaves its files there too.
- */
-function isUntouchedEtcd(directory: string): boolean {
+/** Returns whether this is an etcd data directory that no Quorate member has used. etcd's files alone don't prove that, because an etcd that was started by mistake in a Quorate member's directory also leaves its files there. */
+function isEtcdOnlyDirectory(directory: string): boolean {
   return isEtcdDirectory(directory) && !existsSync(join(directory, MEMBER_FILE));
 }
 

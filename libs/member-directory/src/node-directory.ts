@@ -14,9 +14,9 @@ import { isQuarantining, listQuarantined } from "./node/quarantine";
 import { RECORD_FILE } from "./record-schema";
 
 /**
- * Returns what a raft-node's directory holds.
+ * Reads what a raft-node's directory holds: the lifecycle record, the kind of data, and any unfinished operation or corruption.
  *
- * @throws {StorageFormatError} A newer build wrote its record.
+ * @throws {StorageFormatError} A newer build wrote the lifecycle record.
  */
 export function readNodeDirectory(path: string): DiskState {
   const record = readRecord(path);
@@ -37,27 +37,27 @@ function findUnfinishedOperation(path: string, { recovery }: MemberRecord): Disk
 }
 
 function classifyContents(path: string, { membership, directoryId }: MemberRecord): DiskState["contents"] {
-  const has = (...names: string[]): boolean => existsSync(join(path, ...names));
+  const pathExists = (...names: string[]): boolean => existsSync(join(path, ...names));
   if (isHalfRestored(path)) return "half-restored";
-  if (membership.state === "active") return has(LOG_DIRECTORY) ? "member" : "log-lost";
+  if (membership.state === "active") return pathExists(LOG_DIRECTORY) ? "member" : "log-lost";
   if (directoryId === undefined) {
-    if (has(ANCHOR_FILE) || has("state")) return "log-lost";
-    return has() && listDataDirectory(path).some((name) => name !== RECORD_FILE) ? "other-files" : "empty";
+    if (pathExists(ANCHOR_FILE) || pathExists("state")) return "log-lost";
+    return pathExists() && listDataDirectory(path).some((name) => name !== RECORD_FILE) ? "other-files" : "empty";
   }
-  // A member creates its log before its state. A takeover creates the log last, when the state is complete.
-  if (has("state") && !has(LOG_DIRECTORY, "CURRENT")) return "half-taken-over";
-  if (!has(LOG_DIRECTORY)) return "empty";
-  // A log with a term may have voted, whatever the record says.
+  // A state without a log means an interrupted takeover from etcd. A normal member creates its log before its state, whereas a takeover creates the log last.
+  if (pathExists("state") && !pathExists(LOG_DIRECTORY, "CURRENT")) return "half-taken-over";
+  if (!pathExists(LOG_DIRECTORY)) return "empty";
+  // A member whose log has a term above 0 may have voted, even if its lifecycle record doesn't say that it was active.
   return (readAnchor(path)?.term ?? 0) > 0 ? "member" : "unused-log";
 }
 
 function readCorruption(path: string): Corruption | undefined {
-  const marker = readFence(path);
+  const fenceMarker = readFence(path);
   return (
-    marker && {
-      ...marker,
-      memberId: ID.safeParse(marker.memberId).data,
-      explanation: explainFence(path, marker),
+    fenceMarker && {
+      ...fenceMarker,
+      memberId: ID.safeParse(fenceMarker.memberId).data,
+      explanation: explainFence(path, fenceMarker),
     }
   );
 }

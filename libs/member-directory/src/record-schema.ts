@@ -2,39 +2,42 @@ import type { MemberRecord } from "@quorate/lifecycle";
 import { ID, TEXTS_BY_ID } from "@quorate/storage";
 import * as z from "zod";
 
-const COUNT = z.number().optional();
-const URLS = z.array(z.string());
-const CLUSTER_IDENTITY = z.object({ clusterId: ID, mark: COUNT });
+const OPTIONAL_NUMBER = z.number().optional();
+const URL_LIST = z.array(z.string());
+const CLUSTER_IDENTITY_SCHEMA = z.object({ clusterId: ID, mark: OPTIONAL_NUMBER });
+/** The schema of a `Fork`: the last log entry that a recovered cluster has from the cluster that it replaces. */
 export const FORK = z.object({ term: z.number(), index: z.number(), revision: z.number() });
-const FLAG = z.boolean().optional();
-const ANCESTOR = CLUSTER_IDENTITY.extend({
+const OPTIONAL_BOOLEAN = z.boolean().optional();
+const REPLACED_CLUSTER_SCHEMA = CLUSTER_IDENTITY_SCHEMA.extend({
   fork: FORK.optional(),
-  replacedAt: COUNT,
-  isFailover: FLAG,
-  isInPlace: FLAG,
-  nextRevision: COUNT,
+  replacedAt: OPTIONAL_NUMBER,
+  isFailover: OPTIONAL_BOOLEAN,
+  isInPlace: OPTIONAL_BOOLEAN,
+  nextRevision: OPTIONAL_NUMBER,
 });
 export const RECOVERY_ID = z.object({ clusterId: ID, orderedAt: z.number() });
-export const LINEAGE = CLUSTER_IDENTITY.extend({
-  ancestors: z.array(ANCESTOR),
+/** The schema of a `Lineage`: a cluster's identity, with the clusters that it has replaced. */
+export const LINEAGE = CLUSTER_IDENTITY_SCHEMA.extend({
+  ancestors: z.array(REPLACED_CLUSTER_SCHEMA),
   outlived: z.array(RECOVERY_ID).optional(),
-  restoredIndex: COUNT,
-  origin: CLUSTER_IDENTITY.extend({
+  restoredIndex: OPTIONAL_NUMBER,
+  origin: CLUSTER_IDENTITY_SCHEMA.extend({
     index: z.int(),
     revision: z.int(),
-    rollbacks: COUNT,
-    hasJumped: FLAG,
+    rollbacks: OPTIONAL_NUMBER,
+    hasJumped: OPTIONAL_BOOLEAN,
   }).optional(),
 });
+/** The schema of a `RecoveryIntent`: the recovery that the operator has confirmed in `quorate recover`. */
 export const SUCCESSION = z.object({
   lineage: LINEAGE,
   isSource: z.boolean(),
-  mayBeUnlisted: FLAG,
+  mayBeUnlisted: OPTIONAL_BOOLEAN,
   sites: z.array(z.string()).optional(),
-  peerUrls: URLS.optional(),
-  formerPeers: URLS.optional(),
+  peerUrls: URL_LIST.optional(),
+  formerPeers: URL_LIST.optional(),
 });
-/** The agreement on a new cluster's id, as initial members store it and send it to each other. */
+/** The schema of the initial members' agreement on a new cluster's id. The members store the agreement and send it to each other. */
 export const AGREEMENT = z.object({
   clusterId: ID,
   hasInitialBackup: z.boolean().optional(),
@@ -47,47 +50,49 @@ export const IDENTITY = z.object({
   cluster: z.string(),
   origin: z.enum(["founder", "joined"]),
   hasRun: z.boolean(),
-  peers: URLS,
+  peers: URL_LIST,
   forced: z.object({ clusterId: ID, token: z.string().optional() }).optional(),
 });
+/** The schema of the state of a member whose data may no longer be used. `state` gives the reason. */
 export const RETIRED = z.object({
   state: z.enum(["rolled-back", "diverged", "removed", "replaced"]),
   clusterId: ID,
-  fromIndex: COUNT,
-  extraWrites: z.object({ fromRevision: COUNT, toRevision: COUNT }).optional(),
+  fromIndex: OPTIONAL_NUMBER,
+  extraWrites: z.object({ fromRevision: OPTIONAL_NUMBER, toRevision: OPTIONAL_NUMBER }).optional(),
 });
-export const OTHER_SIDE = RECOVERY_ID.extend({ nextRevision: COUNT });
+/** The schema that identifies the competing cluster in a split brain. */
+export const OTHER_SIDE = RECOVERY_ID.extend({ nextRevision: OPTIONAL_NUMBER });
 export const ADDRESSES = z.object({
-  own: URLS.optional(),
-  rejoin: URLS.optional(),
-  formerPeers: URLS.optional(),
-  predecessorPeers: URLS.optional(),
+  own: URL_LIST.optional(),
+  rejoin: URL_LIST.optional(),
+  formerPeers: URL_LIST.optional(),
+  predecessorPeers: URL_LIST.optional(),
   vacated: z.array(z.object({ memberId: ID, url: z.string() })).optional(),
   forcedFrom: z
-    .object({ clusterId: ID, voters: z.array(z.object({ name: z.string(), peerUrls: URLS })) })
+    .object({ clusterId: ID, voters: z.array(z.object({ name: z.string(), peerUrls: URL_LIST })) })
     .optional(),
 });
-const NONE = z.object({ state: z.literal("none") });
+const NONE_STATE_SCHEMA = z.object({ state: z.literal("none") });
 
-/** A `MemberRecord` as it is stored. Its field names are therefore a format: a rename needs a migration. */
+/** The schema of a stored `MemberRecord`. The field names are part of the file format, so renaming a field needs a migration. */
 export const RECORD = z.object({
   membership: z.discriminatedUnion("state", [
     z.object({ state: z.literal("blank") }),
     z.object({ state: z.enum(["joining", "admitted"]), memberId: ID }),
     z.object({ state: z.literal("active"), admittedId: ID.optional() }),
   ]),
-  retirement: z.discriminatedUnion("state", [NONE, RETIRED]),
+  retirement: z.discriminatedUnion("state", [NONE_STATE_SCHEMA, RETIRED]),
   recovery: z.discriminatedUnion("state", [
     z.object({ state: z.enum(["none", "following"]) }),
     z.object({ state: z.literal("applying"), order: SUCCESSION, next: z.enum(["none", "following"]) }),
   ]),
   cancellation: z.discriminatedUnion("state", [
     z.object({ state: z.enum(["none", "ruled-out"]) }),
-    z.object({ state: z.literal("checking"), predecessorUrls: URLS }),
+    z.object({ state: z.literal("checking"), predecessorUrls: URL_LIST }),
     z.object({ state: z.literal("cancelled"), recovery: RECOVERY_ID }),
   ]),
   splitBrain: z.discriminatedUnion("state", [
-    NONE,
+    NONE_STATE_SCHEMA,
     z.object({ state: z.enum(["serving", "fenced"]), clusterId: ID, otherSide: OTHER_SIDE }),
   ]),
   directoryId: z.string().optional(),
@@ -97,9 +102,9 @@ export const RECORD = z.object({
   addresses: ADDRESSES,
   notedSuccessor: LINEAGE.optional(),
   proposedFailovers: z.array(ID).optional(),
-  etcdRestore: z.object({ revivedClusterId: ID.optional(), isMarked: FLAG, writtenAt: COUNT }),
+  etcdRestore: z.object({ revivedClusterId: ID.optional(), isMarked: OPTIONAL_BOOLEAN, writtenAt: OPTIONAL_NUMBER }),
 } satisfies Record<keyof MemberRecord, z.ZodType>);
 
-/** Holds a member's record. It lies in the raft-node's directory, and moves with its data. */
+/** The file that holds a member's lifecycle record. The file is in the raft-node's directory, and is moved together with the raft-node's data. */
 export const RECORD_FILE = "lifecycle.json";
 export const RECORD_FORMAT = 2;

@@ -14,11 +14,7 @@ export interface NativeAllocator {
   trimInBackground(): void;
 }
 
-/**
- * Tunes glibc's allocator to return freed memory. By default it keeps up to 64 MiB for each thread, and every
- * gap between the blocks in use. The `mallopt` calls do what the `MALLOC_*` variables would, however the
- * process was started. With another allocator nothing happens.
- */
+/** Tunes glibc's allocator to return freed memory to the operating system. By default, glibc keeps up to 64 MiB per thread, plus every gap between blocks that are in use. The `mallopt` calls have the same effect as the `MALLOC_*` environment variables, but don't depend on how the process was started. With another allocator, this function does nothing. */
 export function tuneAllocator({
   mmapThresholdBytes,
   arenas,
@@ -26,20 +22,19 @@ export function tuneAllocator({
   try {
     // eslint-disable-next-line @typescript-eslint/no-require-imports -- the threads must not start before, and `import()` is asynchronous
     const libc = (require("koffi") as typeof koffi).load(null);
-    const trim = libc.func("int malloc_trim(size_t)");
+    const mallocTrim = libc.func("int malloc_trim(size_t)");
     const mallopt = libc.func("int mallopt(int, int)");
     mallopt(M_MMAP_THRESHOLD, mmapThresholdBytes);
     mallopt(M_TRIM_THRESHOLD, 2 * mmapThresholdBytes);
     if (arenas !== undefined) mallopt(M_ARENA_MAX, arenas);
-    // Only one trim is queued at a time: a hanging disk can block the thread pool, and koffi throws once 256
-    // calls wait.
+    // Only one `malloc_trim` call is queued at a time. A hanging disk can block libuv's thread pool, and koffi (the FFI library) throws once 256 calls are waiting.
     let isTrimming = false;
     const trimInBackground = (): void => {
       if (isTrimming) return;
       isTrimming = true;
-      trim.async(0, () => (isTrimming = false));
+      mallocTrim.async(0, () => (isTrimming = false));
     };
-    return { trim: () => void trim(0), trimInBackground };
+    return { trim: () => void mallocTrim(0), trimInBackground };
   } catch {
     return { trim: () => undefined, trimInBackground: () => undefined };
   }

@@ -2,19 +2,13 @@ import { formatMebibytes } from "@quorate/options";
 import type { Logger } from "@quorate/telemetry";
 
 /** The names of a client and of its connection, to which memory is charged. */
-type Owner = readonly [string, string];
+type MemoryOwner = readonly [string, string];
 
-/**
- * The last `fraction` of the memory is reserved for connections that use at most `ownFractionMax` of it, so
- * that a flood can't lock them out.
- */
-const RESERVE = { fraction: 1 / 8, ownFractionMax: 1 / 64 };
+/** The last `fraction` of the memory limit is reserved for connections that each use at most `ownFractionMax` of the limit. So a client that opens very many watchers can't lock out small clients. */
+const SMALL_CLIENT_RESERVE = { fraction: 1 / 8, ownFractionMax: 1 / 64 };
 
 export interface ClientMemoryOptions {
-  /**
-   * The soft limit, which follows from `--memory-limit`. More is allowed with a warning, because the process
-   * survives it.
-   */
+  /** The soft limit, which is derived from `--memory-limit`. Exceeding the soft limit only causes a warning, because the process survives that. */
   readonly advisedBytes: number;
   /** The hard limit, which follows from the memory of the container or machine. */
   readonly bytesMax: number;
@@ -23,10 +17,10 @@ export interface ClientMemoryOptions {
 /** Counts the memory of the watchers and streams that clients keep open in one process. */
 export class ClientMemory {
   readonly #bytesByOwner = new Map<string, number>();
-  #bytes = 0;
-  #pendingBytes = 0;
+  #totalBytes = 0;
+  #pendingWatcherBytes = 0;
   #hasWarned = false;
-  #lastOwner: { readonly owner: Owner; readonly name: string } | undefined;
+  #cachedOwnerKey: { readonly owner: MemoryOwner; readonly name: string } | undefined;
 
   constructor(
     private readonly options: ClientMemoryOptions = { advisedBytes: Infinity, bytesMax: Infinity },
@@ -34,59 +28,55 @@ export class ClientMemory {
   ) {}
 
   get bytes(): number {
-    return this.#bytes;
+    return this.#totalBytes;
   }
 
-  /** Returns the error message for the client if it may not use `bytes` more, and otherwise `undefined`. */
-  findRefusal(owner: Owner, bytes: number): string | undefined {
+  /** Returns an error message for the client if `bytes` more bytes would exceed the limit. Otherwise returns `undefined`. */
+  findRefusal(owner: MemoryOwner, bytes: number): string | undefined {
     const { bytesMax } = this.options;
-    const ownBytes = (this.#bytesByOwner.get(this.#keyOf(owner)) ?? 0) + bytes;
+    const ownerBytes = (this.#bytesByOwner.get(this.#keyOf(owner)) ?? 0) + bytes;
     const reservedBytes =
-      ownBytes > RESERVE.ownFractionMax * bytesMax ? RESERVE.fraction * bytesMax + this.#pendingBytes : 0;
-    if (this.#bytes + bytes <= bytesMax - reservedBytes) return undefined;
+      ownerBytes > SMALL_CLIENT_RESERVE.ownFractionMax * bytesMax ? SMALL_CLIENT_RESERVE.fraction * bytesMax + this.#pendingWatcherBytes : 0;
+    if (this.#totalBytes + bytes <= bytesMax - reservedBytes) return undefined;
     return `quorate: too many watchers and streams: they may take ${formatMebibytes(bytesMax)} of this server's memory. Close some, or give the server more memory`;
   }
 
   /**
-   * Charges memory to an owner.
+   * Charges memory to a client's connection.
    *
-   * @param bytes Negative if the memory was freed.
+   * @param bytes The number of bytes, which is negative if memory was freed.
    */
-  charge(owner: Owner, bytes: number): void {
-    const name = this.#keyOf(owner);
-    const ownBytes = (this.#bytesByOwner.get(name) ?? 0) + bytes;
-    if (ownBytes === 0) this.#bytesByOwner.delete(name);
-    else this.#bytesByOwner.set(name, ownBytes);
-    this.#bytes += bytes;
+  charge(owner: MemoryOwner, bytes: number): void {
+    const ownerKey = this.#keyOf(owner);
+    const ownerBytes = (this.#bytesByOwner.get(ownerKey) ?? 0) + bytes;
+    if (ownerBytes === 0) this.#bytesByOwner.delete(ownerKey);
+    else this.#bytesByOwner.set(ownerKey, ownerBytes);
+    this.#totalBytes += bytes;
     this.#warnIfNearlyFull();
   }
 
   /**
-   * Reserves memory for watchers that the gateway has admitted and the fan-out has not yet counted. Without
-   * it, a burst would take the reserve.
+   * Reserves memory for watchers that the gateway has accepted, but that the fan-out process has not yet counted. Without this reservation, a burst of new watchers could use up the memory that is set aside for small clients.
    *
-   * @param bytes Negative when the watchers were created, or will not be.
+   * @param bytes The number of bytes. Negative to release the reservation, once the watchers are created or abandoned.
    */
   reservePending(bytes: number): void {
-    this.#pendingBytes += bytes;
+    this.#pendingWatcherBytes += bytes;
   }
 
-  /**
-   * Returns the map key of an owner. The last one is cached, because the watchers of one owner come in
-   * bursts.
-   */
-  #keyOf(owner: Owner): string {
-    if (this.#lastOwner?.owner !== owner) this.#lastOwner = { owner, name: owner.join(" ") };
-    return this.#lastOwner.name;
+  /** Returns the map key for a client's connection. The most recent key is cached, because one connection usually creates many watchers in a row. */
+  #keyOf(owner: MemoryOwner): string {
+    if (this.#cachedOwnerKey?.owner !== owner) this.#cachedOwnerKey = { owner, name: owner.join(" ") };
+    return this.#cachedOwnerKey.name;
   }
 
   #warnIfNearlyFull(): void {
     const { advisedBytes } = this.options;
-    if (this.#bytes < advisedBytes / 2) this.#hasWarned = false;
-    if (this.#hasWarned || this.#bytes <= advisedBytes * (1 - 2 * RESERVE.fraction)) return;
+    if (this.#totalBytes < advisedBytes / 2) this.#hasWarned = false;
+    if (this.#hasWarned || this.#totalBytes <= advisedBytes * (1 - 2 * SMALL_CLIENT_RESERVE.fraction)) return;
     this.#hasWarned = true;
     this.logger?.warn(
-      `watchers and streams take ${formatMebibytes(this.#bytes)} of the ${formatMebibytes(advisedBytes)} that the memory limit has for them`,
+      `watchers and streams take ${formatMebibytes(this.#totalBytes)} of the ${formatMebibytes(advisedBytes)} that the memory limit has for them`,
       { remedy: "raise the limit, or spread the clients over more servers" },
     );
   }

@@ -3,21 +3,19 @@ import type { IncompleteRequests } from "./incomplete-requests";
 import type { MemoryPressure } from "./memory-pressure";
 
 /**
- * Counts the requests that arrive in fragments over NATS against the limit for incomplete requests, but only
- * under memory pressure.
+ * Counts the requests that arrive in fragments over NATS against the memory limit for incomplete requests, but only under memory pressure.
  *
- * With enough memory they don't count. The client library sends the first part of each of its requests before
- * any second part, so a harmless burst of requests would exceed the limit for a moment, and be refused.
+ * Without memory pressure, such requests are not counted. The client library sends the first fragment of all its requests before any second fragment. So a harmless burst of requests would briefly exceed the limit, and be refused.
  */
 export function fragmentedRequestLimit(
-  incomplete: IncompleteRequests,
-  memory: MemoryPressure,
+  incompleteRequests: IncompleteRequests,
+  memoryPressure: MemoryPressure,
 ): RequestMemoryBudget {
   return {
     hold(request, bytes, addedBytes) {
-      if (memory.isUnderPressure) incomplete.track(request, bytes);
-      else memory.recordAllocation(addedBytes);
+      if (memoryPressure.isUnderPressure) incompleteRequests.track(request, bytes);
+      else memoryPressure.recordAllocation(addedBytes);
     },
-    release: (request) => incomplete.release(request),
+    release: (request) => incompleteRequests.release(request),
   };
 }

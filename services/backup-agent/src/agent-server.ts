@@ -23,7 +23,7 @@ export interface AgentServerDependencies {
 
 interface ReplyTarget {
   readonly reply: string;
-  /** The reply must not be split into parts. */
+  /** True if the reply must be sent as one NATS message, and not split into parts. */
   readonly whole: boolean;
 }
 
@@ -34,14 +34,11 @@ const REQUEST_BYTES_MAX = 1024;
 const requestSchema = z.strictObject({
   full: z.boolean().default(false),
   beginAnew: z.boolean().default(false),
-  /** 0: no limit. */
+  /** The rate limit for reading the member's state. 0 means no limit. */
   bytesPerSecond: z.union([z.literal(0), z.number().min(1024)]).optional(),
 });
 
-/**
- * Serves `quorate.<cluster>.backup.now` and `.status` in JSON. Only the active agent does so, because a
- * standby agent has no list of the backups.
- */
+/** Serves the NATS subjects `quorate.<cluster>.backup.now` and `.status`, with JSON payloads. Only the active agent serves them, because a standby agent has no list of the backups. */
 export class AgentServer {
   #service: Promise<ServiceHandle> | undefined;
 
@@ -51,7 +48,7 @@ export class AgentServer {
     return this.#service !== undefined;
   }
 
-  /** Idempotent. */
+  /** Starts serving requests. Does nothing if the server is already open. */
   async open(): Promise<void> {
     const { transport, subjects } = this.dependencies;
     this.#service ??= transport.serve({
@@ -76,26 +73,25 @@ export class AgentServer {
     }
   }
 
-  /** Idempotent. */
+  /** Stops serving requests. Does nothing if the server is already closed. */
   async close(): Promise<void> {
     const service = this.#service;
     this.#service = undefined;
     await (await service)?.stop();
   }
 
-  #receive(message: InboundMessage, failed: (why: string) => void): void {
+  #receive(message: InboundMessage, reportError: (why: string) => void): void {
     const { subject, payload, reply } = message;
     if (reply === undefined) return;
-    // Plain NATS clients don't put parts together.
-    const to: ReplyTarget = { reply, whole: !takesParts(message) };
-    // Service discovery shows the text to everybody, so only the caller gets the part that is from its
-    // request.
+    // Plain NATS clients can't reassemble a reply that is split into several messages.
+    const replyTarget: ReplyTarget = { reply, whole: !takesParts(message) };
+    // NATS service discovery shows the last error text to every client. So details that come from the request are sent only to the caller.
     const refuse = (code: number, text: string, privateDetail = ""): void => {
-      failed(text);
-      this.#refuse(to, code, text + privateDetail);
+      reportError(text);
+      this.#refuse(replyTarget, code, text + privateDetail);
     };
     const method = subject.slice(subject.lastIndexOf(".") + 1);
-    if (method === "status") return this.#respond(to, this.dependencies.status());
+    if (method === "status") return this.#respond(replyTarget, this.dependencies.status());
     if (method !== "now") return refuse(UNIMPLEMENTED, "unknown method", ` backup.${method}`);
     const request = parseRequest(payload);
     if (request === undefined)
@@ -108,7 +104,7 @@ export class AgentServer {
       acceptsLoss: request.beginAnew,
       bytesPerSecond: request.bytesPerSecond === 0 ? Infinity : request.bytesPerSecond,
       trace: parseTraceContext(headerOf(message.headers, "traceparent")),
-      notify: (notice) => this.#respond(to, notice),
+      notify: (notice) => this.#respond(replyTarget, notice),
     });
   }
 
@@ -126,7 +122,7 @@ export class AgentServer {
   }
 }
 
-/** An empty request is one for an incremental backup. */
+/** Parses a request for a backup. An empty payload requests an incremental backup. Returns `undefined` if the request is invalid. */
 function parseRequest(payload: Uint8Array): z.infer<typeof requestSchema> | undefined {
   if (payload.length > REQUEST_BYTES_MAX) return undefined;
   if (payload.length === 0) return requestSchema.parse({});

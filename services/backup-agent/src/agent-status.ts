@@ -21,7 +21,7 @@ export interface UnconfirmedReason {
   readonly text: string;
 }
 
-interface Agent {
+interface AgentIdentity {
   readonly id: string;
   readonly name: string;
   readonly startedAt: number;
@@ -32,24 +32,21 @@ export interface AgentStatus extends Pick<
   BackupFacts,
   "unconfirmed" | "loss" | "lastVerification" | "histories" | "unusable"
 > {
-  readonly active: Agent;
-  readonly standby: readonly Agent[];
+  readonly active: AgentIdentity;
+  readonly standby: readonly AgentIdentity[];
   /** The store of the backups, without credentials. */
   readonly target: string;
-  /** The same store as a value for `--from`. */
+  /** The address of the backup store, in the form that the `--from` flag accepts. */
   readonly targetAddress: string;
-  /** The files with which this agent opens the store, on its machine. */
+  /** The paths, on this agent's machine, of the encryption key file and the S3 files with which the agent opens the backup store. */
   readonly encryptionKeyFile?: string | undefined;
   readonly s3Files?: S3Files | undefined;
-  /** Its `--bytes-per-second`, if that was given. */
+  /** The agent's `--bytes-per-second`, if that flag was given. */
   readonly bytesPerSecondMax?: number | undefined;
   readonly running: string | undefined;
   readonly late: boolean;
   readonly continuous: boolean;
-  /**
-   * The age of the oldest write that no restorable backup has, in milliseconds; 0: there is none. Missing
-   * until a member has answered.
-   */
+  /** The age of the oldest write that is not in a restorable backup, in milliseconds, or 0 if every write is backed up. Missing until a member has responded. */
   readonly lagMs?: number | undefined;
   readonly lastSuccessAt: number | undefined;
   readonly lastFailure: { readonly at: number; readonly reason: string } | undefined;
@@ -57,11 +54,9 @@ export interface AgentStatus extends Pick<
   readonly next: Readonly<Record<BackupKind | "verify", number | undefined>>;
 }
 
-/**
- * The messages that answer `quorate.<cluster>.backup.now`: any number of `progress`, then one of the others.
- */
+/** The replies to `quorate.<cluster>.backup.now`: any number of `progress` messages, and then one final message of another kind. */
 export type BackupNotice =
-  /** `share` is the part of this phase that is done, from 0 to 1, if that is known. */
+  /** A progress report. `share` is the completed fraction of the current phase, from 0 to 1, if known. */
   | {
       readonly kind: "progress";
       readonly phase: "wait" | "write" | "verify";

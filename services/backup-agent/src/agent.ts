@@ -38,24 +38,24 @@ import { ClockJumpDetector, type WallClock } from "./wall-clock";
 export interface AgentOptions {
   readonly cluster: string;
   readonly name: string;
-  /** The host name of its machine. */
+  /** The host name of the agent's machine. */
   readonly host: string;
   readonly key: BackupKey | undefined;
-  /** The address by which other programs find the store. */
+  /** The address of the backup store, in the form that other programs can use to open the store. */
   readonly targetAddress: string;
-  /** A new target in S3 needs no key. */
+  /** True if `--unencrypted` was given, so backups to a new S3 target need no encryption key. */
   readonly isUnencrypted?: boolean;
-  /** The files that open the store. The members remember them for `quorate recover`. */
+  /** The key and credential files that are needed to open the backup store. The members remember these paths for `quorate recover`. */
   readonly files?: Pick<AgentStatus, "encryptionKeyFile" | "s3Files">;
-  /** This process has backed up another cluster before, from which this one was not made. */
+  /** True if this process has backed up a different cluster before, and the current cluster wasn't restored or recovered from that cluster. */
   readonly isUnrelated?: boolean;
   readonly isContinuous?: boolean;
   readonly schedules: Pick<DueRunsOptions, "full" | "incremental" | "verify">;
   readonly retention: RetentionPolicy;
   readonly lateAfterMs: number;
-  /** See {@link MemberSource}. */
+  /** The rate limit for reading a member's state. See {@link MemberSource}. */
   readonly bytesPerSecondMax: number | undefined;
-  /** Holds the temporary state of a verification. */
+  /** The directory into which a verification temporarily restores backups. */
   readonly scratchDirectory: string;
 }
 
@@ -73,21 +73,18 @@ export interface AgentDependencies extends Pick<VerificationDependencies, "resto
   readonly randomTransferId: () => number;
 }
 
-const ANNOUNCE_MS = 1000;
+const ELECTION_ANNOUNCE_INTERVAL_MS = 1000;
 const TICK_MS = 250;
-/** Time between two revision timestamps. A restore to a time is this precise. */
+/** How often the agent polls the cluster's revision and records it with a timestamp. This is the precision of a point-in-time restore. */
 const POLL_INTERVAL_MS = 1000;
-/** A run without progress for this long counts as stuck. The hash of a large state alone takes minutes. */
+/** A backup run without progress for this long counts as stuck. The limit is generous, because hashing a large store alone takes minutes. */
 const RUN_STUCK_MS = 60 * 60 * 1000;
-const RETRY_MS = 60_000;
+const FAILED_RUN_RETRY_MS = 60_000;
 const STORE_RETRY_MS = 10_000;
-/**
- * A segment without progress for this long is stuck in the store. An unresponsive member would have failed it
- * earlier.
- */
+/** If writing a segment of a continuous backup makes no progress for this long, the backup store is considered stuck. An unresponsive member can't be the cause, because that would have failed the write earlier. */
 const SEGMENT_STUCK_MS = 20_000;
 
-/** Backs up a cluster while it is the active agent. */
+/** A backup agent. Several agents elect one active agent, which backs up the cluster while the others stand by. */
 export class BackupAgent {
   readonly #election: AgentElection;
   readonly #scheduler: BackupScheduler;
@@ -95,16 +92,16 @@ export class BackupAgent {
   readonly #merger: SegmentMerger;
   readonly #health: BackupHealth;
   readonly #catalog: BackupCatalog;
-  readonly #monitor: TargetMonitor;
-  readonly #guard: TargetGuard;
+  readonly #targetMonitor: TargetMonitor;
+  readonly #targetGuard: TargetGuard;
   readonly #evidence: BackupEvidence;
   readonly #metrics: AgentMetrics;
-  readonly #due: DueRuns;
+  readonly #dueRuns: DueRuns;
   readonly #server: AgentServer;
   readonly #source: MemberSource;
   readonly #timestamps = new RevisionTimestamps();
   readonly #clockJumps: ClockJumpDetector;
-  readonly #self: AgentStatus["active"];
+  readonly #ownIdentity: AgentStatus["active"];
   readonly #startedAt: number;
   readonly #timers: Timer[] = [];
   /** Time at which the connection to the broker was lost. */
@@ -124,65 +121,65 @@ export class BackupAgent {
       tracer,
       registry,
       store,
-      randomHex: drawHex,
+      randomHex,
     } = dependencies;
     const { cluster, key, schedules, retention, lateAfterMs, bytesPerSecondMax, scratchDirectory } = options;
     this.#startedAt = wall.wallNow();
     this.#clockJumps = new ClockJumpDetector(dependencies);
-    const self = { id: drawHex(8), name: options.name, startedAt: this.#startedAt };
-    this.#self = self;
-    this.#election = new AgentElection({ self, intervalMs: ANNOUNCE_MS }, dependencies);
+    const self = { id: randomHex(8), name: options.name, startedAt: this.#startedAt };
+    this.#ownIdentity = self;
+    this.#election = new AgentElection({ self, intervalMs: ELECTION_ANNOUNCE_INTERVAL_MS }, dependencies);
     this.#source = new MemberSource(bytesPerSecondMax, dependencies);
     const repository = new BackupRepository({ cluster, key }, { store });
     const catalog = new BackupCatalog({ repository });
     this.#catalog = catalog;
-    this.#due = new DueRuns({ ...schedules, retryMs: RETRY_MS });
-    this.#metrics = new AgentMetrics(registry, () => this.#gauges());
+    this.#dueRuns = new DueRuns({ ...schedules, retryMs: FAILED_RUN_RETRY_MS });
+    this.#metrics = new AgentMetrics(registry, () => this.#readGauges());
     const events = new BackupEvents(self.id, store.location, () => wall.wallNow());
-    const abort = new AbortController();
+    const abortController = new AbortController();
     const publish: BackupHealthDependencies["publish"] = (event, details) =>
       transport.publish(
         subjects.backupEvent(event),
         utf8(JSON.stringify({ event, cluster, agent: options.name, time: wall.wallNow(), ...details })),
       );
-    const basics = { repository, catalog, clock, wall, logger, tracer, publish, signal: abort.signal };
-    const failed = (text: string): void => void this.#source.addToTimeline(events.failedEvent(text));
-    this.#health = new BackupHealth(lateAfterMs, { ...basics, failed });
+    const baseDependencies = { repository, catalog, clock, wall, logger, tracer, publish, signal: abortController.signal };
+    const addFailureToTimeline = (text: string): void => void this.#source.addToTimeline(events.failedEvent(text));
+    this.#health = new BackupHealth(lateAfterMs, { ...baseDependencies, failed: addFailureToTimeline });
     const guard = new TargetGuard(
       { target: options.targetAddress, agent: options.name, host: options.host },
       { store, repository, catalog, source: this.#source },
     );
-    this.#guard = guard;
-    const shared = {
-      ...basics,
+    this.#targetGuard = guard;
+    const sharedDependencies = {
+      ...baseDependencies,
       guard,
       source: this.#source,
       health: this.#health,
       timestamps: this.#timestamps,
       metrics: () => this.#metrics,
-      randomIdSuffix: () => drawHex(4),
+      randomIdSuffix: () => randomHex(4),
     };
-    const tracker = new HistoryTracker(shared);
-    const merger = new SegmentMerger(shared);
+    const tracker = new HistoryTracker(sharedDependencies);
+    const merger = new SegmentMerger(sharedDependencies);
     this.#merger = merger;
-    const watch = new TargetMonitor({ ...shared, tracker, merger });
-    this.#monitor = watch;
+    const monitor = new TargetMonitor({ ...sharedDependencies, tracker, merger });
+    this.#targetMonitor = monitor;
     const evidence = new BackupEvidence({
-      ...shared,
-      listingFault: () => watch.fault,
+      ...sharedDependencies,
+      listingFault: () => monitor.fault,
       targetFault: () => this.targetFault,
     });
     this.#evidence = evidence;
     const writer = new BackupWriter(cluster, {
-      ...shared,
+      ...sharedDependencies,
       timestampsUpTo: (revision) => this.#timestamps.upTo(revision),
     });
     const continuous =
       options.isContinuous === true
         ? new ContinuousBackup({
-            ...shared,
+            ...sharedDependencies,
             writer,
-            randomStreamId: () => drawHex(8),
+            randomStreamId: () => randomHex(8),
             chainFault: () => evidence.chainFault,
           })
         : undefined;
@@ -190,22 +187,22 @@ export class BackupAgent {
     this.#scheduler = new BackupScheduler(
       { retryMs: STORE_RETRY_MS },
       {
-        ...shared,
-        abort,
+        ...sharedDependencies,
+        abort: abortController,
         continuous,
         merger,
-        monitor: watch,
+        monitor,
         evidence,
-        dueRuns: this.#due,
-        retention: new BackupRetention(retention, { ...shared, monitor: watch }),
+        dueRuns: this.#dueRuns,
+        retention: new BackupRetention(retention, { ...sharedDependencies, monitor }),
         run: new BackupRun(options, {
-          ...shared,
+          ...sharedDependencies,
           writer,
           tracker,
           prepareStreamChoice: continuous?.prepareStreamChoice.bind(continuous),
         }),
         verification: new Verification(scratchDirectory, {
-          ...shared,
+          ...sharedDependencies,
           restore: dependencies.restore,
           isFullBackupUrgent: () => continuous?.lacksBase === true,
         }),
@@ -221,20 +218,17 @@ export class BackupAgent {
     });
   }
 
-  /**
-   * Says that backups are late, and why; `undefined` if they are not. A standby agent reports nothing: the
-   * active one does.
-   */
+  /** A message that says why backups are late, or `undefined` if they are on time. Always `undefined` on a standby agent, because only the active agent reports lateness. */
   get fault(): string | undefined {
     return this.#election.role === "standby" ? undefined : this.#health.lateness;
   }
 
-  /** Says why the store can't be used; `undefined` if the last run could use it, and on a standby agent. */
+  /** Why the backup store can't be used. `undefined` if the last run could use the store, and on a standby agent. */
   get targetFault(): string | undefined {
-    return (this.#election.role === "standby" ? undefined : this.#guard.loss) ?? this.#health.targetProblem;
+    return (this.#election.role === "standby" ? undefined : this.#targetGuard.loss) ?? this.#health.targetProblem;
   }
 
-  /** Says why this process should be restarted; `undefined` if it works. */
+  /** Why this process is stalled and should be restarted, or `undefined` if the process works. */
   get stallReason(): string | undefined {
     const { clock } = this.dependencies;
     const { lateAfterMs } = this.options;
@@ -247,13 +241,13 @@ export class BackupAgent {
     return `no progress for ${Math.floor(msSinceProgress / 1000)} s (${running})`;
   }
 
-  /** The kind of the current run, or else of the work on a continuous backup. */
+  /** What the agent is doing now: the kind of the current scheduled run, or "piece" (writing a segment of a continuous backup), "merge" or "check" (listing the target). */
   get running(): string | undefined {
     return (
       this.#scheduler.running ??
       (this.#continuous?.work && "piece") ??
       (this.#merger.work && "merge") ??
-      (this.#monitor.work && "check")
+      (this.#targetMonitor.work && "check")
     );
   }
 
@@ -266,7 +260,7 @@ export class BackupAgent {
     };
   }
 
-  /** Encrypts with this key from the next run on. */
+  /** Sets the encryption key that is used from the next backup run on. */
   useKey(key: BackupKey): void {
     this.#scheduler.nextKey = key;
   }
@@ -299,7 +293,7 @@ export class BackupAgent {
       });
     switch (this.#election.role) {
       case "active":
-        this.#serve();
+        this.#ensureServerIsOpen();
         this.#checkStall();
         return this.#scheduler.tick();
       case "standby":
@@ -312,16 +306,16 @@ export class BackupAgent {
   #checkStall(): void {
     const { location, retryReason } = this.dependencies.store;
     const msSinceProgress = this.#continuous?.msSinceProgress ?? 0;
-    const why =
+    const stallCause =
       retryReason ??
       (msSinceProgress > SEGMENT_STUCK_MS
         ? `no progress for ${Math.floor(msSinceProgress / 1000)} s`
         : undefined);
-    if (this.#health.checkStall(why && `Cannot use ${location}: ${why}`))
+    if (this.#health.checkStall(stallCause && `Cannot use ${location}: ${stallCause}`))
       this.#metrics.runs.failed.value += 1;
   }
 
-  #serve(): void {
+  #ensureServerIsOpen(): void {
     if (this.#server.isOpen) return;
     const { logger } = this.dependencies;
     this.#server.open().catch((error: unknown) => logger.warn("cannot serve requests", { error }));
@@ -332,33 +326,28 @@ export class BackupAgent {
     this.#evidence.reset();
     if (!this.#server.isOpen) return;
     const { logger } = this.dependencies;
-    const others = this.#election.others.map(({ name }) => name);
-    logger.info("another agent makes the backups", { others });
+    const otherAgentNames = this.#election.others.map(({ name }) => name);
+    logger.info("another agent makes the backups", { others: otherAgentNames });
     this.#server.close().catch((error: unknown) => logger.warn("cannot stop serving requests", { error }));
   }
 
-  /**
-   * Polls the cluster, and records its newest revision with the time, so that it can be restored to a time. A
-   * continuous backup then stores the changes.
-   */
+  /** Polls the cluster, and records its newest revision with the current time, for point-in-time restores. If continuous backup is on, the new changes are then stored. */
   async #poll(): Promise<void> {
     if (this.#election.role !== "active" || this.#isPolling) return;
     this.#isPolling = true;
     try {
-      const last = this.#catalog.ownHistory?.ownBackups.at(-1);
+      const lastBackup = this.#catalog.ownHistory?.ownBackups.at(-1);
       const view = await this.#source.survey();
       const time = this.dependencies.wall.wallNow();
-      // Without a leader and an up-to-date view the revision may be stale, and a restore to this time would
-      // treat it as exact.
+      // A timestamp is recorded only if there is a leader and the status is up to date. Otherwise the revision may be stale, but a point-in-time restore would treat the revision as exact.
       const addTimestamp = (): void => {
         if (view.hasLeader && view.isCurrent) this.#timestamps.add(time, view);
       };
-      // A timestamp with the revision of the last segment also asserts that users, roles and quotas were
-      // unchanged. Only a comparison shows that, so `step` adds it.
+      // If the revision hasn't changed since the last segment of the continuous backup, a timestamp would also imply that users, roles and quotas are unchanged. Only a comparison can show that, so in this case `step` compares and then adds the timestamp.
       if (view.revision > (this.#continuous?.revision ?? 0)) addTimestamp();
-      this.#evidence.observe(view, last);
+      this.#evidence.observe(view, lastBackup);
       if (this.#scheduler.isOpen) this.#continuous?.step(view, addTimestamp);
-      guardTelemetry("metrics", () => this.#report(view.members));
+      guardTelemetry("metrics", () => this.#sendStatusReport(view.members));
     } catch (error) {
       if (!(error instanceof SourceError)) throw error; // no member answered, so the revision is unknown
       this.#continuous?.recordFailure(error);
@@ -368,10 +357,10 @@ export class BackupAgent {
   }
 
   /** Sends a status report on the backups to the members, where the web UI finds it. */
-  #report(members: readonly Pick<NodeMember, "id">[]): void {
+  #sendStatusReport(members: readonly Pick<NodeMember, "id">[]): void {
     const { transport, subjects } = this.dependencies;
     const status: StatusReports["backups"] = { ...this.#status(), process: describeProcess(transport) };
-    const report = { sender: this.#self.id, kind: "backups", json: JSON.stringify(status) };
+    const report = { sender: this.#ownIdentity.id, kind: "backups", json: JSON.stringify(status) };
     const request = encodeNodeQuery({ kind: "leave-note", note: report });
     for (const { id } of members) transport.publish(subjects.node(id, "status"), request);
   }
@@ -384,16 +373,16 @@ export class BackupAgent {
     return this.#election.role === "standby" ? undefined : this.#evidence.unconfirmedReason;
   }
 
-  #gauges(): AgentGauges {
-    const { last, count } = this.#scheduler;
+  #readGauges(): AgentGauges {
+    const { last: lastBackup, count: backupCount } = this.#scheduler;
     return {
       isActive: this.#election.role === "active",
       isLate: this.fault !== undefined,
       targetFault: this.targetFault,
       lastSuccessAt: this.#health.successAt,
-      lastRevision: last?.revision,
-      lastBytes: last?.data.bytes,
-      backups: count,
+      lastRevision: lastBackup?.revision,
+      lastBytes: lastBackup?.data.bytes,
+      backups: backupCount,
       isContinuous: this.#continuous !== undefined,
       lagMs: this.#lagMs,
       unconfirmedReason: this.#unconfirmedReason,
@@ -403,11 +392,11 @@ export class BackupAgent {
   #status(): AgentStatus {
     const { last, running } = this.#scheduler;
     const { lateness, successAt, failure, verification } = this.#health;
-    const { ownHistory: own, running: cluster, problems } = this.#catalog;
-    // Backups with a former key are intact, and are meant to stay.
+    const { ownHistory, running: runningCluster, problems } = this.#catalog;
+    // Backups that are encrypted with a former key don't count as unusable, because they are intact and are meant to be kept.
     const unusable = problems.filter(({ error }) => error.code !== "backup-key");
     return {
-      active: this.#self,
+      active: this.#ownIdentity,
       standby: this.#election.others,
       target: this.dependencies.store.location,
       targetAddress: this.options.targetAddress,
@@ -420,12 +409,12 @@ export class BackupAgent {
       lastSuccessAt: successAt,
       lastFailure: failure,
       unconfirmed: this.#unconfirmedReason?.text,
-      loss: this.#guard.loss,
+      loss: this.#targetGuard.loss,
       lastVerification: verification,
-      histories: cluster && own && { own: own.id, foreign: this.#monitor.foreign.map(({ id }) => id) },
+      histories: runningCluster && ownHistory && { own: ownHistory.id, foreign: this.#targetMonitor.foreign.map(({ id }) => id) },
       unusable: unusable.at(-1) && { count: unusable.length, newest: unusable.at(-1)!.id },
       last: last && summarizeBackup(last),
-      next: this.#due.next(),
+      next: this.#dueRuns.next(),
     };
   }
 }

@@ -8,13 +8,11 @@ export interface MadeBackup {
   readonly bytes: number;
 }
 
-/** Describes the backups of one process for the cluster's timeline. */
+/** Creates the events with which one process reports its backups in the cluster's timeline (event log). */
 export class BackupEvents {
-  #failures = { id: "", count: 0 };
+  #currentFailureAggregate = { id: "", count: 0 };
 
-  /**
-   * @param processId The key under which this process counts its failures. It must differ between processes.
-   */
+  /** @param processId The key under which this process counts its failures in an aggregated event. Each process needs a different key. */
   constructor(
     private readonly processId: string,
     private readonly location: string,
@@ -26,18 +24,18 @@ export class BackupEvents {
     return { id: `backup/${id}`, time: this.wallClock(), kind: "backup", text };
   }
 
-  /** A failed backup is soon tried again, so failures are summed up. */
+  /** Returns the timeline event for a failed backup. Failed backups are retried often, so all failures in one period are aggregated into one event with a count. */
   failedEvent(text: string): EventRecord {
     const time = this.wallClock();
     const id = aggregatedEventId("backup-failed", time);
-    this.#failures = { id, count: id === this.#failures.id ? this.#failures.count + 1 : 1 };
+    this.#currentFailureAggregate = { id, count: id === this.#currentFailureAggregate.id ? this.#currentFailureAggregate.count + 1 : 1 };
     return {
       id,
       time,
       until: time,
       kind: "backup-failed",
       text,
-      counts: { [this.processId]: this.#failures.count },
+      counts: { [this.processId]: this.#currentFailureAggregate.count },
     };
   }
 }

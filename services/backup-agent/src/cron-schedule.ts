@@ -1,21 +1,20 @@
 import { Cron } from "croner";
 
-/** The times of a repeated run. */
+/** The schedule of a recurring backup or verification run. */
 export interface RunSchedule {
-  /** Returns the first time after `time`, both in milliseconds since 1970; `undefined`: never. */
+  /** Returns the first scheduled time after `time`, or `undefined` if there is no further run. Times are milliseconds since 1970. */
   after(time: number): number | undefined;
 }
 
 /** The pattern for a run that never happens. */
 export const NEVER = "off";
 
-const EVERY = /^@every\s+(?<duration>(?:\d+(?:\.\d+)?[dhms])+)$/i;
+const EVERY_PATTERN = /^@every\s+(?<duration>(?:\d+(?:\.\d+)?[dhms])+)$/i;
 const UNIT_MS: Readonly<Record<string, number>> = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000 };
 const INTERVAL_MS_MIN = 1000;
 
 /**
- * Returns the schedule for a cron pattern of five fields, or of six that begin with the seconds. `0/5`,
- * `@daily` and its siblings, and `@every 1h30m` are possible, too.
+ * Returns the schedule for a cron pattern with five fields, or with six fields of which the first is the seconds. Steps such as `0/5`, shortcuts such as `@daily`, and intervals such as `@every 1h30m` are supported too.
  *
  * @throws {TypeError} The pattern or the time zone is invalid; see {@link cronFault}.
  */
@@ -27,7 +26,7 @@ export function cronSchedule(pattern: string, timeZone: string): RunSchedule {
 }
 
 /**
- * Says what is wrong with a pattern; `undefined` if it is valid.
+ * Returns what is wrong with a cron pattern, or `undefined` if the pattern is valid.
  *
  * @param now Milliseconds since 1970.
  */
@@ -42,9 +41,9 @@ export function cronFault(pattern: string, timeZone: string, now = Date.now()): 
   }
 }
 
-/** Runs at the multiples of an interval since 1970, so that a restart or another agent doesn't shift them. */
+/** Returns the schedule for an `@every` pattern. Runs are aligned to multiples of the interval since 1970, so that a restart or a change of the active agent doesn't shift the runs. */
 function intervalSchedule(pattern: string): RunSchedule {
-  const duration = EVERY.exec(pattern.trim())?.groups?.["duration"]?.toLowerCase() ?? "";
+  const duration = EVERY_PATTERN.exec(pattern.trim())?.groups?.["duration"]?.toLowerCase() ?? "";
   let intervalMs = 0;
   for (const [, amount, unit] of duration.matchAll(/([\d.]+)([dhms])/g))
     intervalMs += Number(amount) * UNIT_MS[unit!]!;

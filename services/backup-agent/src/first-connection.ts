@@ -2,32 +2,31 @@ import { type Clock, messageOf, pause } from "@quorate/base";
 import type { Transport } from "@quorate/transport";
 
 export interface FirstConnectionOptions {
-  /** Time after which no further attempt starts, in milliseconds. Default: no limit. */
+  /** How long to keep trying to connect to a broker, in milliseconds. Default: no limit. */
   readonly brokerWaitMs?: number | undefined;
   readonly brokerCredentials?: string | undefined;
 }
 
 export interface FirstConnectionDependencies {
   readonly clock: Clock;
-  /** Makes one attempt, with the current credentials. */
+  /** Makes one connection attempt, with the current credentials. */
   readonly connect: () => Promise<Transport>;
   /** Called whenever the reason for the wait changes. */
   readonly onWaiting: (reason: string) => void;
   readonly signal: AbortSignal;
 }
 
-const PAUSE_MS = 1000;
+const RETRY_DELAY_MS = 1000;
 
 /**
- * Waits for a broker that accepts the agent. A member that starts beside the agent may need minutes to start
- * its broker, and writes a new secret for it.
+ * Retries until a NATS broker accepts the agent's connection. A member that starts at the same time as the agent may need minutes to start its broker, and writes a new secret for that broker.
  *
- * @returns `undefined` if `signal` was aborted.
- * @throws The error of `connect`, if waiting can't help or the time is over.
+ * @returns The connection, or `undefined` if `signal` was aborted.
+ * @throws The error of `connect`, if retrying can't help or `brokerWaitMs` has passed.
  */
 export async function waitForBroker(
   { brokerWaitMs = Infinity, brokerCredentials }: FirstConnectionOptions,
-  { clock, connect, onWaiting: waiting, signal }: FirstConnectionDependencies,
+  { clock, connect, onWaiting, signal }: FirstConnectionDependencies,
 ): Promise<Transport | undefined> {
   const deadline = clock.now() + brokerWaitMs;
   let lastReason: string | undefined;
@@ -40,14 +39,13 @@ export async function waitForBroker(
       const mayBeTransient =
         code === "broker-unreachable" ||
         (code === "broker-refused" && brokerCredentials !== undefined) ||
-        // The file of the secret is empty for a moment while a member writes it, so an invalid one is read
-        // twice.
+        // The secret file is briefly empty while a member writes it. So an invalid secret is fatal only if the same error occurs twice in a row.
         (code === "broker-access" && (cause?.code === "ENOENT" || reason !== lastReason));
       if (!mayBeTransient || clock.now() >= deadline) throw error;
-      if (reason !== lastReason) waiting(reason);
+      if (reason !== lastReason) onWaiting(reason);
       lastReason = reason;
     }
-    await pause(PAUSE_MS, clock);
+    await pause(RETRY_DELAY_MS, clock);
   }
   return undefined;
 }

@@ -8,14 +8,12 @@ import { randomTransferId } from "./wiring";
 
 export interface ManualVerification {
   readonly hasPassed: boolean;
-  /** The backups that it may concern, oldest first. Empty if all are too corrupt to tell their cluster. */
+  /** The backups that the verification may have covered, oldest first. Empty if all backups are too corrupt to identify their cluster. */
   readonly backups: readonly Pick<Manifest, "id" | "clusterId" | "revision">[];
 }
 
 /**
- * Adds the outcome of `quorate backup verify` to the timeline, unless the backups are those of another
- * cluster with the same name. The event names no target, because a gateway of 0.4.0 shows events of unknown
- * kinds to all users.
+ * Adds the outcome of `quorate backup verify` to the cluster's timeline, unless the backups belong to another cluster with the same name. The event doesn't name the backup target, because a gateway of version 0.4.0 shows events of unknown kinds to all users.
  *
  * @throws {SourceError} No member answered.
  */
@@ -25,15 +23,15 @@ export async function recordVerification(
 ): Promise<void> {
   const source = new MemberSource(undefined, { transport, subjects, clock: systemClock, randomTransferId });
   const { statuses } = await source.survey();
-  const own = backups.findLast(({ clusterId }) => statuses.some((status) => status.clusterId === clusterId));
-  if (own === undefined && backups.length > 0) return;
+  const newestOwnBackup = backups.findLast(({ clusterId }) => statuses.some((status) => status.clusterId === clusterId));
+  if (newestOwnBackup === undefined && backups.length > 0) return;
   await source.addToTimeline({
     id: `verification/${randomBytes(8).toString("hex")}`,
     time: Date.now(),
     kind: hasPassed ? "backup-verified" : "backup-verification-failed",
     text:
-      hasPassed && own
-        ? `backup ${own.id} of revision ${own.revision} was verified by hand`
+      hasPassed && newestOwnBackup
+        ? `backup ${newestOwnBackup.id} of revision ${newestOwnBackup.revision} was verified by hand`
         : "a verification of the backups by hand failed",
   });
 }

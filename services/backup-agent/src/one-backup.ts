@@ -26,28 +26,28 @@ import { randomTransferId } from "./wiring";
 
 export interface OneBackupOptions {
   readonly cluster: string;
-  /** The address of the store. */
+  /** The address of the backup store. */
   readonly target: string;
   readonly kind: BackupKind;
-  /** A full backup is made, even if the target has lost the earlier ones. */
+  /** If true, a full backup is made even if the target's earlier backups have vanished. */
   readonly acceptsLoss: boolean;
   readonly key: BackupKey | undefined;
-  /** A new target in S3 needs no key. */
+  /** True if `--unencrypted` was given, so a backup to a new S3 target needs no encryption key. */
   readonly isUnencrypted: boolean;
-  /** Default: that of the agent. */
+  /** The rate limit for reading the member's state. The default is the same as the backup agent's. */
   readonly bytesPerSecondMax: number | undefined;
 }
 
 /**
  * Makes one backup without an agent, for `quorate backup now --target`.
  *
- * @throws As {@link BackupRun} does.
+ * @throws The same errors as {@link BackupRun}.
  */
 export async function makeBackup(
-  { cluster, target, kind, acceptsLoss: beginsAnew, key, isUnencrypted, bytesPerSecondMax }: OneBackupOptions,
+  { cluster, target, kind, acceptsLoss, key, isUnencrypted, bytesPerSecondMax }: OneBackupOptions,
   dependencies: { readonly transport: Transport; readonly store: BlobStore; readonly logger: Logger },
   signal: AbortSignal,
-  progress: (progress: RepositoryProgress) => void,
+  onProgress: (progress: RepositoryProgress) => void,
 ): Promise<BackupNotice> {
   const { transport, store, logger } = dependencies;
   const subjects = new Subjects(parseClusterName(cluster));
@@ -61,21 +61,21 @@ export async function makeBackup(
   const events = new BackupEvents(randomBytes(4).toString("hex"), store.location, Date.now);
   const catalog = new BackupCatalog({ repository });
   const guard = new TargetGuard({ target, host: hostname() }, { store, repository, catalog, source });
-  using _permit = beginsAnew ? guard.permitLoss() : undefined;
-  const shared = { repository, catalog, source, guard, logger, clock: systemClock, tracer: NO_TRACER };
+  using _lossPermit = acceptsLoss ? guard.permitLoss() : undefined;
+  const sharedDependencies = { repository, catalog, source, guard, logger, clock: systemClock, tracer: NO_TRACER };
   const randomIdSuffix = (): string => randomBytes(4).toString("hex");
   const writer = new BackupWriter(cluster, {
-    ...shared,
+    ...sharedDependencies,
     wall: systemWallClock,
     randomIdSuffix,
     timestampsUpTo: () => [],
   });
   const run = new BackupRun(
     { targetAddress: target, key, isUnencrypted },
-    { ...shared, writer, tracker: new HistoryTracker(shared) },
+    { ...sharedDependencies, writer, tracker: new HistoryTracker(sharedDependencies) },
   );
   const outcome = await run
-    .run(beginsAnew ? "full" : kind, { signal, progress })
+    .run(acceptsLoss ? "full" : kind, { signal, progress: onProgress })
     .catch(async (error: unknown) => {
       // If no member responds, the failure can't be reported to the timeline.
       if (!signal.aborted && !(error instanceof SourceError))

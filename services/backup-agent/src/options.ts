@@ -13,7 +13,7 @@ import {
 } from "@quorate/options";
 import { cronFault, NEVER } from "./cron-schedule";
 
-const KEPT_MAX = 100_000;
+const RETAINED_BACKUPS_MAX = 100_000;
 export const RETENTION_DEFAULT: RetentionPolicy = {
   last: 300,
   hourly: 48,
@@ -21,10 +21,10 @@ export const RETENTION_DEFAULT: RetentionPolicy = {
   weekly: 8,
   monthly: 12,
 };
-const pattern = () => matching(/[^\n]{1,200}/, `a cron pattern such as "*/5 * * * *", or ${NEVER}`);
-const keepCount = () => integer(0, KEPT_MAX);
-const keepOption = (period: string, count: number) => ({
-  schema: keepCount(),
+const cronPatternSchema = () => matching(/[^\n]{1,200}/, `a cron pattern such as "*/5 * * * *", or ${NEVER}`);
+const retentionCountSchema = () => integer(0, RETAINED_BACKUPS_MAX);
+const retentionOption = (period: string, count: number) => ({
+  schema: retentionCountSchema(),
   description: `Number of ${period}s for which the last backup of the ${period} is kept`,
   default: count,
 });
@@ -56,18 +56,18 @@ export const parseAgentOptions = defineOptions({
       default: false,
     },
     fullSchedule: {
-      schema: pattern(),
+      schema: cronPatternSchema(),
       description:
         "When to make a full backup: a cron pattern, @daily, or @every 12h. A pattern with six fields begins with the seconds",
       default: "0 3 * * *",
     },
     incrementalSchedule: {
-      schema: pattern(),
+      schema: cronPatternSchema(),
       description: "When to back up the changes since the last backup",
       default: "*/5 * * * *",
     },
     verifySchedule: {
-      schema: pattern(),
+      schema: cronPatternSchema(),
       description:
         "When to verify the backups: the newest one and the changes since the last verification are restored into a temporary state, whose hash is compared with the member's",
       default: "30 4 * * *",
@@ -78,14 +78,14 @@ export const parseAgentOptions = defineOptions({
       default: "UTC",
     },
     keepLast: {
-      schema: keepCount(),
+      schema: retentionCountSchema(),
       description: "Number of newest backups that are kept, whatever their age",
       default: RETENTION_DEFAULT.last,
     },
-    keepHourly: keepOption("hour", RETENTION_DEFAULT.hourly),
-    keepDaily: keepOption("day", RETENTION_DEFAULT.daily),
-    keepWeekly: keepOption("week", RETENTION_DEFAULT.weekly),
-    keepMonthly: keepOption("month", RETENTION_DEFAULT.monthly),
+    keepHourly: retentionOption("hour", RETENTION_DEFAULT.hourly),
+    keepDaily: retentionOption("day", RETENTION_DEFAULT.daily),
+    keepWeekly: retentionOption("week", RETENTION_DEFAULT.weekly),
+    keepMonthly: retentionOption("month", RETENTION_DEFAULT.monthly),
     encryptionKeyFile: {
       schema: text().optional(),
       description:
@@ -114,7 +114,7 @@ export const parseAgentOptions = defineOptions({
       unit: "bytes per second",
     },
   },
-  check: ({ fullSchedule, incrementalSchedule, verifySchedule, timeZone, ...others }) => [
+  check: ({ fullSchedule, incrementalSchedule, verifySchedule, timeZone, ...otherOptions }) => [
     ...Object.entries({ fullSchedule, incrementalSchedule, verifySchedule }).flatMap(
       ([name, cronPattern]) => {
         const fault = cronFault(cronPattern, timeZone);
@@ -123,11 +123,11 @@ export const parseAgentOptions = defineOptions({
           : [`${name} "${cronPattern}" in ${timeZone} is no schedule: ${fault}`];
       },
     ),
-    ...(others.unencrypted && others.encryptionKeyFile !== undefined
+    ...(otherOptions.unencrypted && otherOptions.encryptionKeyFile !== undefined
       ? ["give either --encryption-key-file or --unencrypted"]
       : []),
-    ...checkProbeOptions(others),
-    ...checkLogOutputs(others.logOutputs),
+    ...checkProbeOptions(otherOptions),
+    ...checkLogOutputs(otherOptions.logOutputs),
   ],
 });
 

@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
 
-/** The system time, for schedules and names of backups. It may jump, so it must not be used to wait. */
+/** The system time, for schedules and backup names. The system time may jump, so it must not be used to measure delays. */
 export interface WallClock {
   /** Milliseconds since 1970. */
   wallNow(): number;
@@ -8,26 +8,26 @@ export interface WallClock {
 
 export const systemWallClock: WallClock = { wallNow: () => Date.now() };
 
-/** A smaller change is a normal correction of the clock, in milliseconds. */
-const JUMP_MS = 10_000;
+/** The smallest change of the system time that counts as a jump, in milliseconds. A smaller change is a normal clock correction. */
+const CLOCK_JUMP_MS_MIN = 10_000;
 
 /** Detects jumps of the system time by comparing it with the monotonic clock. */
 export class ClockJumpDetector {
-  #aheadMs: number;
+  #wallClockOffsetMs: number;
 
   constructor(private readonly dependencies: { readonly clock: Clock; readonly wall: WallClock }) {
-    this.#aheadMs = this.#difference();
+    this.#wallClockOffsetMs = this.#measureOffsetMs();
   }
 
-  /** Returns the jump since the last call, in milliseconds. It is negative if the time went back. */
+  /** Returns how far the system time has jumped since the last call, in milliseconds. The result is negative for a jump backwards, and 0 if there was no jump. */
   measure(): number {
-    const before = this.#aheadMs;
-    this.#aheadMs = this.#difference();
-    const jumpedMs = Math.round(this.#aheadMs - before);
-    return Math.abs(jumpedMs) < JUMP_MS ? 0 : jumpedMs;
+    const previousOffsetMs = this.#wallClockOffsetMs;
+    this.#wallClockOffsetMs = this.#measureOffsetMs();
+    const jumpedMs = Math.round(this.#wallClockOffsetMs - previousOffsetMs);
+    return Math.abs(jumpedMs) < CLOCK_JUMP_MS_MIN ? 0 : jumpedMs;
   }
 
-  #difference(): number {
+  #measureOffsetMs(): number {
     const { clock, wall } = this.dependencies;
     return wall.wallNow() - clock.now();
   }

@@ -46,10 +46,7 @@ import { followKeyFile } from "./renewed-key";
 import { systemWallClock } from "./wall-clock";
 
 const TRANSFER_ID_LIMIT = 2 ** 47;
-/**
- * Time between attempts to reconnect, in milliseconds. A backup can wait, and frequent attempts would load
- * the broker.
- */
+/** The time between attempts to reconnect to a broker, in milliseconds. A backup is not urgent, and frequent attempts would load the broker. */
 const RECONNECT_MS = 1000;
 
 /**
@@ -65,20 +62,19 @@ export async function startAgent(
   environment: ProcessEnvironment,
 ): Promise<RunningService> {
   try {
-    loadEngine(); // now, because an upgrade may replace the installed files before the first verification
+    loadEngine(); // loads RocksDB now, because an upgrade may replace the installed files before the first verification
   } catch (error) {
     environment.logger.warn("backups can be made, but not verified", { error });
   }
-  const stopping = new AbortController();
-  // `--force-new-cluster` begins an unrelated cluster, and nobody restarts the agents for it. `BackupRun`
-  // checks the data.
-  const running = await serveOneCluster({ followsUnrelated: true }, environment, (binding, isUnrelated) =>
-    startForCluster(options, environment, binding, isUnrelated, stopping.signal),
+  const stopController = new AbortController();
+  // The agent also switches to an unrelated cluster with the same name, because `--force-new-cluster` creates such a cluster and the agents are not restarted for it. `BackupRun` checks the new cluster's data.
+  const runningService = await serveOneCluster({ followsUnrelated: true }, environment, (binding, isUnrelated) =>
+    startForCluster(options, environment, binding, isUnrelated, stopController.signal),
   );
   return {
     stop: () => {
-      stopping.abort(); // a start for another cluster may be waiting for a broker
-      return running.stop();
+      stopController.abort(); // ends any wait for a broker, in case the agent is just switching to another cluster
+      return runningService.stop();
     },
   };
 }
@@ -92,34 +88,33 @@ async function startForCluster(
 ): Promise<RunningService> {
   const { logger, tracer } = environment;
   await using stack = new AsyncDisposableStack();
-  const stopNotice = new ShutdownState();
+  const shutdownState = new ShutdownState();
   const registry = new MetricRegistry();
-  const started: { agent?: BackupAgent; transport?: Transport; waitsFor?: string | undefined } = {};
+  const startupState: { agent?: BackupAgent; transport?: Transport; waitsFor?: string | undefined } = {};
   // The HTTP server starts first, so that probes can tell a starting process from one that hangs.
   stack.use(
     await ProbeServer.listen(probeServerOptions(options), {
       logger,
       registry,
       ready: [
-        synchronousCheck("start", () => started.waitsFor),
-        brokerCheck(() => started.transport?.status ?? "disconnected"),
-        synchronousCheck("backups", () => started.agent?.fault),
-        synchronousCheck("target", () => started.agent?.targetFault),
-        stopNotice.check,
+        synchronousCheck("start", () => startupState.waitsFor),
+        brokerCheck(() => startupState.transport?.status ?? "disconnected"),
+        synchronousCheck("backups", () => startupState.agent?.fault),
+        synchronousCheck("target", () => startupState.agent?.targetFault),
+        shutdownState.check,
       ],
-      live: [synchronousCheck("standstill", () => started.agent?.stallReason)],
+      live: [synchronousCheck("standstill", () => startupState.agent?.stallReason)],
     }),
   );
   const { encryptionKeyFile, timeZone } = options;
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
   const warn = (reason: string): void => logger.warn("a setting of the target is ignored", { reason });
   const target = await locateBlobStore(options.target, { create: true, warn });
-  // Trouble with the store must not end the agent: Kubernetes would take the member in the same pod out of
-  // its Service.
+  // The backup store is opened lazily, so that its failures don't end the agent. If the agent exited, Kubernetes would remove the whole pod, including the member, from its Service.
   const store = stack.use(new DeferredBlobStore(target));
   const cluster = parseClusterName(options.cluster);
   const encryption = { targetAddress: target.address, key, isUnencrypted: options.unencrypted };
-  // A standby agent doesn't use the store, so only this attempt shows its trouble, or a missing key, early.
+  // Tries the backup store once at startup. A standby agent doesn't use the store otherwise, so a broken store or a missing key would go unnoticed until the agent becomes active.
   tryTarget(store, cluster, encryption).catch((error: unknown) => {
     if (error instanceof EncryptionNeededError) environment.failed(error);
     else logger.warn("the target cannot be used yet", { reason: messageOf(error) });
@@ -132,14 +127,14 @@ async function startForCluster(
       environment,
     );
   const onWaiting = (reason: string): void => {
-    started.waitsFor = `waiting for a broker: ${reason}`;
+    startupState.waitsFor = `waiting for a broker: ${reason}`;
     logger.warn("waiting for a broker", { reason });
   };
-  const first = await waitForBroker(options, { clock: systemClock, connect, onWaiting, signal });
-  if (first === undefined) return { stop: () => Promise.resolve() };
-  started.waitsFor = undefined;
-  const transport = stack.use(first);
-  started.transport = transport;
+  const connection = await waitForBroker(options, { clock: systemClock, connect, onWaiting, signal });
+  if (connection === undefined) return { stop: () => Promise.resolve() };
+  startupState.waitsFor = undefined;
+  const transport = stack.use(connection);
+  startupState.transport = transport;
   transport.onStatus((status) => logger.info("broker connection changed", { status }));
   const subjects = new Subjects(cluster);
   stack.use(await binding.watch(transport, subjects));
@@ -184,22 +179,22 @@ async function startForCluster(
       randomTransferId,
     },
   );
-  started.agent = agent;
+  startupState.agent = agent;
   stack.defer(() => agent.stop());
   agent.start();
   if (encryptionKeyFile !== undefined && key !== undefined)
-    stack.use(followKeyFile(encryptionKeyFile, key, (next) => agent.useKey(next), logger));
+    stack.use(followKeyFile(encryptionKeyFile, key, (newKey) => agent.useKey(newKey), logger));
   stack.use(
     reportPresence(
       { kind: "backup agent", name: options.name },
       { transport, subjects, clock: systemClock, backups: () => agent.recency },
     ),
   );
-  const owned = stack.move();
+  const resources = stack.move();
   return {
     stop: () => {
-      stopNotice.beginShutdown();
-      return owned.disposeAsync();
+      shutdownState.beginShutdown();
+      return resources.disposeAsync();
     },
   };
 }

@@ -5,22 +5,18 @@ import { delay } from "../calls/retry-with-backoff";
 export interface StartingWatch {
   /** Resolves when the watch has started or ended. */
   readonly settled: Promise<unknown>;
-  /** Makes the watch begin after this revision, unless it has started meanwhile. */
+  /** Makes the watch begin after this revision. Does nothing if the watch has started meanwhile. */
   beginAfter(revision: number): void;
 }
 
-/** A watch usually starts within this time. */
+/** How long a write waits for earlier watches to start. A watch usually starts within this time. */
 const START_WAIT_MS = 200;
 
-/**
- * Makes sure that a watch sees the writes which its client makes afterwards. A write waits for the watches
- * before it. If one is slow to start, the write doesn't depend on the fan-out: the client reads the revision
- * of the store, and the watch begins there.
- */
+/** Guarantees that a watch sees all writes that the same client makes after creating the watch. A write therefore waits until the earlier watches have started. If a watch is slow to start, the client reads the store's revision and makes the watch begin there, so a slow fan-out process can't block writes. */
 export class StartingWatches {
   readonly #watches = new Set<StartingWatch>();
-  /** The wait for the watches that earlier writes have already taken from `#watches`. */
-  #ready: Promise<void> | undefined;
+  /** Resolves when the watches that earlier writes removed from `#watches` have a start revision. */
+  #earlierWatchesStarted: Promise<void> | undefined;
 
   constructor(
     private readonly clock: Clock,
@@ -32,32 +28,29 @@ export class StartingWatches {
     void watch.settled.then(() => this.#watches.delete(watch));
   }
 
-  /**
-   * Returns what a write must wait for, if anything. The promise rejects if the store's revision can't be
-   * read.
-   */
+  /** Returns a promise that a write must await so that earlier watches see the write, or `undefined` if no watch is starting. The promise rejects if the store's revision can't be read. */
   beforeWrite(): Promise<void> | undefined {
-    if (this.#watches.size === 0) return this.#ready;
+    if (this.#watches.size === 0) return this.#earlierWatchesStarted;
     const watches = [...this.#watches];
     this.#watches.clear();
-    const ready: Promise<void> = Promise.all([this.#ready, this.#ensureStartRevisions(watches)])
+    const watchesStarted: Promise<void> = Promise.all([this.#earlierWatchesStarted, this.#ensureStartRevisions(watches)])
       .then(() => undefined)
       .finally(() => {
-        if (this.#ready === ready) this.#ready = undefined;
+        if (this.#earlierWatchesStarted === watchesStarted) this.#earlierWatchesStarted = undefined;
       });
-    return (this.#ready = ready);
+    return (this.#earlierWatchesStarted = watchesStarted);
   }
 
   async #ensureStartRevisions(watches: readonly StartingWatch[]): Promise<void> {
-    const timer = new AbortController();
-    const started = Promise.all(watches.map(({ settled }) => settled)).then(() => timer.abort());
-    await delay(this.clock, START_WAIT_MS, timer.signal).catch(() => undefined);
-    if (timer.signal.aborted) return;
+    const delayAborter = new AbortController();
+    const allStarted = Promise.all(watches.map(({ settled }) => settled)).then(() => delayAborter.abort());
+    await delay(this.clock, START_WAIT_MS, delayAborter.signal).catch(() => undefined);
+    if (delayAborter.signal.aborted) return;
     try {
-      const revision = await Promise.race([started, this.readRevision()]);
+      const revision = await Promise.race([allStarted, this.readRevision()]);
       if (revision !== undefined) for (const watch of watches) watch.beginAfter(revision);
     } catch (error) {
-      for (const watch of watches) this.add(watch); // the next write tries again
+      for (const watch of watches) this.add(watch); // so that the next write tries again to give these watches a start revision
       throw error;
     }
   }

@@ -26,7 +26,7 @@ import {
   type OptionsOf,
 } from "../calls/options";
 
-/** One range, or several that don't overlap. A string or bytes mean exactly this key. */
+/** The keys to watch: one range, or several ranges that don't overlap. A string or a byte array stands for a single key. */
 export type WatchedRanges = Bytes | KeyRange | readonly (Bytes | KeyRange)[];
 
 export const WATCH_OPTIONS = {
@@ -40,39 +40,33 @@ export const WATCH_OPTIONS = {
   previous: BOOLEAN,
   /** Leaves out all puts or all deletes. */
   without: oneOf("puts", "deletes"),
-  /** Called when no server has served the watch for some seconds. It keeps retrying, and misses no event. */
+  /** Called when no server has served the watch for some seconds. The watch keeps reconnecting, and misses no event. */
   onInterrupted: callback<() => void>(),
   /** Ends the watch without an error. */
   signal: SIGNAL,
 };
 export type WatchOptions = OptionsOf<typeof WATCH_OPTIONS>;
-const WATCH = new CallDeclaration("watch", WATCH_OPTIONS, READ_ADVICE);
+const WATCH_CALL = new CallDeclaration("watch", WATCH_OPTIONS, READ_ADVICE);
 
 /** A change of one key. The events of a transaction come one after the other and have the same revision. */
 export interface WatchEvent extends Traced {
   readonly type: "put" | "delete";
   readonly revision: number;
-  /**
-   * The `fromRevision` that misses nothing after this event. In the middle of a transaction, it repeats that
-   * transaction's events.
-   */
+  /** The value to pass as `fromRevision` to resume after this event without missing any event. If this event is not the last of its transaction, the resumed watch repeats the transaction's events. */
   readonly resumeRevision: number;
   /** The new key-value. For a deleted key, only `key` and `modRevision` are set. */
   readonly keyValue: KeyValue;
   /** True if the key didn't exist before. */
   readonly isNew: boolean;
-  /** The previous key-value, if requested. `undefined` if there was none or if it was compacted. */
+  /** The previous key-value, if the option `previous` is set. `undefined` if the key didn't exist before, or if its previous version was compacted. */
   readonly previous: KeyValue | undefined;
 }
 
-/**
- * The next events were compacted, or the store was restored from a backup. Read the keys again and watch from
- * that revision.
- */
+/** The watch can't continue, because its next events were compacted or the store was restored from a backup. Read the keys again, and watch from the revision of that read. */
 export class WatchCompactedError extends JsonError {
   override readonly name = "WatchCompactedError";
   readonly code = "compacted";
-  /** The same name as in the error of a read at a compacted revision. */
+  /** The failure name. A read at a compacted revision fails with the same name. */
   readonly failure = "compacted";
 
   /**
@@ -81,10 +75,7 @@ export class WatchCompactedError extends JsonError {
    */
   declare readonly isRestored?: true;
 
-  /**
-   * @param compactRevision The oldest revision that can be watched. After a restore, the next one of the new
-   *   store.
-   */
+  /** @param compactRevision The oldest revision that can be watched. After a restore, this is the next revision of the restored store. */
   constructor(
     readonly compactRevision: number,
     isRestored = false,
@@ -99,11 +90,12 @@ export class WatchCompactedError extends JsonError {
 }
 
 export interface WatchDependencies extends WatchPorts {
-  /** Called once when the watch has ended, possibly during its construction. */
+  /** Called once when the watch has ended. This may happen while the watch's constructor still runs. */
   readonly ended: (watch: AsyncDisposable) => void;
 }
 
-interface Delivery {
+/** A batch of encoded watch events that a fan-out sent in one message. The client acknowledges the batch by its `number`. */
+interface EventBatch {
   readonly number: number;
   readonly events: readonly Uint8Array[];
   readonly traces: RevisionTraces | undefined;
@@ -111,29 +103,22 @@ interface Delivery {
   readonly isComplete: boolean;
   /** The index of the next event to return. */
   next: number;
-  /** The event at `next`, if it is decoded already. */
+  /** The event at `nextEventIndex`, if that event is decoded already. */
   lookahead?: WatchEvent | undefined;
 }
 
-/**
- * The events of a watch: `for await (const event of watch)`. Only one loop can use it. Every event comes once
- * and in order, also after lost connections. While the loop is busy, 1 MiB of events waits here and the rest
- * in the store.
- */
+/** The events of a watch: `for await (const event of watch)`. Only one loop can iterate over a watch. Every event comes once and in order, even after a lost connection. While the loop is busy, the client buffers up to 1 MiB of events, and later events wait in the store. */
 export class Watch
   implements AsyncIterable<WatchEvent>, AsyncIterator<WatchEvent, undefined>, AsyncDisposable
 {
-  /**
-   * Resolves when the watch is active, with the last revision before it. It never resolves if the watch ends
-   * earlier, and rejects if it couldn't begin.
-   */
+  /** Resolves when the watch is active, with the last revision before the watch's start. Rejects if the watch couldn't start, and never resolves if the watch is ended before it starts. */
   readonly started: Promise<number>;
   #connection: WatchStream;
-  /** Set for a watch of new events until its first revision is known. */
-  #starting: WatchRequest | undefined;
-  #hasEvents = false;
-  readonly #settled = Promise.withResolvers<void>();
-  readonly #deliveries = new Deque<Delivery>();
+  /** The request of a watch that has no `fromRevision`. Set only until the watch's first revision is known. */
+  #startingRequest: WatchRequest | undefined;
+  #hasReceivedEvents = false;
+  readonly #startedOrEnded = Promise.withResolvers<void>();
+  readonly #deliveries = new Deque<EventBatch>();
   readonly #started = Promise.withResolvers<number>();
   readonly #reader = new EventReader<WatchEvent>(() => this.#nextEvent());
 
@@ -143,36 +128,36 @@ export class Watch
     private readonly dependencies: WatchDependencies,
   ) {
     this.started = this.#started.promise;
-    this.started.catch(() => undefined); // a caller may wait only for the events
+    this.started.catch(() => undefined); // avoids an unhandled rejection if the caller awaits only the events
     let request: WatchRequest;
     try {
       dependencies.mustBeOpen();
-      request = watchRequest(ranges, options);
+      request = toWatchRequest(ranges, options);
       this.#connection = this.#connect(request);
     } catch (error) {
-      // Like every other failure, this one is thrown where the caller awaits the watch.
+      // The constructor doesn't throw. Like every other failure, this error is thrown where the caller awaits the watch.
       this.#connection = NO_STREAM;
       this.#reader.end(error as Error);
       this.#started.reject(error);
       return;
     }
-    if (request.next === 0) this.#starting = request;
+    if (request.next === 0) this.#startingRequest = request;
     else void this.#rejectFutureRevision(request.next);
     options.signal?.addEventListener("abort", this.#abort, { once: true });
     if (options.signal?.aborted === true) this.#abort();
   }
 
-  /** @internal Set while the first revision isn't known. */
+  /** @internal A handle to set the watch's start revision, or `undefined` once the start revision is known. */
   get starting(): StartingWatch | undefined {
     return (
-      this.#starting && {
-        settled: this.#settled.promise,
+      this.#startingRequest && {
+        settled: this.#startedOrEnded.promise,
         beginAfter: (revision) => this.#beginAfter(revision),
       }
     );
   }
 
-  /** True after the watch has ended. Events may still wait. */
+  /** True after the watch has ended. Buffered events may still be unread. */
   get isEnded(): boolean {
     return this.#reader.isEnded;
   }
@@ -190,10 +175,7 @@ export class Watch
     return this.#reader.next();
   }
 
-  /**
-   * Calls `handler` for one event after the other, in the trace of the event's write. Resolves when the watch
-   * ends. If the handler throws, the watch ends.
-   */
+  /** Calls `handler` for each event in turn, within the trace of the write that caused the event. Resolves when the watch ends. If the handler throws, the watch ends. */
   forEach(handler: (event: WatchEvent) => unknown): Promise<void>;
   forEach(handler: (event: WatchEvent) => unknown, extra?: unknown): Promise<void> {
     return forEachInTrace(this, handler, extra);
@@ -212,7 +194,7 @@ export class Watch
 
   readonly #abort = (): void => void this.return();
 
-  #connect({ ranges, next }: WatchRequest): WatchStream {
+  #connect({ ranges, next: startRevision }: WatchRequest): WatchStream {
     const { options, dependencies } = this;
     const connection = newWatchConnection(dependencies, {
       receive: (items, delivery, traces) => this.#receive(items, delivery, traces),
@@ -226,65 +208,62 @@ export class Watch
       noDelete: options.without === "deletes",
     };
     for (const [index, { start, end }] of ranges.map((range) => dependencies.keys.range(range)).entries()) {
-      // Separate watchers would catch up one after the other, and so out of order.
+      // The ranges are merged into one watcher. Separate watchers would replay past events one range after the other, and so out of revision order.
       const mergeWithNext = index < ranges.length - 1;
-      connection.create({ range: { key: start, rangeEnd: end }, ...filters, mergeWithNext }, next);
+      connection.create({ range: { key: start, rangeEnd: end }, ...filters, mergeWithNext }, startRevision);
     }
     return connection;
   }
 
-  /**
-   * Fails the watch if it starts at a future revision. It would otherwise deliver nothing, and skip all
-   * changes before that revision. A fan-out may lag, so the leader is asked.
-   */
-  async #rejectFutureRevision(next: number): Promise<void> {
+  /** Fails the watch if its start revision is in the future. Such a watch would silently skip all changes before that revision. The current revision is read from the leader, because a fan-out may lag. */
+  async #rejectFutureRevision(startRevision: number): Promise<void> {
     const { store, clock } = this.dependencies;
-    if (store === undefined || next <= (store.last?.revision ?? 1) + 1) return;
-    const shouldRetry = (error: unknown): boolean => !this.isEnded && !this.#hasEvents && isTemporary(error);
-    // The watch itself reports an outage.
+    if (store === undefined || startRevision <= (store.last?.revision ?? 1) + 1) return;
+    const shouldRetry = (error: unknown): boolean => !this.isEnded && !this.#hasReceivedEvents && isTemporary(error);
+    // The read is retried without a time limit, because the watch stream already reports outages.
     const retryOptions: RetryOptions = { clock, shouldRetry, retryForMs: Number.MAX_SAFE_INTEGER };
     const revision = await retryWithBackoff(() => store.revision(), retryOptions).catch(() => Infinity);
-    if (next <= revision + 1) return;
-    const message = `Cannot watch from revision ${next}: it is a future revision, and the store is at ${revision}. Read the keys, and watch from the revision of that read plus one`;
+    if (startRevision <= revision + 1) return;
+    const message = `Cannot watch from revision ${startRevision}: it is a future revision, and the store is at ${revision}. Read the keys, and watch from the revision of that read plus one`;
     this.#finish(new QuorateError("OUT_OF_RANGE", message, "definite", { failure: "future-revision" }));
   }
 
   /** Restarts the watch after a revision. No event has arrived yet, so the stream can be replaced. */
   #beginAfter(revision: number): void {
-    const request = this.#starting;
+    const request = this.#startingRequest;
     if (request === undefined) return;
-    this.#settle();
+    this.#markStartedOrEnded();
     this.#connection.close();
     this.#deliveries.drain();
     this.#connection = this.#connect({ ...request, next: (revision + 1) as Revision });
   }
 
-  #settle(): void {
-    this.#starting = undefined;
-    this.#settled.resolve();
+  #markStartedOrEnded(): void {
+    this.#startingRequest = undefined;
+    this.#startedOrEnded.resolve();
   }
 
-  #receive(items: readonly WatchItem[], delivery: number, traces: RevisionTraces | undefined): void {
+  #receive(items: readonly WatchItem[], deliveryNumber: number, traces: RevisionTraces | undefined): void {
     const events: Uint8Array[] = [];
-    let compacted: number | undefined;
-    let isComplete = true;
+    let compactRevision: number | undefined;
+    let isLastRevisionComplete = true;
     for (const item of items) {
       if (item.kind === "created") {
         this.#started.resolve(item.next - 1);
-        this.#settle();
+        this.#markStartedOrEnded();
       } else if (item.kind === "events") {
         pushAll(events, item.events);
-        isComplete = item.nextSub === undefined;
-        this.#hasEvents = true;
-      } else if (item.kind === "compacted") compacted = item.compactRevision;
+        isLastRevisionComplete = item.nextSub === undefined;
+        this.#hasReceivedEvents = true;
+      } else if (item.kind === "compacted") compactRevision = item.compactRevision;
     }
-    this.#deliveries.push({ number: delivery, events, traces, isComplete, next: 0 });
+    this.#deliveries.push({ number: deliveryNumber, events, traces, isComplete: isLastRevisionComplete, next: 0 });
     this.#reader.wake();
     this.#ackConsumedDeliveries();
-    if (compacted !== undefined) this.#finish(new WatchCompactedError(compacted));
+    if (compactRevision !== undefined) this.#finish(new WatchCompactedError(compactRevision));
   }
 
-  /** Takes the next waiting event, and acknowledges a delivery after its last one. */
+  /** Returns the next buffered event. A batch is acknowledged to the fan-out after all its events have been returned. */
   #nextEvent(): WatchEvent | undefined {
     this.#ackConsumedDeliveries();
     const delivery = this.#deliveries.peek();
@@ -292,19 +271,19 @@ export class Watch
     const { keys } = this.dependencies;
     const event = delivery.lookahead ?? decodeWatchEvent(delivery.events[delivery.next]!, keys);
     delivery.next += 1;
-    const following = delivery.events[delivery.next];
-    delivery.lookahead = following && decodeWatchEvent(following, keys);
-    const isLast =
+    const nextEncodedEvent = delivery.events[delivery.next];
+    delivery.lookahead = nextEncodedEvent && decodeWatchEvent(nextEncodedEvent, keys);
+    const isLastOfRevision =
       delivery.lookahead === undefined ? delivery.isComplete : delivery.lookahead.revision > event.revision;
-    if (isLast) (event as { resumeRevision: number }).resumeRevision += 1;
+    if (isLastOfRevision) (event as { resumeRevision: number }).resumeRevision += 1;
     const traceparent = delivery.traces?.get(event.revision);
     return traceparent === undefined ? event : Object.assign(event, { traceparent });
   }
 
   #ackConsumedDeliveries(): void {
-    for (let first = this.#deliveries.peek(); first !== undefined; first = this.#deliveries.peek()) {
-      if (first.next < first.events.length) return;
-      this.#connection.consumed(first.number);
+    for (let oldestBatch = this.#deliveries.peek(); oldestBatch !== undefined; oldestBatch = this.#deliveries.peek()) {
+      if (oldestBatch.next < oldestBatch.events.length) return;
+      this.#connection.consumed(oldestBatch.number);
       this.#deliveries.shift();
     }
   }
@@ -312,7 +291,7 @@ export class Watch
   #finish(error: Error | undefined): void {
     if (this.#reader.isEnded) return;
     this.#reader.end(error);
-    this.#settle();
+    this.#markStartedOrEnded();
     if (error !== undefined) this.#started.reject(error);
     this.#connection.close();
     this.dependencies.ended(this);
@@ -325,13 +304,13 @@ interface WatchRequest {
   readonly next: Revision;
 }
 
-function watchRequest(ranges: WatchedRanges, options: WatchOptions): WatchRequest {
-  WATCH.check(options);
-  const list: readonly (Bytes | KeyRange)[] = Array.isArray(ranges) ? ranges : [ranges as Bytes | KeyRange];
-  if (list.length === 0)
+function toWatchRequest(ranges: WatchedRanges, options: WatchOptions): WatchRequest {
+  WATCH_CALL.check(options);
+  const rangeList: readonly (Bytes | KeyRange)[] = Array.isArray(ranges) ? ranges : [ranges as Bytes | KeyRange];
+  if (rangeList.length === 0)
     throw invalidArgument("Cannot watch an empty list of ranges: it would never deliver");
-  const next = (options.fromRevision ?? 0) as Revision;
-  return { ranges: list.map(toKeyRange), next };
+  const startRevision = (options.fromRevision ?? 0) as Revision;
+  return { ranges: rangeList.map(toKeyRange), next: startRevision };
 }
 
 export function decodeWatchEvent(bytes: Uint8Array, keys: KeySpace): WatchEvent {

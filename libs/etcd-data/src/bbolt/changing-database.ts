@@ -1,4 +1,4 @@
-/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
+/* eslint-disable quorate/no-blocking-calls -- runs only at process startup, or in a CLI command */
 import { statSync } from "node:fs";
 import { InputFile } from "../file/input-file";
 import { DatabaseReader } from "./database-reader";
@@ -11,22 +11,17 @@ class ConcurrentCommitError extends Error {}
 /**
  * Reads, without a lock, a bbolt database that a running etcd may change.
  *
- * bbolt is copy-on-write: neither the newest transaction nor the next one overwrites a page of the newest. So
- * if the meta pages are unchanged after a page was read, that page belongs to the transaction at which
- * reading began. A defragmentation or a leader's snapshot replaces the whole file, and leaves the open one as
- * it was.
+ * bbolt is copy-on-write: the pages of the latest committed transaction are not overwritten by the next transaction. So if the meta pages are unchanged after a page was read, that page belongs to the transaction at which reading began. A defragmentation or a leader's snapshot replaces the whole file, which doesn't affect a file that is already open.
  */
 export class ChangingDatabase implements Disposable {
-  #current:
+  #openDatabase:
     | { readonly file: InputFile; readonly reader: DatabaseReader; readonly isUnchanged: () => boolean }
     | undefined;
 
   constructor(readonly path: string) {}
 
   /**
-   * Calls `use` with the newest transaction. If etcd commits meanwhile, a read in `use` throws, and `use` is
-   * called again with another reader. What it has read until then is right for the earlier transaction, so it
-   * may go on from there.
+   * Calls `use` with a reader of the latest committed transaction. If etcd commits meanwhile, a read inside `use` throws, and `use` is called again with a new reader. The data that `use` has read so far is valid for the earlier transaction, so `use` may continue where it stopped.
    *
    * @throws {CorruptDatabaseError}
    */
@@ -41,14 +36,14 @@ export class ChangingDatabase implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#current?.file[Symbol.dispose]();
-    this.#current = undefined;
+    this.#openDatabase?.file[Symbol.dispose]();
+    this.#openDatabase = undefined;
   }
 
   #latestReader(): DatabaseReader {
-    const current = this.#current;
-    if (current?.isUnchanged() && current.file.inode === statSync(this.path, { bigint: true }).ino)
-      return current.reader;
+    const openDatabase = this.#openDatabase;
+    if (openDatabase?.isUnchanged() && openDatabase.file.inode === statSync(this.path, { bigint: true }).ino)
+      return openDatabase.reader;
     this[Symbol.dispose]();
     using stack = new DisposableStack();
     const file = stack.use(new InputFile(this.path));
@@ -65,7 +60,7 @@ export class ChangingDatabase implements Disposable {
       return bytes;
     };
     const reader = new DatabaseReader({ readAt });
-    this.#current = { file, reader, isUnchanged };
+    this.#openDatabase = { file, reader, isUnchanged };
     stack.move();
     return reader;
   }

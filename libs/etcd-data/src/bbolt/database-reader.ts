@@ -6,10 +6,7 @@ import { BUCKET_FLAG, BUCKET_HEADER_BYTES, PAGE_HEADER_BYTES, readUint64LE, toDa
 import type { ReadAt } from "../file/read-at";
 
 export interface DatabaseReaderOptions {
-  /**
-   * The largest page that is read into memory, including its overflow pages. A larger one counts as
-   * corruption.
-   */
+  /** The maximum size of a page, including its overflow pages. A larger page is not read into memory, and counts as corruption. */
   readonly largestPageBytes: number;
 }
 
@@ -18,7 +15,7 @@ export interface Row {
   readonly value: Uint8Array;
 }
 
-/** The maximum depth of a tree. Even 2^48 pages with only two children per branch need no more levels. */
+/** The maximum depth of a bucket's B+tree. Even 2^48 pages with only two children per branch need no more levels. */
 const DEPTH_MAX = 48;
 /**
  * The default limit for the size of a page. By default etcd accepts requests of up to 1.5 MiB, and a row
@@ -58,24 +55,23 @@ export class DatabaseReader {
     return this.#root.bucket(name);
   }
 
-  /** Reads all rows of a small bucket; none if there is no such bucket. */
+  /** Reads all rows of a small bucket. Returns an empty array if the bucket doesn't exist. */
   readAllRows(name: Uint8Array): Row[] {
     return [...(this.bucket(name)?.rows() ?? [])];
   }
 }
 
 /** The root of a bucket's tree: a page of the file, or a page inside the bucket's value. */
-type Root =
+type BucketRoot =
   | { readonly pages: PageReader; readonly root: number }
   | { readonly pages: PageReader; readonly inline: Page };
 
-/** A map of keys to values. Buckets may contain other buckets. */
+/** Reads a bbolt bucket, which is a sorted map of keys to values. Buckets may contain other buckets. */
 export class BucketReader {
-  constructor(private readonly treeRoot: Root) {}
+  constructor(private readonly treeRoot: BucketRoot) {}
 
   /**
-   * The rows from the key `from` on, ordered by key. Their bytes are views into a page that was read for
-   * them.
+   * Yields the rows in key order, starting at the key `from`. Keys and values are not copied: they are views into the page buffers.
    *
    * @throws {CorruptDatabaseError}
    */
@@ -94,8 +90,8 @@ export class BucketReader {
   fractionBefore(key: Uint8Array): number {
     const path = this.#pathTo((page) => findChildIndex(page, key));
     const { page: leaf } = path.pop()!;
-    const leafFraction = leaf.count === 0 ? 1 : countBelow(leaf, key) / leaf.count;
-    return path.reduceRight((fraction, { page, next }) => (next - 1 + fraction) / page.count, leafFraction);
+    const leafFraction = leaf.count === 0 ? 1 : countKeysBelow(leaf, key) / leaf.count;
+    return path.reduceRight((fraction, { page, next: nextChildIndex }) => (nextChildIndex - 1 + fraction) / page.count, leafFraction);
   }
 
   *bucketNames(): Generator<Uint8Array> {
@@ -113,8 +109,8 @@ export class BucketReader {
   *#elements(from?: Uint8Array): Generator<Row & { readonly flags: number }> {
     let previousKey: Uint8Array | undefined;
     for (const leaf of this.#leaves(from)) {
-      const first = from === undefined || previousKey !== undefined ? 0 : countBelow(leaf, from);
-      for (let index = first; index < leaf.count; index += 1) {
+      const firstIndex = from === undefined || previousKey !== undefined ? 0 : countKeysBelow(leaf, from);
+      for (let index = firstIndex; index < leaf.count; index += 1) {
         const element = leaf.leafElement(index);
         if (previousKey !== undefined && compareBytes(previousKey, element.key) >= 0)
           throw new CorruptDatabaseError("a bucket", "its keys are not in order");
@@ -126,7 +122,7 @@ export class BucketReader {
 
   *#leaves(from: Uint8Array | undefined): Generator<Page> {
     const { pages } = this.treeRoot;
-    // Visiting more pages than the file has means that some are visited twice.
+    // Detects cycles in a corrupt tree: visiting more pages than the file has means that some pages are visited twice.
     let pagesLeft = pages.count;
     const path = this.#pathTo((page) => (from === undefined ? 0 : findChildIndex(page, from)));
     for (let node = path.at(-1); node !== undefined; node = path.at(-1)) {
@@ -143,7 +139,7 @@ export class BucketReader {
     }
   }
 
-  /** Returns the pages from the root to a leaf, each with the number of its next child. */
+  /** Returns the pages from the root to a leaf. `next` is the index of the next child to visit in each page. */
   #pathTo(chooseChild: (branch: Page) => number): { readonly page: Page; next: number }[] {
     if ("inline" in this.treeRoot) {
       if (this.treeRoot.inline.kind !== "leaf")
@@ -166,7 +162,7 @@ function notATreeError(): CorruptDatabaseError {
 }
 
 /** The number of the page's keys that are less than `key`. */
-function countBelow(page: Page, key: Uint8Array): number {
+function countKeysBelow(page: Page, key: Uint8Array): number {
   let low = 0;
   let high = page.count;
   while (low < high) {
@@ -180,9 +176,9 @@ function countBelow(page: Page, key: Uint8Array): number {
 
 /** Returns the index of the last child that begins at or before `key`, or 0 if there is none. */
 function findChildIndex(branch: Page, key: Uint8Array): number {
-  const below = countBelow(branch, key);
-  const isFirstKey = below < branch.count && equalBytes(branch.branchElement(below).key, key);
-  return isFirstKey ? below : Math.max(below - 1, 0);
+  const keysBelow = countKeysBelow(branch, key);
+  const isFirstKeyOfChild = keysBelow < branch.count && equalBytes(branch.branchElement(keysBelow).key, key);
+  return isFirstKeyOfChild ? keysBelow : Math.max(keysBelow - 1, 0);
 }
 
 function openBucket(pages: PageReader, value: Uint8Array): BucketReader {
@@ -197,7 +193,7 @@ function openBucket(pages: PageReader, value: Uint8Array): BucketReader {
 
 /** Reads pages by their ids. */
 class PageReader {
-  readonly #branches = new Map<number, Page>();
+  readonly #cachedBranchPages = new Map<number, Page>();
 
   constructor(
     private readonly options: DatabaseReaderOptions,
@@ -210,12 +206,12 @@ class PageReader {
 
   /** Reads a page together with its overflow pages. */
   read(id: number): Page {
-    const page = this.#branches.get(id) ?? this.#read(id);
-    if (page.kind === "branch" && this.#branches.size < CACHED_BRANCHES_MAX) this.#branches.set(id, page);
+    const page = this.#cachedBranchPages.get(id) ?? this.#readFromFile(id);
+    if (page.kind === "branch" && this.#cachedBranchPages.size < CACHED_BRANCHES_MAX) this.#cachedBranchPages.set(id, page);
     return page;
   }
 
-  #read(id: number): Page {
+  #readFromFile(id: number): Page {
     const { readAt, meta } = this.dependencies;
     const location = `page ${id}`;
     if (id < 2 || id >= meta.highWater) throw new CorruptDatabaseError(location, "there is no such page");
@@ -229,8 +225,8 @@ class PageReader {
     const totalBytes = (1 + header.getUint32(12, true)) * meta.pageBytes;
     if (totalBytes > this.options.largestPageBytes || offset + totalBytes > meta.highWater * meta.pageBytes)
       throw new CorruptDatabaseError(location, `its size of ${totalBytes} bytes is impossible`);
-    const withOverflow = totalBytes === meta.pageBytes ? firstPage : readAt(offset, totalBytes);
-    if (withOverflow.length < totalBytes) throw new CorruptDatabaseError(location, "the file ends in it");
-    return new Page(withOverflow, location);
+    const pageWithOverflow = totalBytes === meta.pageBytes ? firstPage : readAt(offset, totalBytes);
+    if (pageWithOverflow.length < totalBytes) throw new CorruptDatabaseError(location, "the file ends in it");
+    return new Page(pageWithOverflow, location);
   }
 }

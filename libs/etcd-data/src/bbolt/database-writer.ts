@@ -16,27 +16,21 @@ export interface DatabaseWriterOptions {
 }
 
 export interface DatabaseWriterDependencies {
-  /**
-   * Called with the pages in order, except the first two, which come last. The receiver may keep the bytes.
-   */
+  /** Writes a page to the file. Pages come in ascending order, except that the two meta pages (0 and 1) come last. The callee may keep the bytes. */
   readonly write: (offset: number, bytes: Uint8Array) => void;
 }
 
 /** The usual page size on the systems that etcd supports. */
 const PAGE_BYTES = 4096;
 /** Pages 0 and 1 are the meta pages. */
-const FIRST_PAGE = 2;
+const FIRST_DATA_PAGE_ID = 2;
 
-/**
- * Writes a bbolt database in one pass, with only a few pages in memory: one bucket after another, the rows of
- * each ordered by key. The file has no free pages. It becomes a valid database only when {@link end} has
- * written the first two pages.
- */
+/** Writes a bbolt database in one pass, with only a few pages in memory. Buckets are written one after another, and the rows of a bucket in key order. The file has no free pages, and becomes a valid database only when {@link end} has written the two meta pages. */
 export class DatabaseWriter {
   readonly #pageBytes: number;
-  /** The root page of each bucket; `undefined` for an empty one. */
-  readonly #roots = new Map<string, number | undefined>();
-  #nextPage = FIRST_PAGE;
+  /** The root page id of each finished bucket, by bucket name. The id is `undefined` for an empty bucket. */
+  readonly #rootPageByBucket = new Map<string, number | undefined>();
+  #nextPageId = FIRST_DATA_PAGE_ID;
   #currentBucket: { readonly name: string; readonly tree: TreeWriter } | undefined;
 
   constructor(
@@ -46,56 +40,57 @@ export class DatabaseWriter {
     this.#pageBytes = options.pageBytes;
   }
 
-  /** Starts a bucket, and ends the one before. */
+  /** Ends the current bucket, if any, and starts a new bucket. */
   beginBucket(name: Uint8Array): void {
     this.#endBucket();
-    const text = binaryString(name);
-    invariant(!this.#roots.has(text), "each bucket is written once", { name: text });
-    this.#currentBucket = { name: text, tree: this.#createTreeWriter() };
+    const bucketName = binaryString(name);
+    invariant(!this.#rootPageByBucket.has(bucketName), "each bucket is written once", { name: bucketName });
+    this.#currentBucket = { name: bucketName, tree: this.#createTreeWriter() };
   }
 
-  /**
-   * Adds a row to the current bucket. Keys must ascend. The bytes must not change until their page is
-   * written.
-   */
+  /** Adds a row to the current bucket. Keys must be added in ascending order. `key` and `value` are not copied, so the caller must not modify them until their page is written. */
   put(key: Uint8Array, value: Uint8Array): void {
     invariant(this.#currentBucket !== undefined, "rows are in a bucket");
     this.#currentBucket.tree.put(key, value);
   }
 
-  /** @returns The size of the file in bytes. */
+  /**
+   * Finishes the database by writing the root bucket, the freelist and the meta pages.
+   *
+   * @returns The size of the file in bytes.
+   */
   end(): number {
     this.#endBucket();
-    const root = this.#writeRoot();
-    const freelist = this.#append(emptyPage(PageFlag.FREELIST, this.#pageBytes));
-    const meta = { pageBytes: this.#pageBytes, root, freelist, highWater: this.#nextPage };
+    const root = this.#writeRootBucket();
+    const freelist = this.#appendPage(emptyPage(PageFlag.FREELIST, this.#pageBytes));
+    const meta = { pageBytes: this.#pageBytes, root, freelist, highWater: this.#nextPageId };
     for (const page of [0, 1])
       this.dependencies.write(page * this.#pageBytes, encodeMetaPage(page, { ...meta, transaction: page }));
-    return this.#nextPage * this.#pageBytes;
+    return this.#nextPageId * this.#pageBytes;
   }
 
   #endBucket(): void {
     if (this.#currentBucket === undefined) return;
-    this.#roots.set(this.#currentBucket.name, this.#currentBucket.tree.end());
+    this.#rootPageByBucket.set(this.#currentBucket.name, this.#currentBucket.tree.end());
     this.#currentBucket = undefined;
   }
 
-  #writeRoot(): number {
+  #writeRootBucket(): number {
     const tree = this.#createTreeWriter();
-    const names = [...this.#roots.keys()].sort((a, b) => (a < b ? -1 : 1));
+    const names = [...this.#rootPageByBucket.keys()].sort((a, b) => (a < b ? -1 : 1));
     for (const name of names)
-      tree.put(binaryStringToBytes(name), bucketValue(this.#roots.get(name)), BUCKET_FLAG);
-    return tree.end() ?? this.#append(emptyPage(PageFlag.LEAF, this.#pageBytes));
+      tree.put(binaryStringToBytes(name), encodeBucketValue(this.#rootPageByBucket.get(name)), BUCKET_FLAG);
+    return tree.end() ?? this.#appendPage(emptyPage(PageFlag.LEAF, this.#pageBytes));
   }
 
   #createTreeWriter(): TreeWriter {
-    return new TreeWriter({ sink: { pageBytes: this.#pageBytes, append: (page) => this.#append(page) } });
+    return new TreeWriter({ sink: { pageBytes: this.#pageBytes, append: (page) => this.#appendPage(page) } });
   }
 
-  #append(page: Uint8Array): number {
-    const id = this.#nextPage;
+  #appendPage(page: Uint8Array): number {
+    const id = this.#nextPageId;
     writeUint64LE(toDataView(page), 0, id);
-    this.#nextPage += page.length / this.#pageBytes;
+    this.#nextPageId += page.length / this.#pageBytes;
     this.dependencies.write(id * this.#pageBytes, page);
     return id;
   }
@@ -108,10 +103,10 @@ function emptyPage(flags: number, bytes: number): Uint8Array {
 }
 
 /** Encodes the value that points to a bucket's root page. An empty bucket is stored inline, as in bbolt. */
-function bucketValue(root: number | undefined): Uint8Array {
-  const value = new Uint8Array(BUCKET_HEADER_BYTES + (root === undefined ? PAGE_HEADER_BYTES : 0));
+function encodeBucketValue(rootPageId: number | undefined): Uint8Array {
+  const value = new Uint8Array(BUCKET_HEADER_BYTES + (rootPageId === undefined ? PAGE_HEADER_BYTES : 0));
   const view = toDataView(value);
-  if (root === undefined) view.setUint16(BUCKET_HEADER_BYTES + 8, PageFlag.LEAF, true);
-  else writeUint64LE(view, 0, root);
+  if (rootPageId === undefined) view.setUint16(BUCKET_HEADER_BYTES + 8, PageFlag.LEAF, true);
+  else writeUint64LE(view, 0, rootPageId);
   return value;
 }

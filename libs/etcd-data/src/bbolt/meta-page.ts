@@ -19,17 +19,17 @@ export interface Meta {
   readonly pageBytes: number;
   readonly root: number;
   readonly freelist: number;
-  /** All page ids are below this one. */
+  /** bbolt's high water mark: the number of pages in use. All page ids are below this number. */
   readonly highWater: number;
   readonly transaction: number;
 }
 
 const CHECKSUM_OFFSET = META_BYTES - 8;
 
-export function encodeMetaPage(page: number, meta: Meta): Uint8Array {
+export function encodeMetaPage(pageId: number, meta: Meta): Uint8Array {
   const bytes = new Uint8Array(meta.pageBytes);
   const header = toDataView(bytes);
-  writeUint64LE(header, 0, page);
+  writeUint64LE(header, 0, pageId);
   header.setUint16(8, PageFlag.META, true);
   const body = bytes.subarray(PAGE_HEADER_BYTES, PAGE_HEADER_BYTES + META_BYTES);
   const view = toDataView(body);
@@ -45,13 +45,13 @@ export function encodeMetaPage(page: number, meta: Meta): Uint8Array {
 }
 
 /**
- * Returns the newest valid meta page.
+ * Returns the valid meta page with the newest transaction.
  *
- * @throws {CorruptDatabaseError} Both are invalid.
+ * @throws {CorruptDatabaseError} Both meta pages are invalid.
  */
 export function readMeta(readAt: ReadAt): Meta {
   const metas = [tryReadMeta(readAt, 0)];
-  // The second meta page follows the first one, but the page size is known only from a valid first one.
+  // The offset of the second meta page is the page size, which is stored in the first meta page. If the first meta page is invalid, every possible page size is tried.
   if (metas[0] !== undefined) metas.push(tryReadMeta(readAt, metas[0].pageBytes));
   else
     for (let pageBytes = PAGE_BYTES_MIN; pageBytes <= PAGE_BYTES_MAX; pageBytes *= 2) {
@@ -63,7 +63,7 @@ export function readMeta(readAt: ReadAt): Meta {
   return newest;
 }
 
-/** Returns true if the file is a bbolt database, even a corrupt one, and false for any other kind of file. */
+/** Returns true if the file has bbolt's magic number, even if the database is corrupt. Returns false for any other kind of file. */
 export function isDatabase(readAt: ReadAt): boolean {
   for (let offset = 0; offset <= PAGE_BYTES_MAX; offset = Math.max(PAGE_BYTES_MIN, offset * 2)) {
     const bytes = readAt(offset + PAGE_HEADER_BYTES, 4);
@@ -80,13 +80,13 @@ function tryReadMeta(readAt: ReadAt, offset: number): Meta | undefined {
   if (view.getBigUint64(CHECKSUM_OFFSET, true) !== fnv64a(bytes.subarray(0, CHECKSUM_OFFSET)))
     return undefined;
   const pageBytes = view.getUint32(8, true);
-  const isPageSize = pageBytes >= PAGE_BYTES_MIN && pageBytes <= PAGE_BYTES_MAX && isPowerOfTwo(pageBytes);
+  const isValidPageSize = pageBytes >= PAGE_BYTES_MIN && pageBytes <= PAGE_BYTES_MAX && isPowerOfTwo(pageBytes);
   const root = readUint64LE(view, 16);
   const highWater = readUint64LE(view, 40);
   const transaction = readUint64LE(view, 48);
-  if (!isPageSize || root === undefined || highWater === undefined || transaction === undefined)
+  if (!isValidPageSize || root === undefined || highWater === undefined || transaction === undefined)
     return undefined;
-  // 2^64-1 means that the file has no freelist.
+  // A freelist page id of 2^64-1 means that the file has no freelist. That value is returned as `Infinity`.
   return {
     pageBytes,
     root,

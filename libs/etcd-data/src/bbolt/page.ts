@@ -14,15 +14,15 @@ export interface BranchElement {
   readonly child: number;
 }
 
-/** A page with its overflow pages. Checks that all elements are within the page. */
+/** A branch or leaf page of a bbolt database, including its overflow pages. Every element is bounds-checked when it is read. */
 export class Page {
   readonly #view: DataView;
   readonly count: number;
   readonly kind: "branch" | "leaf";
 
   /**
-   * @param where The name of the page in errors.
-   * @throws {CorruptDatabaseError} It is neither a branch nor a leaf, or it is too small for its elements.
+   * @param location Names the page in error messages, such as "page 7".
+   * @throws {CorruptDatabaseError} The page is neither a branch nor a leaf, or is too small for its elements.
    */
   constructor(
     private readonly bytes: Uint8Array,

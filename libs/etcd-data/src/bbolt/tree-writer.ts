@@ -1,19 +1,19 @@
 import { compareBytes, copyBytes, EMPTY_BYTES, invariant } from "@quorate/base";
 import { ELEMENT_BYTES, PAGE_HEADER_BYTES, PageFlag, toDataView, writeUint64LE } from "./page-layout";
 
-/** Receives the pages and numbers them in order. */
+/** Receives the pages that a `TreeWriter` produces, and assigns consecutive page ids to them. */
 export interface PageSink {
   readonly pageBytes: number;
   /**
    * Appends a page to the file.
    *
-   * @param page A page with its overflow pages. Its number is not filled in yet.
-   * @returns The number of the first page.
+   * @param page A page with its overflow pages. The page id in its header is not filled in yet.
+   * @returns The id that was assigned to the page.
    */
   append(page: Uint8Array): number;
 }
 
-interface Element {
+interface PageElement {
   readonly flags: number;
   readonly key: Uint8Array;
   readonly value: Uint8Array;
@@ -22,8 +22,8 @@ interface Element {
 }
 
 /** One level of the tree, with its unfinished page. Level 0 has the leaves. */
-interface Level {
-  elements: Element[];
+interface TreeLevel {
+  elements: PageElement[];
   bytes: number;
   pages: number;
 }
@@ -32,23 +32,17 @@ interface Level {
  * A branch with fewer elements is not split, even if its page exceeds the usual size. bbolt does the same.
  */
 const BRANCH_ELEMENTS_MIN = 4;
-/**
- * The largest fraction of a leaf that may stay unused. A leaf grows by overflow pages until it wastes no more
- * than this. Otherwise rows of a little more than a page would double the file.
- */
+/** The maximum fraction of a leaf page that may stay unused. A leaf is extended with overflow pages until it wastes no more than this fraction. Otherwise rows that are slightly larger than a page would double the file size. */
 const UNUSED_FRACTION_MAX = 1 / 12;
 
-/**
- * Writes a tree from rows that are ordered by key. Leaves are written when they are full, and so are the
- * branches above them. So only one page per level is kept in memory, and no page is changed later.
- */
+/** Writes a bbolt B+tree bottom-up from rows that are sorted by key. Each leaf or branch page is written as soon as it is full. So only one page per level is kept in memory, and no written page is changed later. */
 export class TreeWriter {
-  readonly #levels: Level[] = [];
+  readonly #levels: TreeLevel[] = [];
   #lastKey: Uint8Array | undefined;
 
   constructor(private readonly dependencies: { readonly sink: PageSink }) {}
 
-  /** The bytes must not change until their page is written. */
+  /** Adds a row. `key` and `value` are not copied, so the caller must not modify them until their page is written. */
   put(key: Uint8Array, value: Uint8Array, flags = 0): void {
     invariant(key.length > 0, "a key has at least one byte");
     invariant(
@@ -59,46 +53,47 @@ export class TreeWriter {
     this.#add(0, { flags, key, value, child: 0 });
   }
 
-  /** @returns The root page; `undefined` if there are no rows. */
+  /**
+   * Writes the unfinished page of each level.
+   *
+   * @returns The id of the root page, or `undefined` if the tree has no rows.
+   */
   end(): number | undefined {
     for (let height = 0; ; height += 1) {
       const level = this.#levels[height];
       if (level === undefined) return undefined;
-      const { child, key } = this.#write(height, level.elements);
+      const { child, key } = this.#writePage(height, level.elements);
       if (level.pages === 1) return child;
       this.#add(height + 1, { flags: 0, key, value: EMPTY_BYTES, child });
     }
   }
 
-  #add(height: number, element: Element): void {
+  #add(height: number, element: PageElement): void {
     const level = (this.#levels[height] ??= { elements: [], bytes: PAGE_HEADER_BYTES, pages: 0 });
-    const bytes = elementSize(element);
+    const elementBytes = elementSize(element);
     const { pageBytes } = this.dependencies.sink;
     const freeBytes = Math.ceil(level.bytes / pageBytes) * pageBytes - level.bytes;
     const isBranch = height > 0;
     const isFull = isBranch
-      ? level.bytes + bytes > pageBytes
-      : bytes > freeBytes && freeBytes <= UNUSED_FRACTION_MAX * level.bytes;
-    if (level.elements.length > 0 && isFull) this.#spill(height, level);
+      ? level.bytes + elementBytes > pageBytes
+      : elementBytes > freeBytes && freeBytes <= UNUSED_FRACTION_MAX * level.bytes;
+    if (level.elements.length > 0 && isFull) this.#writeFullPage(height, level);
     level.elements.push(element);
-    level.bytes += bytes;
+    level.bytes += elementBytes;
   }
 
-  /**
-   * Writes the level's full page, and adds it to the level above. A branch retains its last element, so that
-   * its next page doesn't end up with a single child.
-   */
-  #spill(height: number, level: Level): void {
+  /** Writes the full page of a level, and adds a reference to that page to the parent level. A branch level keeps its last element for its next page, so that the next page never has only one child. */
+  #writeFullPage(height: number, level: TreeLevel): void {
     const retainedCount = height > 0 ? 1 : 0;
     if (retainedCount > 0 && level.elements.length < BRANCH_ELEMENTS_MIN) return;
-    const written = level.elements.slice(0, level.elements.length - retainedCount);
-    level.elements = level.elements.slice(written.length);
+    const elementsToWrite = level.elements.slice(0, level.elements.length - retainedCount);
+    level.elements = level.elements.slice(elementsToWrite.length);
     level.bytes = PAGE_HEADER_BYTES + level.elements.reduce((sum, element) => sum + elementSize(element), 0);
-    const { child, key } = this.#write(height, written);
+    const { child, key } = this.#writePage(height, elementsToWrite);
     this.#add(height + 1, { flags: 0, key, value: EMPTY_BYTES, child });
   }
 
-  #write(height: number, elements: readonly Element[]): { readonly child: number; readonly key: Uint8Array } {
+  #writePage(height: number, elements: readonly PageElement[]): { readonly child: number; readonly key: Uint8Array } {
     const { sink } = this.dependencies;
     const level = this.#levels[height]!;
     level.pages += 1;
@@ -107,18 +102,18 @@ export class TreeWriter {
   }
 }
 
-function elementSize({ key, value }: Element): number {
+function elementSize({ key, value }: PageElement): number {
   return ELEMENT_BYTES + key.length + value.length;
 }
 
-function encodePage(elements: readonly Element[], isLeaf: boolean, pageBytes: number): Uint8Array {
+function encodePage(elements: readonly PageElement[], isLeaf: boolean, pageBytes: number): Uint8Array {
   const usedBytes = elements.reduce((sum, element) => sum + elementSize(element), PAGE_HEADER_BYTES);
-  const pages = Math.ceil(usedBytes / pageBytes);
-  const page = new Uint8Array(pages * pageBytes);
+  const pageCount = Math.ceil(usedBytes / pageBytes);
+  const page = new Uint8Array(pageCount * pageBytes);
   const view = toDataView(page);
   view.setUint16(8, isLeaf ? PageFlag.LEAF : PageFlag.BRANCH, true);
   view.setUint16(10, elements.length, true);
-  view.setUint32(12, pages - 1, true);
+  view.setUint32(12, pageCount - 1, true);
   let elementOffset = PAGE_HEADER_BYTES;
   let dataOffset = PAGE_HEADER_BYTES + elements.length * ELEMENT_BYTES;
   for (const { flags, key, value, child } of elements) {

@@ -3,7 +3,10 @@ export class CorruptDatabaseError extends Error {
   override readonly name = "CorruptDatabaseError";
   readonly code = "damaged-database";
 
-  /** @param where The part of the file, such as "page 7". */
+  /**
+   * @param where The corrupt part of the file, such as "page 7".
+   * @param what A description of the corruption.
+   */
   constructor(
     readonly where: string,
     readonly what: string,
@@ -17,7 +20,10 @@ export class CorruptLogError extends Error {
   override readonly name = "CorruptLogError";
   readonly code = "damaged-log";
 
-  /** @param where The file, and the position in it if known. */
+  /**
+   * @param where The corrupt file, and the position in that file if known.
+   * @param what A description of the corruption.
+   */
   constructor(
     readonly where: string,
     readonly what: string,

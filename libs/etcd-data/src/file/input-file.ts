@@ -1,4 +1,4 @@
-/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
+/* eslint-disable quorate/no-blocking-calls -- runs only at process startup, or in a CLI command */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 
 /** A read-only file with synchronous reads at any offset. */
@@ -9,7 +9,7 @@ export class InputFile implements Disposable {
 
   constructor(readonly path: string) {
     this.#descriptor = openSync(path, "r");
-    readSync(this.#descriptor, new Uint8Array(1)); // a directory can be opened, but not read
+    readSync(this.#descriptor, new Uint8Array(1)); // fails early if the path is a directory, which can be opened but not read
     const { size, ino } = fstatSync(this.#descriptor, { bigint: true });
     this.size = Number(size);
     this.inode = ino;
@@ -21,7 +21,11 @@ export class InputFile implements Disposable {
     return bytes.subarray(0, this.readInto(bytes, offset));
   };
 
-  /** @returns The number of bytes read: fewer only at the end of the file. */
+  /**
+   * Fills `bytes` with the file's content from `offset` on.
+   *
+   * @returns The number of bytes read, which is less than `bytes.length` only at the end of the file.
+   */
   readInto(bytes: Uint8Array, offset: number): number {
     let totalBytes = 0;
     while (totalBytes < bytes.length) {

@@ -14,24 +14,21 @@ import {
   type EtcdEntryId,
 } from "./raft-messages";
 
-/** A file of the log. Its name has its number and the index of its first entry: `SEQUENCE-INDEX.wal`. */
+/** One file of etcd's WAL. The file is named `SEQUENCE-INDEX.wal`, after its sequence number and the index of its first entry. */
 export interface EtcdLogFile {
   readonly name: string;
-  /** Reads the file from the frame at `offset` on. A file has 64 MB, plus at most one request. */
+  /** Reads the file, starting with the WAL frame at `offset`. A WAL file has at most 64 MB plus the size of one request. */
   readonly read: (offset: number) => Uint8Array;
 }
 
-/** An entry of the log. */
+/** A Raft entry that was read from etcd's WAL. */
 export interface LoggedEntry extends EtcdEntryId {
   readonly content:
     | { readonly kind: "configuration"; readonly change: EtcdConfigurationChange }
     /** A request that changes no keys, leases, alarms, users or roles. */
     | { readonly kind: "other"; readonly request: Exclude<LoggedRequest, { readonly data: Uint8Array }> }
     | { readonly kind: "attributes"; readonly data: Uint8Array }
-    /**
-     * A change of keys, leases, alarms, users or roles. Only its location is stored, because all changes
-     * together may not fit into memory. `EtcdLog.changes` reads it again.
-     */
+    /** A request that changes keys, leases, alarms, users or roles. Only the request's location in the WAL is kept, because all such requests together may not fit into memory. `EtcdLog.changes` reads the request from that location. */
     | { readonly kind: "change"; readonly location: EntryLocation };
 }
 
@@ -43,39 +40,29 @@ export interface EntryLocation {
   readonly length: number;
 }
 
-/**
- * A resume point in etcd's WAL: a committed entry at which reading can begin later, and what a reader needs
- * from the log before it. It can be stored as JSON.
- */
+/** A resume point in etcd's WAL. A bookmark names a committed entry at which a later reader can start, and carries what that reader needs to know about the earlier log. A bookmark can be stored as JSON. */
 export interface LogBookmark {
   readonly index: number;
   readonly file: string;
+  /** The offset in `file` of the WAL frame that holds the entry. */
   readonly frame: number;
   readonly checksum: number;
-  /**
-   * The last committed entry, with the checksum before it. A different log has a different checksum there,
-   * which shows that the bookmark doesn't belong to it.
-   */
+  /** The last committed entry when the bookmark was created, with the WAL's running checksum before that entry. A different WAL has a different checksum there, so a reader can verify that the bookmark belongs to its WAL. */
   readonly witness: EtcdEntryId & { readonly checksum: number };
   readonly memberId: string;
   readonly clusterId: string;
   readonly commit: number;
   readonly snapshots: readonly EtcdEntryId[];
-  /**
-   * The entries between `outlineAfter` and `index` that `EtcdLog.outline` returns (membership and etcd 2
-   * requests), in Base64.
-   */
+  /** The membership entries and etcd 2 requests between `outlineAfter` and `index`, in Base64. `EtcdLog.outline` needs them, because a reader that resumes at the bookmark doesn't read that part of the WAL. */
   readonly outline: readonly string[];
   readonly outlineAfter: number;
 }
 
+/** Specifies where `EtcdLog.bookmark` places a resume point in etcd's WAL. */
 export interface BookmarkRequest {
-  /** The bookmark is at this entry or before it, unless the log begins later. */
+  /** The resume point is placed at or before the entry with this index. If the WAL begins later, its first entry is used. */
   readonly index: number;
-  /**
-   * How much further back the bookmark is placed, as far as the log was read. The limit that is reached first
-   * applies.
-   */
+  /** How far before `index` the resume point is placed, in entries and in bytes. The limit that is reached first applies. The resume point never lies before the first entry that was read. */
   readonly margin: { readonly entries: number; readonly bytes: number };
   /** The lowest index that will later be passed to `EtcdLog.outline`. */
   readonly outlineAfter: number;
@@ -86,41 +73,35 @@ interface LocatedEntry extends LoggedEntry {
   readonly file: number;
   readonly frame: number;
   readonly checksum: number;
-  /** The encoded record, if this is an entry that `EtcdLog.outline` returns. */
+  /** The encoded WAL record. Kept only for membership entries and etcd 2 requests, which `EtcdLog.outline` returns. */
   readonly record: Uint8Array | undefined;
 }
 
-/** How many snapshot positions a bookmark stores. etcd keeps five snapshot files by default. */
+/** The maximum number of snapshot positions that a WAL resume point (`LogBookmark`) stores. etcd keeps five snapshot files by default. */
 const BOOKMARK_SNAPSHOTS_MAX = 100;
 const LOG_FILE_NAME = /^([0-9a-f]{16})-[0-9a-f]{16}\.wal$/;
 const NO_OP_CONTENT: LoggedEntry["content"] = { kind: "other", request: { kind: "nothing" } };
 
-/**
- * Whether this is the name of a WAL file. The directory also contains files that etcd preallocates, and
- * copies of corrupt ones.
- */
+/** Returns whether `name` is the name of a WAL file. The WAL directory also contains files that etcd preallocates, and copies of corrupt WAL files. */
 export function isLogFileName(name: string): boolean {
   return LOG_FILE_NAME.test(name);
 }
 
-/**
- * The log (WAL) of an etcd member, as the member would read it at its next start. Later records replace
- * earlier entries with the same index, as a new leader does it.
- */
+/** The log (WAL) of an etcd member, as the member would read it at its next start. A later record replaces an earlier entry with the same index, which happens when a new leader overwrites a conflicting entry. */
 export class EtcdLog {
   readonly memberId: bigint;
   readonly clusterId: bigint;
   /** The last committed index that the member knew. */
   readonly commit: number;
-  /** The snapshots that the log names, in order. A snapshot file without a record here is not complete. */
+  /** The positions of the snapshots that the WAL records, in order. A snapshot file that the WAL doesn't record is incomplete. */
   readonly snapshots: readonly EtcdEntryId[];
   /** All entries that were read, with consecutive indexes. */
   readonly #entries: readonly LocatedEntry[];
 
   /**
    * @param files The WAL files, in any order.
-   * @param from A bookmark at which reading begins, so that the cost doesn't depend on the log before it.
-   * @throws {CorruptLogError} A file is missing or corrupt, or the bookmark is not in this log.
+   * @param resumePoint The bookmark at which reading begins. The WAL before the bookmark is not read.
+   * @throws {CorruptLogError} A file is missing or corrupt, or the bookmark doesn't belong to this WAL.
    */
   constructor(
     private readonly files: readonly EtcdLogFile[],
@@ -129,7 +110,7 @@ export class EtcdLog {
     this.files = files
       .filter(({ name }) => from === undefined || name >= from.file)
       .sort((a, b) => (a.name < b.name ? -1 : 1));
-    const contents = readAll(this.files, from);
+    const contents = readWalFiles(this.files, from);
     if (contents.ids === undefined)
       throw new CorruptLogError("member/wal, or --wal-dir", "there is no log in it");
     this.memberId = contents.ids.memberId;
@@ -141,20 +122,20 @@ export class EtcdLog {
       throw new CorruptLogError(from.file, "the log does not go on from the bookmark");
   }
 
-  /** The last entry. `undefined`: the log ends with a snapshot, or is empty. */
+  /** The term and index of the last entry, or `undefined` if the log is empty or ends with a snapshot. */
   get last(): EtcdEntryId | undefined {
     return this.#entries.at(-1);
   }
 
-  /** Whether the log has all entries after `index`, at least up to `last`. */
-  covers(index: number, last: number): boolean {
-    return last <= index || (this.#entryAt(index + 1) !== undefined && this.#entryAt(last) !== undefined);
+  /** Returns whether the log has all entries after `afterIndex`, up to and including `lastIndex`. */
+  covers(afterIndex: number, lastIndex: number): boolean {
+    return lastIndex <= afterIndex || (this.#entryAt(afterIndex + 1) !== undefined && this.#entryAt(lastIndex) !== undefined);
   }
 
   /**
    * Returns the entries after `index`, in order.
    *
-   * @throws {CorruptLogError} Entries are missing between `index` and the first one.
+   * @throws {CorruptLogError} Entries are missing between `index` and the first entry of the log.
    */
   after(index: number): readonly LoggedEntry[] {
     const first = this.#entries[0];
@@ -168,13 +149,12 @@ export class EtcdLog {
   }
 
   /**
-   * Returns the outline of the log after `index`: the entries that are neither empty nor data changes. These
-   * are the entries about members, and the requests of the etcd 2 API.
+   * Returns the entries after `index` that are neither empty nor data changes (the log's "outline"). These are the membership entries and the requests of the etcd 2 API.
    *
    * @throws {CorruptLogError} Entries are missing.
    */
   outline(index: number): readonly LoggedEntry[] {
-    return this.#outline(index);
+    return this.#outlineEntriesAfter(index);
   }
 
   /**
@@ -211,17 +191,14 @@ export class EtcdLog {
           this.snapshots.map((snapshot) => [`${snapshot.term} ${snapshot.index}`, snapshot]),
         ).values(),
       ].slice(-BOOKMARK_SNAPSHOTS_MAX),
-      outline: this.#outline(outlineAfter)
+      outline: this.#outlineEntriesAfter(outlineAfter)
         .filter((earlier) => earlier.index < entry.index)
         .map(({ record }) => Buffer.from(record!).toString("base64")),
       outlineAfter,
     };
   }
 
-  /**
-   * Reads the requests of `entries` again, in order, with one file in memory at a time. An entry that is not
-   * a change yields empty data.
-   */
+  /** Re-reads the requests of `entries` from the WAL files, in order, with one file in memory at a time. For an entry that changes no data, the yielded `data` is empty. */
   *changes(entries: readonly LoggedEntry[]): Generator<EtcdEntryId & { readonly data: Uint8Array }> {
     let openFile: { readonly file: number; readonly start: number; readonly bytes: Uint8Array } | undefined;
     for (const { term, index, content } of entries) {
@@ -241,19 +218,19 @@ export class EtcdLog {
     }
   }
 
-  #outline(index: number): readonly LocatedEntry[] {
-    const { from } = this;
-    const startsBeforeBookmark = from !== undefined && index < from.index;
-    if (startsBeforeBookmark && index < from.outlineAfter)
-      throw new CorruptLogError(from.file, `the bookmark lacks the entries behind ${index}`);
-    const fromBookmark = (startsBeforeBookmark ? from.outline : []).map((text) =>
+  #outlineEntriesAfter(index: number): readonly LocatedEntry[] {
+    const { from: resumePoint } = this;
+    const startsBeforeBookmark = resumePoint !== undefined && index < resumePoint.index;
+    if (startsBeforeBookmark && index < resumePoint.outlineAfter)
+      throw new CorruptLogError(resumePoint.file, `the bookmark lacks the entries behind ${index}`);
+    const entriesFromBookmark = (startsBeforeBookmark ? resumePoint.outline : []).map((base64Record) =>
       toLocatedEntry(
-        { kind: "entry", data: Buffer.from(text, "base64"), offset: 0, frame: 0, checksum: 0 },
+        { kind: "entry", data: Buffer.from(base64Record, "base64"), offset: 0, frame: 0, checksum: 0 },
         0,
       ),
     );
-    const fromLog = this.after(startsBeforeBookmark ? from.index - 1 : index) as readonly LocatedEntry[];
-    return [...fromBookmark, ...fromLog].filter((entry) => entry.index > index && entry.record !== undefined);
+    const entriesFromWal = this.after(startsBeforeBookmark ? resumePoint.index - 1 : index) as readonly LocatedEntry[];
+    return [...entriesFromBookmark, ...entriesFromWal].filter((entry) => entry.index > index && entry.record !== undefined);
   }
 
   #entryAt(index: number): LocatedEntry | undefined {
@@ -269,26 +246,26 @@ interface LogContents {
   entries: LocatedEntry[];
 }
 
-function readAll(files: readonly EtcdLogFile[], from: LogBookmark | undefined): LogContents {
+function readWalFiles(files: readonly EtcdLogFile[], resumePoint: LogBookmark | undefined): LogContents {
   const contents: LogContents = {
-    ids: from && { memberId: parseHexId(from.memberId), clusterId: parseHexId(from.clusterId) },
-    commit: from?.commit ?? 0,
-    snapshots: [...(from?.snapshots ?? [])],
+    ids: resumePoint && { memberId: parseHexId(resumePoint.memberId), clusterId: parseHexId(resumePoint.clusterId) },
+    commit: resumePoint?.commit ?? 0,
+    snapshots: [...(resumePoint?.snapshots ?? [])],
     entries: [],
   };
-  if (from !== undefined && files[0]?.name !== from.file)
-    throw new CorruptLogError(from.file, "the file of the bookmark is gone");
-  let checksum = from?.checksum;
-  for (const [number, { name, read }] of files.entries()) {
-    const previous = files[number - 1];
-    if (previous !== undefined && parseSequence(name) !== parseSequence(previous.name) + 1)
+  if (resumePoint !== undefined && files[0]?.name !== resumePoint.file)
+    throw new CorruptLogError(resumePoint.file, "the file of the bookmark is gone");
+  let checksum = resumePoint?.checksum;
+  for (const [fileIndex, { name, read }] of files.entries()) {
+    const previousFile = files[fileIndex - 1];
+    if (previousFile !== undefined && parseSequence(name) !== parseSequence(previousFile.name) + 1)
       throw new CorruptLogError(name, "the file before it is missing");
-    const isLast = number === files.length - 1;
-    const start = number === 0 ? (from?.frame ?? 0) : 0;
-    const records = logRecords(read(start), { name, isLast, checksum, start });
-    let next = records.next();
-    for (; !next.done; next = records.next()) addRecord(contents, next.value, { name, number });
-    checksum = next.value;
+    const isLastFile = fileIndex === files.length - 1;
+    const startOffset = fileIndex === 0 ? (resumePoint?.frame ?? 0) : 0;
+    const records = logRecords(read(startOffset), { name, isLast: isLastFile, checksum, start: startOffset });
+    let nextRecord = records.next();
+    for (; !nextRecord.done; nextRecord = records.next()) addRecord(contents, nextRecord.value, { name, number: fileIndex });
+    checksum = nextRecord.value;
   }
   return contents;
 }
@@ -300,7 +277,7 @@ function parseSequence(name: string): number {
 function addRecord(
   contents: LogContents,
   record: LogRecord,
-  { name, number }: { readonly name: string; readonly number: number },
+  { name: fileName, number: fileIndex }: { readonly name: string; readonly number: number },
 ): void {
   try {
     switch (record.kind) {
@@ -313,21 +290,18 @@ function addRecord(
       case "snapshot":
         return addSnapshot(contents, decodeSnapshotRecord(record.data));
       case "entry":
-        return addEntry(contents, toLocatedEntry(record, number), name);
+        return addEntry(contents, toLocatedEntry(record, fileIndex), fileName);
       case "checksum":
         return;
     }
   } catch (error) {
     if (error instanceof DecodeError)
-      throw new CorruptLogError(`${name}, byte ${record.offset}`, "a record is malformed");
+      throw new CorruptLogError(`${fileName}, byte ${record.offset}`, "a record is malformed");
     throw error;
   }
 }
 
-/**
- * Records a snapshot. A snapshot of the member's own state leaves the entries as they are. A snapshot that a
- * leader sent replaces the log.
- */
+/** Records a snapshot's position. A snapshot that the member took of its own state leaves the entries unchanged. A snapshot that a leader sent discards the entries read so far. */
 function addSnapshot(contents: LogContents, snapshot: EtcdEntryId): void {
   contents.snapshots.push(snapshot);
   const first = contents.entries[0];
@@ -335,34 +309,34 @@ function addSnapshot(contents: LogContents, snapshot: EtcdEntryId): void {
   if (contents.entries[snapshot.index - first.index]?.term !== snapshot.term) contents.entries = [];
 }
 
-function addEntry(contents: LogContents, entry: LocatedEntry, name: string): void {
-  const first = contents.entries[0]?.index ?? entry.index;
-  const position = entry.index - first;
+function addEntry(contents: LogContents, entry: LocatedEntry, fileName: string): void {
+  const firstIndex = contents.entries[0]?.index ?? entry.index;
+  const position = entry.index - firstIndex;
   if (position > contents.entries.length)
-    throw new CorruptLogError(name, `entry ${entry.index} does not follow the one before it`);
+    throw new CorruptLogError(fileName, `entry ${entry.index} does not follow the one before it`);
   if (position < 0) contents.entries = [];
   else contents.entries.length = position;
   contents.entries.push(entry);
 }
 
-function toLocatedEntry(record: LogRecord, file: number): LocatedEntry {
+function toLocatedEntry(record: LogRecord, fileIndex: number): LocatedEntry {
   const entry = decodeEntry(record.data);
   const { term, index } = entry;
   const { frame, checksum } = record;
-  const content = decodeContent(entry, record, file);
-  const isOutline = content !== NO_OP_CONTENT && content.kind !== "change";
+  const content = decodeContent(entry, record, fileIndex);
+  const isMembershipOrV2Entry = content !== NO_OP_CONTENT && content.kind !== "change";
   return {
     term,
     index,
     content,
-    file,
+    file: fileIndex,
     frame,
     checksum,
-    record: isOutline ? copyBytes(record.data) : undefined,
+    record: isMembershipOrV2Entry ? copyBytes(record.data) : undefined,
   };
 }
 
-function decodeContent(entry: EtcdEntry, record: LogRecord, file: number): LoggedEntry["content"] {
+function decodeContent(entry: EtcdEntry, record: LogRecord, fileIndex: number): LoggedEntry["content"] {
   const { data } = entry;
   if (entry.kind === "configuration") {
     const change = decodeConfigurationChange(entry);
@@ -373,5 +347,5 @@ function decodeContent(entry: EtcdEntry, record: LogRecord, file: number): Logge
   if (request.kind === "member-attributes") return { kind: "attributes", data: copyBytes(request.data) };
   if (!("data" in request)) return { kind: "other", request };
   const offset = record.offset + (data.byteOffset - record.data.byteOffset);
-  return { kind: "change", location: { file, offset, length: data.length } };
+  return { kind: "change", location: { file: fileIndex, offset, length: data.length } };
 }

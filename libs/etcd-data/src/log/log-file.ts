@@ -17,12 +17,13 @@ export type LogRecordKind = "metadata" | "entry" | "state" | "checksum" | "snaps
 
 export interface LogRecord {
   readonly kind: LogRecordKind;
-  /** A view into the file. */
+  /** The record's payload. This is a view into the file's bytes, not a copy. */
   readonly data: Uint8Array;
   /** Where `data` begins in the file. */
   readonly offset: number;
-  /** Where the frame begins in the file, and the checksum before it. Reading can begin there. */
+  /** The file offset at which the record's frame begins. A reader can resume at this offset. */
   readonly frame: number;
+  /** The WAL's running checksum before this record. A reader needs it to resume at `frame`. */
   readonly checksum: number;
 }
 
@@ -41,23 +42,16 @@ const SECTOR_BYTES = 512;
 export interface LogFileOptions {
   /** The file's name, for error messages. */
   readonly name: string;
-  /** Only the last file may end in a torn record: etcd synced everything before it. */
+  /** True for the last WAL file. Only the last file may end in a torn record, because etcd has synced all earlier files. */
   readonly isLast: boolean;
-  /**
-   * The checksum at the end of the file before it. `undefined`: this is the first file, whose checksum is
-   * taken as it is.
-   */
+  /** The running checksum at the end of the previous WAL file. `undefined` for the first file, whose initial checksum is accepted without a check. */
   readonly checksum: number | undefined;
-  /**
-   * The offset in the file of the frame with which the given bytes begin. `checksum` is then the checksum
-   * before that frame. The default is 0.
-   */
+  /** The file offset at which the given bytes begin, which must be the start of a frame. `checksum` is then the running checksum before that frame. The default is 0. */
   readonly start?: number;
 }
 
 /**
- * Reads the records of one file. A torn record at the end of the last file ends it, as after a crash: etcd
- * had not acknowledged it.
+ * Yields the records of one WAL file. A torn record at the end of the last file is treated as the end of the log: a crash interrupted the write, so etcd had not acknowledged the record.
  *
  * @returns The checksum at the end of the file.
  * @throws {CorruptLogError}
@@ -72,24 +66,24 @@ export function* logRecords(
   let runningChecksum = checksum ?? 0;
   let position = 0;
   while (position + LENGTH_BYTES <= file.length) {
-    const end = frameEnd(view, position);
-    if (end === undefined) return runningChecksum;
+    const frameEndOffset = frameEnd(view, position);
+    if (frameEndOffset === undefined) return runningChecksum;
     const length = recordLength(view, position);
-    const from = position + LENGTH_BYTES;
-    if (end > file.length) {
+    const recordOffset = position + LENGTH_BYTES;
+    if (frameEndOffset > file.length) {
       if (isLast) return runningChecksum;
       throw corruptionError(position, "the file ends in a record");
     }
-    const isTorn = (): boolean => isLast && hasEmptySector(file, { from, to: end, offset: start });
-    const record = tryDecodeRecord(file.subarray(from, from + length));
+    const isTorn = (): boolean => isLast && hasZeroedSector(file, { from: recordOffset, to: frameEndOffset, offset: start });
+    const record = tryDecodeRecord(file.subarray(recordOffset, recordOffset + length));
     if (record === undefined) {
       if (isTorn()) return runningChecksum;
       throw corruptionError(position, "a record is malformed");
     }
     const { kind, data } = record;
     if (kind === "checksum") {
-      const expected = position === 0 ? checksum : runningChecksum;
-      if (expected !== undefined && record.checksum !== expected)
+      const expectedChecksum = position === 0 ? checksum : runningChecksum;
+      if (expectedChecksum !== undefined && record.checksum !== expectedChecksum)
         throw corruptionError(position, "the file does not continue the one before it");
       runningChecksum = record.checksum;
     } else {
@@ -102,21 +96,16 @@ export function* logRecords(
       yield { kind, data, offset, frame: start + position, checksum: runningChecksum };
       runningChecksum = nextChecksum;
     }
-    position = end;
+    position = frameEndOffset;
   }
   return runningChecksum;
 }
 
-/**
- * Returns the offset at which a frame ends, or `undefined` if the zeros after the last frame begin at
- * `offset`.
- *
- * @returns `undefined` if the zeros behind the last frame begin at `offset`.
- */
+/** Returns the offset at which the WAL frame at `offset` ends. Returns `undefined` if there is no frame at `offset`, but only the zeros that follow the last frame. */
 export function frameEnd(view: DataView, offset: number): number | undefined {
-  const high = view.getUint32(offset + 4, true);
-  if (high === 0 && view.getUint32(offset, true) === 0) return undefined;
-  const padding = high >>> 31 === 1 ? (high >>> 24) & 0x7 : 0;
+  const highWord = view.getUint32(offset + 4, true);
+  if (highWord === 0 && view.getUint32(offset, true) === 0) return undefined;
+  const padding = highWord >>> 31 === 1 ? (highWord >>> 24) & 0x7 : 0;
   return offset + LENGTH_BYTES + recordLength(view, offset) + padding;
 }
 
@@ -136,11 +125,8 @@ function tryDecodeRecord(
   }
 }
 
-/**
- * Whether a sector that the frame covers holds only zeros. Disks write whole sectors, so a crash leaves those
- * that were not written as they were allocated. Any other difference is corruption.
- */
-function hasEmptySector(
+/** Returns whether any disk sector of the frame holds only zeros, which indicates a torn write. Disks write whole sectors, so a sector that a crash left unwritten still has the zeros from preallocation. A bad frame without such a sector is corrupt. */
+function hasZeroedSector(
   file: Uint8Array,
   { from, to, offset }: { readonly from: number; readonly to: number; readonly offset: number },
 ): boolean {

@@ -4,16 +4,13 @@ import { LENGTH_BYTES, LOG_RECORD_KINDS, type LogRecordKind } from "./log-file";
 /** A protobuf field: its number and its value. A numeric value is written as a varint. */
 export type MessageField = readonly [number: number, value: number | bigint | Uint8Array];
 
-/**
- * Encodes a protobuf message by hand. The generated code has only decoders, to keep it small, because every
- * member loads it.
- */
+/** Encodes a protobuf message by hand. The generated protobuf code for etcd's WAL has no encoders, because every member loads that code and it should stay small. */
 export function encodeFields(...fields: readonly MessageField[]): Uint8Array {
   return Buffer.concat(
-    fields.flatMap(([number, value]) =>
+    fields.flatMap(([fieldNumber, value]) =>
       typeof value === "object"
-        ? [varint(number * 8 + 2), varint(value.length), value]
-        : [varint(number * 8), varint(value)],
+        ? [encodeVarint(fieldNumber * 8 + 2), encodeVarint(value.length), value]
+        : [encodeVarint(fieldNumber * 8), encodeVarint(value)],
     ),
   );
 }
@@ -22,7 +19,7 @@ export function encodeFields(...fields: readonly MessageField[]): Uint8Array {
 export class LogWriter {
   #checksum = 0;
 
-  /** Returns the two frames with which each file begins. */
+  /** Returns the two frames with which each WAL file begins: the checksum record and the metadata record. */
   headerFrames(ids: { readonly memberId: bigint; readonly clusterId: bigint }): Uint8Array[] {
     return [
       this.frame("checksum", EMPTY_BYTES),
@@ -32,8 +29,8 @@ export class LogWriter {
 
   frame(kind: LogRecordKind, data: Uint8Array): Uint8Array {
     this.#checksum = crc32c(data, this.#checksum);
-    const content: MessageField[] = data.length > 0 ? [[3, data]] : [];
-    const record = encodeFields([1, LOG_RECORD_KINDS.indexOf(kind)], [2, this.#checksum], ...content);
+    const dataFields: MessageField[] = data.length > 0 ? [[3, data]] : [];
+    const record = encodeFields([1, LOG_RECORD_KINDS.indexOf(kind)], [2, this.#checksum], ...dataFields);
     const padding = (8 - (record.length % 8)) % 8;
     const frame = new Uint8Array(LENGTH_BYTES + record.length + padding);
     new DataView(frame.buffer).setUint32(0, record.length, true);
@@ -43,14 +40,14 @@ export class LogWriter {
   }
 }
 
-/** Returns the name of a file of the log or of a snapshot file, without its suffix. */
+/** Formats the name of a WAL file (sequence and index) or of a snapshot file (term and index), without the extension. */
 export function fileStem(first: number, second: number): string {
   return [first, second].map((number) => number.toString(16).padStart(16, "0")).join("-");
 }
 
-function varint(value: number | bigint): Uint8Array {
+function encodeVarint(value: number | bigint): Uint8Array {
   const bytes: number[] = [];
-  let remaining = BigInt(value);
-  for (; remaining >= 0x80n; remaining >>= 7n) bytes.push(Number(remaining & 0x7fn) | 0x80);
-  return Uint8Array.of(...bytes, Number(remaining));
+  let remainingBits = BigInt(value);
+  for (; remainingBits >= 0x80n; remainingBits >>= 7n) bytes.push(Number(remainingBits & 0x7fn) | 0x80);
+  return Uint8Array.of(...bytes, Number(remainingBits));
 }

@@ -3,18 +3,15 @@ import { Reader } from "protobufjs/minimal";
 import { decodeMessage, saturatingNumber, unsignedId } from "@quorate/protocol";
 import { etcdlog } from "../../gen/log";
 
-/**
- * A request in a log entry of etcd: `etcdserverpb.InternalRaftRequest`, or `etcdserverpb.Request` of the API
- * of etcd 2.
- */
+/** The request in an entry of etcd's Raft log: an `etcdserverpb.InternalRaftRequest`, or an `etcdserverpb.Request` of the etcd v2 API. */
 export type LoggedRequest =
-  /** `data` is the encoded request of the client. */
+  /** A request that changes data. `data` is the client's encoded request. */
   | { readonly kind: ChangeKind; readonly data: Uint8Array }
   /** A request that changes nothing, such as a read. */
   | { readonly kind: "nothing" }
   /** Name and client URLs of a member: `membershippb.ClusterMemberAttrSetRequest`. */
   | { readonly kind: "member-attributes"; readonly data: Uint8Array }
-  /** A request of the etcd 2 API. etcd also stores its members under etcd 2 keys. */
+  /** A request of the etcd v2 API. etcd also stores its membership under v2 keys. */
   | V2Request
   /** A request that only later versions of etcd know. */
   | { readonly kind: "unknown"; readonly field: number };
@@ -34,7 +31,7 @@ export interface V2Request {
   readonly prevIndex: number;
   readonly prevExists: boolean | undefined;
   readonly expiresAt: number | undefined;
-  /** The leader's time in a SYNC, by which keys expire. */
+  /** The leader's time in a SYNC request. Applying the SYNC deletes the keys that have expired by this time. */
   readonly time: number;
 }
 
@@ -63,16 +60,13 @@ const CHANGE_KINDS = {
   roleGrantPermission: "role-grant-permission",
   roleRevokePermission: "role-revoke-permission",
 } as const satisfies Partial<Record<keyof etcdlog.Request, string>>;
-/**
- * The methods of the etcd 2 API. An etcd 2 request has one of these strings in the field where an
- * `InternalRaftRequest` has a nested message.
- */
+/** The methods of the etcd v2 API. They identify a bare v2 request: such a request has its method string in the protobuf field where an `InternalRaftRequest` has a nested message. */
 const V2_METHODS: readonly string[] = ["GET", "PUT", "POST", "DELETE", "QGET", "SYNC", "HEAD"];
 
 /**
  * Decodes the request in a normal log entry.
  *
- * @param data The entry's data. It is empty in the entry that a new leader writes.
+ * @param data The entry's data, which is empty in the no-op entry of a new leader.
  * @throws {DecodeError}
  */
 export function decodeLoggedRequest(data: Uint8Array): LoggedRequest {
@@ -87,20 +81,20 @@ export function decodeLoggedRequest(data: Uint8Array): LoggedRequest {
   const field = Object.keys(request).find((name) => name !== "id" && name !== "header");
   if (field === "v2") return decodeV2Request(V2_METHODS.includes(decodeUtf8(request.v2)) ? data : request.v2);
   if (field === "memberAttributes") return { kind: "member-attributes", data: request.memberAttributes };
-  if (field !== undefined && isChange(field)) return { kind: CHANGE_KINDS[field], data: request[field] };
-  const unknown = field === undefined ? request.$unknowns?.[0] : undefined;
-  return unknown ? { kind: "unknown", field: Reader.create(unknown).uint32() >>> 3 } : { kind: "nothing" };
+  if (field !== undefined && isChangeField(field)) return { kind: CHANGE_KINDS[field], data: request[field] };
+  const unknownField = field === undefined ? request.$unknowns?.[0] : undefined;
+  return unknownField ? { kind: "unknown", field: Reader.create(unknownField).uint32() >>> 3 } : { kind: "nothing" };
 }
 
-function isChange(field: string): field is keyof typeof CHANGE_KINDS {
+function isChangeField(field: string): field is keyof typeof CHANGE_KINDS {
   return field in CHANGE_KINDS;
 }
 
-/** The user who sent a request, while authentication was on. */
+/** The user who sent a request in etcd's log. etcd records the user only while authentication is enabled. */
 export interface LoggedCaller {
-  /** The user name. It is empty if the sender had not logged in. */
+  /** The user name, or an empty string if the sender had not logged in. */
   readonly user: string;
-  /** The auth revision by which the user had logged in. */
+  /** The revision of etcd's auth store at the time when the user logged in. */
   readonly authRevision: number;
 }
 

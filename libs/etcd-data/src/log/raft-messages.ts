@@ -1,8 +1,7 @@
 import { decodeMessage, saturatingNumber, unsignedId } from "@quorate/protocol";
 import { etcdlog } from "../../gen/log";
 
-// The messages of raftpb, walpb and snappb that etcd stores in its log and its snapshot files. Byte fields
-// are views.
+// The messages of raftpb, walpb and snappb that etcd stores in its WAL and its snapshot files. Decoded byte fields are views into the input, not copies.
 
 /** The position of a log entry. Logs are compared by term first, and then by index. */
 export interface EtcdEntryId {

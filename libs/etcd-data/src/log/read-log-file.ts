@@ -2,12 +2,9 @@ import { toDataView } from "../bbolt/page-layout";
 import { InputFile } from "../file/input-file";
 import { frameEnd, LENGTH_BYTES } from "./log-file";
 
-const BLOCK_BYTES = 1024 * 1024;
+const READ_BLOCK_BYTES = 1024 * 1024;
 
-/**
- * Reads a file of the log from the frame at `offset` on. Most of the zeros behind the last frame are left
- * out.
- */
+/** Reads an etcd WAL file, starting with the frame at `offset`. Reading stops soon after the last frame, so most of the preallocated zeros are not read. */
 export function readLogFile(path: string, offset: number): Uint8Array {
   using file = new InputFile(path);
   // The buffer has the size of the whole file, but the operating system commits only the pages that are
@@ -22,7 +19,7 @@ export function readLogFile(path: string, offset: number): Uint8Array {
   ) {
     if (frameOffset + LENGTH_BYTES > bytesRead)
       bytesRead += file.readInto(
-        bytes.subarray(bytesRead, Math.min(frameOffset + BLOCK_BYTES, bytes.length)),
+        bytes.subarray(bytesRead, Math.min(frameOffset + READ_BLOCK_BYTES, bytes.length)),
         offset + bytesRead,
       );
     if (frameOffset + LENGTH_BYTES > bytesRead) break;

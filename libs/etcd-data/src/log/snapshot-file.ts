@@ -4,14 +4,11 @@ import { etcdlog } from "../../gen/log";
 import { CorruptLogError } from "../file/errors";
 import { toEntryId, type EtcdEntryId } from "./raft-messages";
 
-/**
- * A file `TERM-INDEX.snap` of etcd. It holds the members and the keys of etcd 2 at an index. All other keys
- * are in the database.
- */
+/** The content of an etcd snapshot file, `TERM-INDEX.snap`. The file holds the membership and the etcd v2 keys as of one log index. The v3 keys are in the bbolt database. */
 export interface EtcdSnapshotFile {
   /** The term and index of the last entry that the snapshot covers. */
   readonly at: EtcdEntryId;
-  /** JSON text. Empty in versions of etcd without the store of etcd 2. */
+  /** The etcd v2 store as JSON text. Empty in versions of etcd that have no v2 store. */
   readonly store: Uint8Array;
   /** The learners in Raft's configuration. */
   readonly learners: readonly bigint[];

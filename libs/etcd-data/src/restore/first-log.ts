@@ -9,12 +9,12 @@ export interface RestoredMember {
   readonly peerUrls: readonly string[];
 }
 
-/** The new cluster that begins with the data of a snapshot. */
+/** The new etcd cluster that a snapshot restore creates. */
 export interface RestoredCluster {
   readonly clusterId: bigint;
-  /** The member whose directory is written. */
+  /** The id of the member whose data directory the restore writes. */
   readonly memberId: bigint;
-  /** In the order of their ids, so that all members write the same log. */
+  /** The members, sorted by id so that all members write the same initial log. */
   readonly members: readonly RestoredMember[];
 }
 
@@ -23,8 +23,8 @@ export interface NamedFile {
   readonly bytes: Uint8Array;
 }
 
-const ENTRY_CONFIGURATION = 1;
-const ADD_VOTER = 0;
+const ENTRY_TYPE_CONF_CHANGE = 1;
+const CONF_CHANGE_ADD_VOTER = 0;
 
 /** Returns the term and index at which a restored cluster starts. Its log has one entry for each member. */
 export function restoredPosition({ members }: RestoredCluster): EtcdEntryId {
@@ -47,10 +47,10 @@ export function firstLog(cluster: RestoredCluster): {
     ...writer.headerFrames(cluster),
     writer.frame("snapshot", encodeFields([1, 0], [2, 0])),
     ...members.map((member, memberIndex) => {
-      const change = encodeFields([2, ADD_VOTER], [3, member.id], [4, utf8(encodeMemberJson(member))]);
+      const change = encodeFields([2, CONF_CHANGE_ADD_VOTER], [3, member.id], [4, utf8(encodeMemberJson(member))]);
       return writer.frame(
         "entry",
-        encodeFields([1, ENTRY_CONFIGURATION], [2, term], [3, memberIndex + 1], [4, change]),
+        encodeFields([1, ENTRY_TYPE_CONF_CHANGE], [2, term], [3, memberIndex + 1], [4, change]),
       );
     }),
     writer.frame("state", encodeFields([1, term], [2, members[0]!.id], [3, index])),
@@ -69,20 +69,20 @@ export function firstLog(cluster: RestoredCluster): {
 
 /** Encodes the etcd 2 store with the members as JSON. Before 3.6, etcd reads its members from that store. */
 function encodeV2Store(members: readonly RestoredMember[]): string {
-  const directory = (path: string, children: Readonly<Record<string, object>>): object => ({
+  const directoryNode = (path: string, children: Readonly<Record<string, object>>): object => ({
     Path: path,
     Value: "",
     Children: children,
   });
-  const nodes = members.map(({ id, peerUrls }): [string, object] => {
+  const memberNodes = members.map(({ id, peerUrls }): [string, object] => {
     const path = `/0/members/${hexId(id)}`;
     const value = JSON.stringify({ peerURLs: peerUrls });
     const raftAttributes = { Path: `${path}/raftAttributes`, Value: value, Children: null };
-    return [hexId(id), directory(path, { raftAttributes })];
+    return [hexId(id), directoryNode(path, { raftAttributes })];
   });
-  const clusterDirectory = directory("/0", { members: directory("/0/members", Object.fromEntries(nodes)) });
+  const clusterDirectory = directoryNode("/0", { members: directoryNode("/0/members", Object.fromEntries(memberNodes)) });
   return JSON.stringify({
-    Root: directory("/", { 0: clusterDirectory, 1: directory("/1", {}) }),
+    Root: directoryNode("/", { 0: clusterDirectory, 1: directoryNode("/1", {}) }),
     CurrentIndex: members.length,
   });
 }

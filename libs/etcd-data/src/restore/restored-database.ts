@@ -8,15 +8,12 @@ import { revisionKey } from "../rows/revision-key";
 import { restoredPosition, type RestoredCluster } from "./first-log";
 
 export interface RestoreRequest extends RestoredCluster {
-  /**
-   * The amount that is added to the revision. All history before the new revision then counts as compacted. 0
-   * changes neither.
-   */
+  /** The amount by which the restore raises the revision, like etcd's `--bump-revision`. All history before the new revision then counts as compacted. With 0, the revision and the history stay unchanged. */
   readonly revisionBump: number;
 }
 
 /**
- * Copies the database of a snapshot, with the members and the position of the new cluster.
+ * Writes the database of a restored member: a copy of the snapshot's database, with the membership and the Raft position of the new cluster.
  *
  * @throws {CorruptDatabaseError}
  */
@@ -27,36 +24,36 @@ export function writeRestoredDatabase(
 ): void {
   const { KEY, META, MEMBERS, MEMBERS_REMOVED } = EtcdBucket;
   const writer = new DatabaseWriter(file);
-  const write = (name: Uint8Array, ...parts: readonly Iterable<Row>[]): void => {
+  const writeBucket = (name: Uint8Array, ...rowGroups: readonly Iterable<Row>[]): void => {
     writer.beginBucket(name);
-    for (const rows of parts) for (const { key, value } of rows) writer.put(key, value);
+    for (const rows of rowGroups) for (const { key, value } of rows) writer.put(key, value);
   };
-  const main = readEtcdRevisions(reader).revision + request.revisionBump;
+  const bumpedRevision = readEtcdRevisions(reader).revision + request.revisionBump;
   const bumpedRevisionKeys =
-    request.revisionBump > 0 ? [revisionKey({ main, sub: 0, isTombstone: false })] : [];
+    request.revisionBump > 0 ? [revisionKey({ main: bumpedRevision, sub: 0, isTombstone: false })] : [];
   const { index, term } = restoredPosition(request);
-  const meta = [
+  const metaRows = [
     ...reader.readAllRows(META),
     { key: EtcdMeta.CONSISTENT_INDEX, value: bigEndian(index) },
     { key: EtcdMeta.TERM, value: bigEndian(term) },
     { key: EtcdMeta.CONF_STATE, value: encodeConfState(request.members.map(({ id }) => id)) },
     ...bumpedRevisionKeys.map((value) => ({ key: EtcdMeta.SCHEDULED_COMPACTION, value })),
   ];
-  write(META, lastOfEachKey(meta));
-  write(
+  writeBucket(META, keepLastRowPerKey(metaRows));
+  writeBucket(
     KEY,
     reader.bucket(KEY)!.rows(),
     bumpedRevisionKeys.map((key) => ({ key, value: EMPTY_BYTES })),
   );
-  write(MEMBERS, memberRows(request.members));
-  write(MEMBERS_REMOVED);
+  writeBucket(MEMBERS, memberRows(request.members));
+  writeBucket(MEMBERS_REMOVED);
   for (const name of reader.bucketNames())
-    if (![KEY, META, MEMBERS, MEMBERS_REMOVED].some((written) => equalBytes(written, name)))
-      write(name, reader.bucket(name)!.rows());
+    if (![KEY, META, MEMBERS, MEMBERS_REMOVED].some((writtenBucket) => equalBytes(writtenBucket, name)))
+      writeBucket(name, reader.bucket(name)!.rows());
   writer.end();
 }
 
-function lastOfEachKey(rows: readonly Row[]): Row[] {
+function keepLastRowPerKey(rows: readonly Row[]): Row[] {
   const byKey = new Map(rows.map((row) => [binaryString(row.key), row]));
   return [...byKey.values()].sort((a, b) => compareBytes(a.key, b.key));
 }

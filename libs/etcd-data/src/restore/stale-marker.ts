@@ -1,14 +1,9 @@
 /**
- * The stale marker: a text that is written into an etcd database when Quorate takes it over. Such a file
- * lacks every later write, but runbooks suggest it as a backup.
+ * The text of the stale marker. Quorate writes the marker into an etcd database file when it takes over from etcd. That file lacks every later write, but runbooks suggest using it as a backup.
  *
- * The marker must be part of every copy, and survive etcd's own `etcdutl snapshot restore`. And etcd must
- * still be able to start from the file, for a rollback. So no page that etcd uses is changed: the marker lies
- * at least a mebibyte after the last one. A restore copies the whole file and adds only a few pages. The
- * unused remainder of a meta page would not do, because every commit clears it.
+ * The marker must be part of every copy of the file, and survive etcd's own `etcdutl snapshot restore`. etcd must also still be able to start from the file, for a rollback. So no page that etcd uses is changed: the marker lies at least a mebibyte after the last used page. A restore copies the whole file and adds only a few pages. The unused remainder of a meta page can't hold the marker, because every commit clears that remainder.
  *
- * An etcd that runs on the file again leaves the marker there until it needs the space. So the marker
- * includes the transaction and the revision at which it was written.
+ * If etcd runs on the file again, the marker stays until etcd needs the space. So the marker includes the bbolt transaction and the revision at which it was written.
  */
 import { equalBytes, readUint64, utf8, writeUint64 } from "@quorate/base";
 import type { DatabaseReader } from "../bbolt/database-reader";
@@ -17,21 +12,18 @@ import { EtcdHistory, readEtcdRevisions } from "../rows/etcd-rows";
 
 const MARKER_TEXT = utf8("Quorate has taken over this database. It lacks all writes since.");
 const MEBIBYTE = 1024 * 1024;
-/**
- * The size of the marker. It is a multiple of 512, because otherwise the file's size could look like that of
- * a snapshot with a digest.
- */
+/** The size of the stale marker. The size is a multiple of 512, because a file whose size is 32 above such a multiple is taken for a snapshot with a SHA-256 digest. */
 const MARKER_BYTES = 4096;
 
 /**
- * How a database with a stale marker relates to the file that Quorate took over.
+ * How a database with a stale marker relates to the etcd database file that Quorate took over.
  *
- * - "left-behind": it is that file, or a copy of it.
- * - "same-keys": an etcd program has opened it since, but no key has changed. A restore does that.
+ * - "left-behind": the database is that file, or a copy of that file.
+ * - "same-keys": an etcd program has opened the file since, for example to restore it, but no key has changed.
  */
 export type Staleness = "left-behind" | "same-keys";
 
-/** Returns the stale marker for this database, and the file offset at which to write it. */
+/** Creates the marker that flags this etcd database as outdated after Quorate's takeover. Returns the marker's bytes and the file offset at which to write them. */
 export function createStaleMarker(reader: DatabaseReader): {
   readonly offset: number;
   readonly bytes: Uint8Array;
@@ -44,7 +36,7 @@ export function createStaleMarker(reader: DatabaseReader): {
 }
 
 /**
- * Checks whether the database has a stale marker that still applies.
+ * Checks whether the etcd database is marked as outdated by Quorate's takeover (has a stale marker), and etcd hasn't changed keys since.
  *
  * @returns `undefined` if there is no marker, or if etcd has changed keys since.
  * @throws {CorruptDatabaseError}
@@ -61,7 +53,7 @@ export function detectStaleness(reader: DatabaseReader, readAt: ReadAt): Stalene
   if (marker === undefined) return undefined;
   if (readUint64(marker, MARKER_TEXT.length) === reader.meta.transaction) return "left-behind";
   const laterChanges = new EtcdHistory(reader).changes(readUint64(marker, MARKER_TEXT.length + 8) + 1);
-  // `--bump-revision` adds a revision without a key.
+  // Changes with an empty key are ignored, because etcd's `--bump-revision` adds such a change.
   return laterChanges.some(({ stored }) => stored.key.length > 0) ? undefined : "same-keys";
 }
 

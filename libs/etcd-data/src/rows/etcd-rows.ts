@@ -40,7 +40,7 @@ export function etcdLeases(reader: DatabaseReader): EtcdLease[] {
 }
 
 /**
- * Returns the ids of the members, in hexadecimal. A database has no cluster id.
+ * Returns the member ids in an etcd database, in hexadecimal. The database doesn't store the cluster id.
  *
  * @throws {CorruptDatabaseError}
  */
@@ -76,8 +76,9 @@ export function readEtcdRevisions(reader: DatabaseReader): {
 
 /** A put or delete in etcd's history: one row of the bucket `key`. */
 export interface EtcdChange extends EtcdRevision {
+  /** The key-value that the row stores. */
   readonly stored: mvccpb.KeyValue;
-  /** The row as etcd hashes it. */
+  /** The raw bbolt row, over which etcd computes its HashKV. */
   readonly row: Row;
 }
 
@@ -93,34 +94,33 @@ export class EtcdHistory {
   }
 
   /**
-   * Yields the changes in revision order, from (`main`, `sub`) on.
+   * Yields the changes in revision order, from (`mainRevision`, `subRevision`) on.
    *
    * @throws {DecodeError}
    */
-  *changes(main = 0, sub = 0): Generator<EtcdChange> {
-    const from = main === 0 && sub === 0 ? undefined : revisionKey({ main, sub, isTombstone: false });
-    for (const row of this.#bucket.rows(from)) {
+  *changes(mainRevision = 0, subRevision = 0): Generator<EtcdChange> {
+    const startKey = mainRevision === 0 && subRevision === 0 ? undefined : revisionKey({ main: mainRevision, sub: subRevision, isTombstone: false });
+    for (const row of this.#bucket.rows(startKey)) {
       const { main, sub, isTombstone } = parseRevisionOrThrow(row.key);
       yield { main, sub, isTombstone, row, stored: decodeMessage("KeyValue", mvccpb.KeyValue, row.value) };
     }
   }
 
   /**
-   * Returns the selected keys as they were at a revision, in key order. It holds their names in memory, but
-   * only one value at a time.
+   * Yields the selected key-values as they were at a revision, in key order. All selected keys are held in memory, but only one value at a time.
    *
-   * @param revision Must not be compacted.
+   * @param revision A revision that is not compacted.
    */
   *keysAt(revision: number, isSelected: (key: Uint8Array) => boolean): Generator<mvccpb.KeyValue> {
-    const lastPuts = new Map<string, { readonly main: number; readonly sub: number }>();
+    const lastPutRevisionByKey = new Map<string, { readonly main: number; readonly sub: number }>();
     for (const { main, sub, isTombstone, stored } of this.changes()) {
       if (main > revision) break;
       if (!isSelected(stored.key)) continue;
-      if (isTombstone) lastPuts.delete(binaryString(stored.key));
-      else lastPuts.set(binaryString(stored.key), { main, sub });
+      if (isTombstone) lastPutRevisionByKey.delete(binaryString(stored.key));
+      else lastPutRevisionByKey.set(binaryString(stored.key), { main, sub });
     }
-    for (const key of [...lastPuts.keys()].sort()) {
-      const { main, sub } = lastPuts.get(key)!;
+    for (const key of [...lastPutRevisionByKey.keys()].sort()) {
+      const { main, sub } = lastPutRevisionByKey.get(key)!;
       const [put] = this.changes(main, sub);
       yield put!.stored;
     }
@@ -133,8 +133,8 @@ export class EtcdHistory {
   }
 
   /** Estimates the fraction of the history that comes before a revision, from 0 to 1. */
-  fractionBefore(main: number): number {
-    return this.#bucket.fractionBefore(revisionKey({ main, sub: 0, isTombstone: false }));
+  fractionBefore(revision: number): number {
+    return this.#bucket.fractionBefore(revisionKey({ main: revision, sub: 0, isTombstone: false }));
   }
 }
 

@@ -10,35 +10,34 @@ export interface EtcdLease {
 }
 
 /** Field numbers of leasepb.Lease, combined with the wire type varint. */
-const TAGS = { id: 0x08, ttlSeconds: 0x10, remainingSeconds: 0x18 } as const;
-const FIELDS = Object.entries(TAGS) as readonly (readonly [keyof EtcdLease, number])[];
+const LEASE_FIELD_TAGS = { id: 0x08, ttlSeconds: 0x10, remainingSeconds: 0x18 } as const;
+const LEASE_FIELDS = Object.entries(LEASE_FIELD_TAGS) as readonly (readonly [keyof EtcdLease, number])[];
 const VARINT_BYTES_MAX = 10;
-/** The size limit of a lease row, thirty times the usual size. A larger row isn't a lease. */
+/** The maximum size of a lease row, about thirty times the usual size. A larger row counts as corruption. */
 const ROW_BYTES_MAX = 1024;
 
-/** A key of the bucket `lease`: the id as 8 bytes, big endian, two's complement. */
+/** Encodes a lease id as a key of etcd's bucket `lease`: 8 bytes, big endian, two's complement. */
 export function leaseKey(id: bigint): Uint8Array {
   const key = new Uint8Array(8);
   new DataView(key.buffer).setBigInt64(0, id);
   return key;
 }
 
-/** A value of the bucket `lease`. */
+/** Encodes a lease as a value of etcd's bucket `lease` (the protobuf message `leasepb.Lease`). */
 export function encodeLeaseRow(lease: EtcdLease): Uint8Array {
   const bytes: number[] = [];
-  for (const [name, tag] of FIELDS) {
-    let remaining = BigInt.asUintN(64, lease[name]);
-    if (remaining === 0n) continue;
+  for (const [name, tag] of LEASE_FIELDS) {
+    let remainingBits = BigInt.asUintN(64, lease[name]);
+    if (remainingBits === 0n) continue;
     bytes.push(tag);
-    for (; remaining >= 0x80n; remaining >>= 7n) bytes.push(Number(remaining & 0x7fn) | 0x80);
-    bytes.push(Number(remaining));
+    for (; remainingBits >= 0x80n; remainingBits >>= 7n) bytes.push(Number(remainingBits & 0x7fn) | 0x80);
+    bytes.push(Number(remainingBits));
   }
   return Uint8Array.from(bytes);
 }
 
 /**
- * Decodes a value of the bucket `lease`. Unknown fields are skipped if they are varints, like all fields that
- * leases ever had.
+ * Decodes a value of etcd's bucket `lease`. Unknown fields are skipped if they are varints. In all etcd versions so far, every lease field is a varint.
  *
  * @throws {CorruptDatabaseError}
  */
@@ -49,16 +48,16 @@ export function decodeLeaseRow(row: Uint8Array): EtcdLease {
   for (let offset = 0; offset < row.length;) {
     const tag = row[offset];
     let value = 0n;
-    let length = 0;
-    for (let hasMoreBytes = true; hasMoreBytes; length += 1) {
-      const byte = row[offset + 1 + length];
-      if (byte === undefined || length === VARINT_BYTES_MAX || (tag! & 0x87) !== 0)
+    let varintLength = 0;
+    for (let hasMoreBytes = true; hasMoreBytes; varintLength += 1) {
+      const byte = row[offset + 1 + varintLength];
+      if (byte === undefined || varintLength === VARINT_BYTES_MAX || (tag! & 0x87) !== 0)
         throw new CorruptDatabaseError("bucket lease", "it has a row that is not a lease");
-      value |= BigInt(byte & 0x7f) << BigInt(7 * length);
+      value |= BigInt(byte & 0x7f) << BigInt(7 * varintLength);
       hasMoreBytes = byte >= 0x80;
     }
-    offset += 1 + length;
-    for (const [name, fieldTag] of FIELDS) if (fieldTag === tag) lease[name] = BigInt.asIntN(64, value);
+    offset += 1 + varintLength;
+    for (const [name, fieldTag] of LEASE_FIELDS) if (fieldTag === tag) lease[name] = BigInt.asIntN(64, value);
   }
   return lease;
 }

@@ -33,22 +33,20 @@ export interface EtcdSnapshotOptions {
   readonly sortBytesMax: number;
 }
 
-/** Bytes collected in memory before they are written. */
+/** The number of buffered bytes at which the output file is flushed. */
 const PENDING_BYTES_MAX = 1024 * 1024;
 
 /**
- * Converts the rows of a member's state to etcd's database. The columns must come in the order `meta` (which
- * has the compact revision), `lease`, `latest`, `history`, `event`.
+ * Converts the RocksDB rows of a member's state to an etcd (bbolt) database. The column families must come in the order `meta` (which has the compact revision), `lease`, `latest`, `history`, `event`.
  *
- * etcd stores changes by revision. Changes after the compaction have that order already. Older versions are
- * stored by key and without sub revisions, so {@link RetainedVersionWriter} sorts them.
+ * etcd stores changes by revision. The changes after the compact revision arrive in that order already. Older versions arrive by key and without sub revisions, so {@link RetainedVersionWriter} sorts them.
  */
 export class EtcdSnapshot implements AsyncDisposable {
   readonly #writer: DatabaseWriter;
   readonly #retainedVersions: RetainedVersionWriter;
-  readonly #meta = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
+  readonly #metaRows = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
   readonly #historyFilter = new RetainedHistoryFilter();
-  #state: StateMachine | undefined;
+  #stateMachine: StateMachine | undefined;
   #stage: "meta" | "leases" | "values" | "changes" = "meta";
 
   constructor(
@@ -63,7 +61,7 @@ export class EtcdSnapshot implements AsyncDisposable {
   }
 
   /**
-   * Adds rows of the member's state. Their bytes are not copied, so the caller must not reuse them.
+   * Adds rows of the member's state. Keys and values are not copied, so the caller must not reuse their buffers.
    *
    * @throws {UnsupportedVersionError} A newer build wrote the rows.
    */
@@ -73,11 +71,11 @@ export class EtcdSnapshot implements AsyncDisposable {
         const key = section.keys[index]!;
         const value = section.values[index]!;
         if (section.column === "event" && this.#stage !== "changes") {
-          this.#beginValues();
-          const kv = retainedLargeValue(key, value, this.#compactRevision());
-          if (kv !== undefined) await this.#retainedVersions.addValue(kv);
+          this.#beginLargeValuesStage();
+          const largeKeyValue = retainedLargeValue(key, value, this.#compactRevision());
+          if (largeKeyValue !== undefined) await this.#retainedVersions.addValue(largeKeyValue);
           if (changesAfter(key, value, this.#compactRevision()).length === 0) continue;
-          await this.#beginChanges();
+          await this.#beginChangesStage();
         }
         this.#addRow(section.column, key, value);
       }
@@ -92,7 +90,7 @@ export class EtcdSnapshot implements AsyncDisposable {
    * @returns The size of the database in bytes.
    */
   async end(): Promise<number> {
-    if (this.#stage !== "changes") await this.#beginChanges();
+    if (this.#stage !== "changes") await this.#beginChangesStage();
     const { position, membership } = this.#loadState();
     this.#writeMeta(position, membership);
     this.#writer.beginBucket(EtcdBucket.MEMBERS);
@@ -101,9 +99,9 @@ export class EtcdSnapshot implements AsyncDisposable {
     for (const name of [ALARM, CLUSTER, MEMBERS_REMOVED]) this.#writer.beginBucket(name);
     this.#writeAuth();
     this.#writeQuotas();
-    const bytes = this.#writer.end();
+    const databaseBytes = this.#writer.end();
     await this.dependencies.file.flush();
-    return bytes;
+    return databaseBytes;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -114,13 +112,13 @@ export class EtcdSnapshot implements AsyncDisposable {
     if (!isExportedColumn(column)) return;
     switch (column) {
       case "meta": {
-        const batch = this.#meta.batch();
+        const batch = this.#metaRows.batch();
         batch.put("meta", key, value);
         batch.write({ sync: false });
         return;
       }
       case "lease": {
-        if (this.#stage === "meta") this.#beginLeases();
+        if (this.#stage === "meta") this.#beginLeasesStage();
         const lease = tryDecodeLeaseRow(key, value);
         if (lease === undefined) return;
         const row = {
@@ -131,11 +129,11 @@ export class EtcdSnapshot implements AsyncDisposable {
         return this.#writer.put(leaseKey(lease.id), encodeLeaseRow(row));
       }
       case "latest":
-        return this.#retain(retainedLatestVersion(key, value, this.#compactRevision()));
+        return this.#addRetainedVersion(retainedLatestVersion(key, value, this.#compactRevision()));
       case "history":
         return this.#historyFilter
           .add(key, value, this.#compactRevision())
-          .forEach((version) => this.#retain(version));
+          .forEach((version) => this.#addRetainedVersion(version));
       case "event":
         for (const event of changesAfter(key, value, this.#compactRevision())) {
           const changeKey = revisionKey({
@@ -151,25 +149,25 @@ export class EtcdSnapshot implements AsyncDisposable {
     }
   }
 
-  #retain(version: StoredVersion | undefined): void {
+  #addRetainedVersion(version: StoredVersion | undefined): void {
     if (version !== undefined) this.#retainedVersions.add(version);
   }
 
-  #beginLeases(): void {
+  #beginLeasesStage(): void {
     this.#stage = "leases";
     this.#writer.beginBucket(EtcdBucket.LEASE);
   }
 
-  #beginValues(): void {
+  #beginLargeValuesStage(): void {
     if (this.#stage === "values") return;
-    for (const version of this.#historyFilter.end()) this.#retain(version);
-    if (this.#stage === "meta") this.#beginLeases();
+    for (const version of this.#historyFilter.end()) this.#addRetainedVersion(version);
+    if (this.#stage === "meta") this.#beginLeasesStage();
     this.#stage = "values";
     this.#writer.beginBucket(EtcdBucket.KEY);
   }
 
-  async #beginChanges(): Promise<void> {
-    this.#beginValues();
+  async #beginChangesStage(): Promise<void> {
+    this.#beginLargeValuesStage();
     this.#stage = "changes";
     await this.#retainedVersions.end();
   }
@@ -180,10 +178,10 @@ export class EtcdSnapshot implements AsyncDisposable {
     const { index, term, compactRevision } = position;
     this.#writer.put(CONF_STATE, encodeConfState(configuration.incoming));
     this.#writer.put(CONSISTENT_INDEX, bigEndian(index));
-    const compacted = revisionKey({ main: compactRevision, sub: 0, isTombstone: false });
+    const compactRevisionKey = revisionKey({ main: compactRevision, sub: 0, isTombstone: false });
     if (compactRevision > 0) {
-      this.#writer.put(FINISHED_COMPACTION, compacted);
-      this.#writer.put(SCHEDULED_COMPACTION, compacted);
+      this.#writer.put(FINISHED_COMPACTION, compactRevisionKey);
+      this.#writer.put(SCHEDULED_COMPACTION, compactRevisionKey);
     }
     this.#writer.put(TERM, bigEndian(term));
   }
@@ -202,7 +200,7 @@ export class EtcdSnapshot implements AsyncDisposable {
   }
 
   #writeQuotas(): void {
-    const quotas = storedQuotas(this.#meta);
+    const quotas = storedQuotas(this.#metaRows);
     if (quotas.length > 0) this.#writer.beginBucket(QUOTA_BUCKET);
     for (const [index, quota] of quotas.entries())
       this.#writer.put(bigEndian(index), copyBytes(encodeQuotaCommand({ action: "set", ...quota })));
@@ -212,9 +210,9 @@ export class EtcdSnapshot implements AsyncDisposable {
     return this.#loadState().position.compactRevision;
   }
 
-  /** Returns the state described by the `meta` rows. Call it only after the last of them. */
+  /** Returns a state machine that is loaded from the `meta` rows. Call this method only after all `meta` rows have been added. */
   #loadState(): StateMachine {
-    return (this.#state ??= new StateMachine({}, { view: this.#meta }));
+    return (this.#stateMachine ??= new StateMachine({}, { view: this.#metaRows }));
   }
 
   async #flushIfFull(): Promise<void> {

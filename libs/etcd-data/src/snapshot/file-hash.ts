@@ -16,15 +16,15 @@ export interface FileHash {
  * compact revision, and those earlier changes that are still current at the hashed revision. The names of all
  * keys are kept in memory.
  *
- * @param upTo The revision to hash. 0 means the newest revision.
+ * @param requestedRevision The revision to hash. 0 means the newest revision.
  * @throws {CorruptDatabaseError | DecodeError}
  */
-export function fileHash(reader: DatabaseReader, upTo: number): FileHash | "compacted" | "future" {
+export function fileHash(reader: DatabaseReader, requestedRevision: number): FileHash | "compacted" | "future" {
   const { revision, compactRevision } = readEtcdRevisions(reader);
-  const newest = Math.max(revision, 1);
-  const hashRevision = upTo || newest;
+  const newestRevision = Math.max(revision, 1);
+  const hashRevision = requestedRevision || newestRevision;
   if (hashRevision < compactRevision) return "compacted";
-  if (hashRevision > newest) return "future";
+  if (hashRevision > newestRevision) return "future";
   const modRevisionByKey = new Map<string, number>();
   for (const { stored, main, isTombstone } of changesUpTo(reader, hashRevision)) {
     if (isTombstone) modRevisionByKey.delete(binaryString(stored.key));

@@ -4,34 +4,27 @@ import { revisionKey } from "../rows/revision-key";
 import { VersionSorter, type SortedVersion, type VersionSorterOptions } from "./version-sorter";
 
 /**
- * Writes the versions that compaction retains (those readable at the compact revision) as etcd stores them:
- * by revision, and numbered by key within each revision.
+ * Writes the key versions that compaction retains (those readable at the compact revision) in etcd's order: by main revision, with sub revisions assigned in key order. The methods are called in this sequence:
  *
- * ```text
- *   add(version) …      addValue(kv) …      end()
- * ```
+ * `add(version)` for each version, then `addValue(kv)` for each large value, then `end()`.
  *
- * The versions arrive in key order, so they are sorted. Their large values arrive afterwards in revision
- * order, so they need no sorting, and only the values of one revision are buffered.
+ * The versions arrive in key order, so this class must sort them by revision. Large values (which are stored apart from their versions) arrive afterwards in revision order. So large values need no sorting, and only those of one revision are buffered.
  */
 export class RetainedVersionWriter implements AsyncDisposable {
   readonly #sorter: VersionSorter;
-  #batches: AsyncIterator<readonly SortedVersion[]> | undefined;
+  #sortedBatches: AsyncIterator<readonly SortedVersion[]> | undefined;
   #batch: readonly SortedVersion[] = [];
   #batchIndex = 0;
-  /** The large values of the revision `#valuesRevision`, as encoded etcd rows by key. */
-  readonly #values = new Map<string, Uint8Array>();
-  #valuesRevision = 0;
-  #lastWritten = { main: 0, sub: 0 };
+  /** The large values of the revision `#largeValuesRevision`, as encoded etcd rows by key. */
+  readonly #largeValuesByKey = new Map<string, Uint8Array>();
+  #largeValuesRevision = 0;
+  #lastWrittenRevision = { main: 0, sub: 0 };
 
   constructor(
     options: VersionSorterOptions,
     private readonly output: {
       readonly put: (key: Uint8Array, value: Uint8Array) => void;
-      /**
-       * Flushes the output if much is buffered. It is called between rows, so that they don't pile up in
-       * memory.
-       */
+      /** Flushes the output if its buffer is full. Called between rows, so that written rows don't pile up in memory. */
       readonly flushIfFull: () => Promise<void>;
     },
   ) {
@@ -47,7 +40,7 @@ export class RetainedVersionWriter implements AsyncDisposable {
       value instanceof UnreadValue
         ? EMPTY_BYTES
         : encodeEtcdChange({ kind: "put", kv: { ...version, value } });
-    // Copied, because a view would keep the whole chunk in memory.
+    // The key is copied, because a view would keep the whole buffer of received rows in memory.
     this.#sorter.add({ main, key: copyBytes(key), value: change });
   }
 
@@ -55,44 +48,44 @@ export class RetainedVersionWriter implements AsyncDisposable {
     await this.#sorter.spillIfFull();
   }
 
-  /** Adds the large value of a version. A value whose version was not added is ignored. */
+  /** Supplies the large value of a version that `add` received without its value. The value is ignored if no such version was added. */
   async addValue(kv: KeyValue): Promise<void> {
-    if (kv.modRevision > this.#valuesRevision) await this.#writeBefore(kv.modRevision);
-    this.#values.set(binaryString(kv.key), encodeEtcdChange({ kind: "put", kv }));
+    if (kv.modRevision > this.#largeValuesRevision) await this.#writeVersionsBefore(kv.modRevision);
+    this.#largeValuesByKey.set(binaryString(kv.key), encodeEtcdChange({ kind: "put", kv }));
   }
 
   end(): Promise<void> {
-    return this.#writeBefore(Infinity);
+    return this.#writeVersionsBefore(Infinity);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.#sorter[Symbol.asyncDispose]();
   }
 
-  async #writeBefore(main: number): Promise<void> {
-    this.#batches ??= this.#sorter.sorted();
+  async #writeVersionsBefore(revision: number): Promise<void> {
+    this.#sortedBatches ??= this.#sorter.sorted();
     for (;;) {
       const version = this.#batch[this.#batchIndex];
       if (version === undefined) {
         await this.output.flushIfFull();
-        const batch = await this.#batches.next();
+        const batch = await this.#sortedBatches.next();
         if (batch.done === true) break;
         this.#batch = batch.value;
         this.#batchIndex = 0;
-      } else if (version.main < main) {
+      } else if (version.main < revision) {
         this.#write(version);
         this.#batchIndex += 1;
       } else break;
     }
-    this.#values.clear();
-    this.#valuesRevision = main;
+    this.#largeValuesByKey.clear();
+    this.#largeValuesRevision = revision;
   }
 
   #write({ main, key, value }: SortedVersion): void {
-    const large = main === this.#valuesRevision ? this.#values.get(binaryString(key)) : undefined;
-    const change = value.length > 0 ? value : large;
+    const largeValueRow = main === this.#largeValuesRevision ? this.#largeValuesByKey.get(binaryString(key)) : undefined;
+    const change = value.length > 0 ? value : largeValueRow;
     invariant(change !== undefined, "each large value is in the snapshot", { main });
-    this.#lastWritten = { main, sub: main === this.#lastWritten.main ? this.#lastWritten.sub + 1 : 0 };
-    this.output.put(revisionKey({ ...this.#lastWritten, isTombstone: false }), change);
+    this.#lastWrittenRevision = { main, sub: main === this.#lastWrittenRevision.main ? this.#lastWrittenRevision.sub + 1 : 0 };
+    this.output.put(revisionKey({ ...this.#lastWrittenRevision, isTombstone: false }), change);
   }
 }

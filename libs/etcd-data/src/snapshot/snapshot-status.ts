@@ -13,7 +13,7 @@ export interface SnapshotStatus {
 }
 
 /**
- * Computes the status, for which it reads the whole database.
+ * Computes the output of `etcdutl snapshot status`. This reads the whole database.
  *
  * @throws {CorruptDatabaseError}
  */

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { makeDirectory } from "@quorate/files";
 
 /** Consecutive bytes that are not written yet. */
-interface Region {
+interface UnwrittenRegion {
   readonly offset: number;
   bytes: number;
   readonly chunks: Uint8Array[];
@@ -15,46 +15,46 @@ interface Region {
  * even if the process crashes.
  */
 export class SpoolFile implements AsyncDisposable {
-  readonly #pending: Region[] = [];
+  readonly #unwrittenRegions: UnwrittenRegion[] = [];
   #pendingBytes = 0;
 
   private constructor(private readonly handle: FileHandle) {}
 
-  /** @param directory Created if it doesn't exist. */
+  /** Creates an empty spool file in `directory`. The directory is created if it doesn't exist. */
   static async create(directory: string): Promise<SpoolFile> {
     await makeDirectory(directory);
     const path = join(directory, `quorate-spool-${randomUUID()}`);
     const handle = await open(path, "wx+", 0o600);
     await unlink(path).catch(async (error: unknown) => {
-      // Node ends the process when it collects a file that is still open.
+      // The handle must be closed, because Node.js ends the process if it garbage-collects an open file handle.
       await handle.close();
       throw error;
     });
     return new SpoolFile(handle);
   }
 
-  /** Bytes that `flush` has to write. */
+  /** The number of buffered bytes that the next `flush` will write. */
   get pendingBytes(): number {
     return this.#pendingBytes;
   }
 
   /** Buffers the bytes, without a copy, until the next {@link flush}. */
   write(offset: number, bytes: Uint8Array): void {
-    const last = this.#pending.at(-1);
+    const last = this.#unwrittenRegions.at(-1);
     if (last !== undefined && last.offset + last.bytes === offset) {
       last.chunks.push(bytes);
       last.bytes += bytes.length;
-    } else this.#pending.push({ offset, bytes: bytes.length, chunks: [bytes] });
+    } else this.#unwrittenRegions.push({ offset, bytes: bytes.length, chunks: [bytes] });
     this.#pendingBytes += bytes.length;
   }
 
   async flush(): Promise<void> {
-    const regions = this.#pending.splice(0);
+    const regions = this.#unwrittenRegions.splice(0);
     this.#pendingBytes = 0;
     for (const { offset, bytes, chunks } of regions) {
-      const written = await this.handle.writev(chunks, offset);
-      if (written.bytesWritten !== bytes)
-        throw new SpoolError(`${written.bytesWritten} of ${bytes} bytes were written: the disk may be full`);
+      const writeResult = await this.handle.writev(chunks, offset);
+      if (writeResult.bytesWritten !== bytes)
+        throw new SpoolError(`${writeResult.bytesWritten} of ${bytes} bytes were written: the disk may be full`);
     }
   }
 

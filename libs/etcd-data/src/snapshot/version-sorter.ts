@@ -3,7 +3,7 @@ import { SpoolFile } from "./spool-file";
 
 /** A version of a key. */
 export interface SortedVersion {
-  /** The main revision that wrote it. */
+  /** The main revision at which this version was written. */
   readonly main: number;
   readonly key: Uint8Array;
   /** Opaque data, returned with the version. */
@@ -18,28 +18,25 @@ export interface VersionSorterOptions {
 }
 
 /** The byte range of a sorted run in the spool file. */
-interface Run {
+interface RunFileRange {
   readonly from: number;
   readonly to: number;
 }
 
 /** A record starts with the main revision (8 bytes) and the sizes of key and value (4 bytes each). */
 const HEADER_BYTES = 16;
-/** Memory that a version takes in addition to its bytes, estimated. */
-const OBJECT_BYTES = 250;
-const READ_BYTES = 128 * 1024;
-const READ_BYTES_MIN = 8 * 1024;
-const BATCH_VERSIONS = 512;
-const BATCH_BYTES = 512 * 1024;
+/** The estimated memory overhead of one version object, in addition to the bytes of its key and value. */
+const VERSION_OVERHEAD_BYTES = 250;
+const RUN_BUFFER_BYTES_MAX = 128 * 1024;
+const RUN_BUFFER_BYTES_MIN = 8 * 1024;
+const BATCH_VERSIONS_MAX = 512;
+const BATCH_BYTES_MAX = 512 * 1024;
 
-/**
- * Sorts versions by revision, then by key. It writes sorted runs to disk and merges them, so it can sort more
- * versions than fit into memory.
- */
+/** Sorts key versions by revision, then by key, with an external merge sort: sorted runs are written to disk and then merged. So the versions need not fit into memory. */
 export class VersionSorter implements AsyncDisposable {
-  #versions: SortedVersion[] = [];
-  #bytes = 0;
-  readonly #runs: Run[] = [];
+  #unsortedVersions: SortedVersion[] = [];
+  #unsortedBytes = 0;
+  readonly #runs: RunFileRange[] = [];
   #file: SpoolFile | undefined;
   #fileBytes = 0;
 
@@ -47,45 +44,45 @@ export class VersionSorter implements AsyncDisposable {
 
   /** Adds a version without copying its bytes. Call {@link spillIfFull} regularly, to bound the memory. */
   add(version: SortedVersion): void {
-    this.#versions.push(version);
-    this.#bytes += version.key.length + version.value.length + OBJECT_BYTES;
+    this.#unsortedVersions.push(version);
+    this.#unsortedBytes += version.key.length + version.value.length + VERSION_OVERHEAD_BYTES;
   }
 
   /** Writes the versions to disk if they take too much memory. */
   async spillIfFull(): Promise<void> {
-    if (this.#bytes < this.options.runBytesMax) return;
+    if (this.#unsortedBytes < this.options.runBytesMax) return;
     const file = (this.#file ??= await SpoolFile.create(this.options.directory));
-    const from = this.#fileBytes;
+    const runStartOffset = this.#fileBytes;
     for (const version of this.#takeSorted()) {
-      const record = encode(version);
+      const record = encodeVersion(version);
       file.write(this.#fileBytes, record);
       this.#fileBytes += record.length;
-      if (file.pendingBytes >= READ_BYTES) await file.flush();
+      if (file.pendingBytes >= RUN_BUFFER_BYTES_MAX) await file.flush();
     }
     await file.flush();
-    this.#runs.push({ from, to: this.#fileBytes });
+    this.#runs.push({ from: runStartOffset, to: this.#fileBytes });
   }
 
   /** Yields all versions in order, in batches. No version may be added afterwards. */
   async *sorted(): AsyncGenerator<readonly SortedVersion[]> {
-    // A large store has hundreds of runs, so their buffers share the memory of one run.
+    // A large store has hundreds of sorted runs. To bound the memory, their read buffers together get the memory budget of one run.
     const bytesPerRun = Math.floor(this.options.runBytesMax / this.#runs.length);
-    const readBytes = Math.max(READ_BYTES_MIN, Math.min(READ_BYTES, bytesPerRun));
+    const readBytes = Math.max(RUN_BUFFER_BYTES_MIN, Math.min(RUN_BUFFER_BYTES_MAX, bytesPerRun));
     const sources: SortedRun[] = this.#runs.map((run) => new RunReader(this.#file!, run, readBytes));
     sources.push(new MemoryRun(this.#takeSorted()));
     for (const source of sources) await source.refill();
     let batch: SortedVersion[] = [];
     let batchBytes = 0;
     for (;;) {
-      let smallest: SortedRun | undefined;
+      let runWithSmallestHead: SortedRun | undefined;
       for (const source of sources)
-        if (source.head && (smallest?.head === undefined || compareVersions(source.head, smallest.head) < 0))
-          smallest = source;
-      if (smallest?.head === undefined) break;
-      batch.push(smallest.head);
-      batchBytes += smallest.head.key.length + smallest.head.value.length;
-      if (!smallest.advance()) await smallest.refill();
-      if (batch.length < BATCH_VERSIONS && batchBytes < BATCH_BYTES) continue;
+        if (source.head && (runWithSmallestHead?.head === undefined || compareVersions(source.head, runWithSmallestHead.head) < 0))
+          runWithSmallestHead = source;
+      if (runWithSmallestHead?.head === undefined) break;
+      batch.push(runWithSmallestHead.head);
+      batchBytes += runWithSmallestHead.head.key.length + runWithSmallestHead.head.value.length;
+      if (!runWithSmallestHead.advance()) await runWithSmallestHead.refill();
+      if (batch.length < BATCH_VERSIONS_MAX && batchBytes < BATCH_BYTES_MAX) continue;
       yield batch;
       batch = [];
       batchBytes = 0;
@@ -98,9 +95,9 @@ export class VersionSorter implements AsyncDisposable {
   }
 
   #takeSorted(): SortedVersion[] {
-    const versions = this.#versions.sort(compareVersions);
-    this.#versions = [];
-    this.#bytes = 0;
+    const versions = this.#unsortedVersions.sort(compareVersions);
+    this.#unsortedVersions = [];
+    this.#unsortedBytes = 0;
     return versions;
   }
 }
@@ -111,7 +108,7 @@ interface SortedRun {
   /**
    * Moves to the next version.
    *
-   * @returns false if `refill` must be called for it.
+   * @returns false if the next version is not buffered, so that `refill` must be called.
    */
   advance(): boolean;
   refill(): Promise<void>;
@@ -144,14 +141,14 @@ class RunReader implements SortedRun {
 
   constructor(
     private readonly file: SpoolFile,
-    private readonly run: Run,
+    private readonly run: RunFileRange,
     private readonly readBytes: number,
   ) {
     this.#fileOffset = run.from;
   }
 
   advance(): boolean {
-    const decoded = decode(this.#buffer, this.#bufferOffset);
+    const decoded = decodeVersion(this.#buffer, this.#bufferOffset);
     if (decoded === undefined) return false;
     this.head = decoded.version;
     this.#bufferOffset += decoded.bytes;
@@ -174,7 +171,7 @@ class RunReader implements SortedRun {
       joined.set(chunk, unread.length);
       this.#buffer = joined;
       this.#bufferOffset = 0;
-      bytesToRead *= 2; // the version is larger than the buffer
+      bytesToRead *= 2; // if the loop repeats, the next version is larger than the bytes read so far
     }
   }
 }
@@ -183,7 +180,7 @@ function compareVersions(a: SortedVersion, b: SortedVersion): number {
   return a.main - b.main || compareBytes(a.key, b.key);
 }
 
-function encode({ main, key, value }: SortedVersion): Uint8Array {
+function encodeVersion({ main, key, value }: SortedVersion): Uint8Array {
   const record = new Uint8Array(HEADER_BYTES + key.length + value.length);
   writeUint64(record, 0, main);
   writeUint32(record, 8, key.length);
@@ -193,7 +190,7 @@ function encode({ main, key, value }: SortedVersion): Uint8Array {
   return record;
 }
 
-function decode(
+function decodeVersion(
   buffer: Uint8Array,
   offset: number,
 ): { readonly version: SortedVersion; readonly bytes: number } | undefined {

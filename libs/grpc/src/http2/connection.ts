@@ -32,19 +32,26 @@ import { Http2FrameWriter } from "./frame-writer";
 import { Http2Stream, type StreamConnection, type StreamWindows } from "./stream";
 
 export interface Http2ConnectionOptions {
-  /** Bytes that a client may send on one stream before they are read. */
+  /** The flow-control window of a stream: how many unread bytes a client may have sent on one stream. */
   readonly streamWindowBytes: number;
-  /** Bytes that a client may send on all streams together before they are read. It is at least 64 KiB. */
+  /**
+   * The flow-control window of the connection: how many unread bytes a client may have sent on all streams
+   * together. Must be at least 64 KiB.
+   */
   readonly connectionWindowBytes: number;
   /**
-   * Limits frames that cost the server more than the client: resets, settings, pings, empty data. A client
-   * above it is disconnected.
+   * The rate limit for frames that cost the server more than the client: RST_STREAM, SETTINGS, PING and empty
+   * DATA. A client that exceeds the limit is disconnected.
    */
   readonly resets: RateLimitOptions;
-  /** Requests that a client may have open at once. More are refused, and the client may repeat them. */
+  /**
+   * The maximum number of concurrent requests of a client. Further requests are refused, and the client may
+   * retry them.
+   */
   readonly streamsMax: number;
   /**
-   * How long the first settings, or the headers of a request, may take once they have begun, in milliseconds.
+   * The timeout, in milliseconds, for receiving the client's first SETTINGS frame, and for receiving the rest
+   * of a request's headers once they have begun.
    */
   readonly headersMs: number;
 }
@@ -60,55 +67,65 @@ export interface Http2ConnectionDependencies {
  */
 const GOAWAY_GRACE_MS = 500;
 /**
- * The time between a response and the reset of a request that isn't complete. Some clients, such as curl
- * 7.88, lose a response that arrives together with the reset.
+ * The delay between a response and the RST_STREAM for a request whose body is still incomplete. Some clients,
+ * such as curl 7.88, lose a response that arrives together with the reset.
  */
 const RESET_DELAY_MS = 50;
-/** How long running requests have after `closeSoon`. */
+/** How long running requests may continue after `closeSoon`, before the connection is destroyed. */
 const CLOSE_SOON_MS = 2000;
-const CONTINUE = { ":status": 100 };
+const CONTINUE_HEADERS = { ":status": 100 };
 const EMPTY = Buffer.alloc(0);
 
 /**
- * The server side of one HTTP/2 connection (RFC 9113), without server push and priorities. It needs much less
- * CPU time than Node's `ServerHttp2Session`, see `http2.bench.ts`.
+ * The server side of one HTTP/2 connection (RFC 9113), without server push and priorities. This class needs
+ * much less CPU time than Node's `ServerHttp2Session`: see `http2.bench.ts`.
  *
- * Events: "stream" with an {@link Http2Stream} and its headers, "ping" with the payload, "limit" with the
- * {@link Http2Limit} that the client has reached, "bug" with an exception that has ended the connection,
- * "close".
+ * Events:
+ * - "stream": a new request, with its {@link Http2Stream} and its headers.
+ * - "ping": a PING frame, with its payload.
+ * - "limit": the client has reached the given {@link Http2Limit}.
+ * - "bug": an unexpected exception has ended the connection.
+ * - "close": the connection is closed.
  */
 export class Http2Connection extends EventEmitter implements StreamConnection {
   readonly #socket: Duplex;
-  readonly #output: Http2FrameWriter;
+  readonly #frameWriter: Http2FrameWriter;
   readonly #decoder = new HeaderDecoder();
   readonly #costlyFrameLimit: RateLimit;
   readonly #streams = new Map<number, Http2Stream>();
-  /** Streams with data to send that flow control holds back, the longest waiting first. */
-  readonly #blocked = new Set<Http2Stream>();
+  /**
+   * The streams whose queued data is blocked by flow control. The stream that has waited longest comes first.
+   */
+  readonly #blockedStreams = new Set<Http2Stream>();
   readonly #pingCallbacks: (() => void)[] = [];
   readonly #reader: FrameReader;
-  readonly #endedEarly = new EarlyEndedStreams();
+  readonly #earlyEndedStreams = new EarlyEndedStreams();
   #lastStreamId = 0;
   #sendWindow = WINDOW_BYTES;
   /** The initial flow-control windows of a new stream. */
   #initialWindows: StreamWindows;
-  /** Bytes received but not read yet. */
+  /** The number of DATA bytes that were received, but that the application hasn't read yet. */
   #unreadBytes = 0;
-  /** Bytes read since the last WINDOW_UPDATE frame. */
+  /** The number of bytes that the application has read since the last WINDOW_UPDATE frame. */
   #consumedBytes = 0;
   #hasSentHeaders = false;
-  /** Set by `close`. When it fires, no more requests are accepted. */
+  /**
+   * The timer for the grace period that `close` starts. When the timer fires, no more requests are accepted.
+   */
   #graceTimer: Timer | undefined;
   #forceCloseTimer: Timer | undefined;
-  /** Runs while headers are incomplete. */
+  /**
+   * The timeout for incomplete request headers. The timer runs only while the client is in the middle of
+   * sending headers.
+   */
   #headersTimer: Timer | undefined;
   /** The number of complete frames at the time when `#headersTimer` was started. */
   #framesAtTimerStart = 0;
-  /** True after GOAWAY: later streams are ignored. */
+  /** True after the final GOAWAY was sent. New streams are then ignored. */
   #isClosing = false;
   #isClosed = false;
-  #receivedAt: Instant;
-  #responseFrames = 0;
+  #lastReceivedAt: Instant;
+  #responseFrameCount = 0;
   #sentBytes = 0;
 
   constructor(
@@ -119,10 +136,11 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     const { socket, chunks, clock } = dependencies;
     const { streamWindowBytes, connectionWindowBytes, resets } = options;
     this.#socket = socket;
-    this.#receivedAt = clock.now();
+    this.#lastReceivedAt = clock.now();
     this.#costlyFrameLimit = new RateLimit(resets);
-    this.#output = new Http2FrameWriter(socket, chunks, () => this.#pumpBlocked());
-    // Until the client knows the server's settings, it may send 65,535 bytes.
+    this.#frameWriter = new Http2FrameWriter(socket, chunks, () => this.#resumeBlockedStreams());
+    // Until the client has received the server's settings, the client may use HTTP/2's default window of
+    // 65,535 bytes.
     this.#initialWindows = { send: WINDOW_BYTES, receive: Math.max(streamWindowBytes, WINDOW_BYTES) };
     this.#reader = new FrameReader(this.#createFrameHandler());
     const settings = settingsPayload({
@@ -130,9 +148,9 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
       [Setting.INITIAL_WINDOW_SIZE]: streamWindowBytes,
       [Setting.MAX_HEADER_LIST_SIZE]: LIST_BYTES_MAX,
     });
-    this.#output.frame(FrameType.SETTINGS, 0, 0, settings);
+    this.#frameWriter.frame(FrameType.SETTINGS, 0, 0, settings);
     const windowIncrement = connectionWindowBytes - WINDOW_BYTES;
-    if (windowIncrement > 0) this.#output.frame(FrameType.WINDOW_UPDATE, 0, 0, uint32s(windowIncrement));
+    if (windowIncrement > 0) this.#frameWriter.frame(FrameType.WINDOW_UPDATE, 0, 0, uint32s(windowIncrement));
     socket.on("error", () => socket.destroy());
     socket.on("close", () => this.#handleClose());
     socket.on("data", (chunk: Buffer) => this.#read(chunk));
@@ -146,7 +164,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
 
   /** When the client last sent something, or else when the connection was opened. */
   get receivedAt(): Instant {
-    return this.#receivedAt;
+    return this.#lastReceivedAt;
   }
 
   /** The number of open streams. */
@@ -154,54 +172,54 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     return this.#streams.size;
   }
 
-  /** Bytes of responses that wait for the client. */
+  /** The number of response bytes that are buffered because the client hasn't read earlier data. */
   get unsentBytes(): number {
     let bytes = this.#socket.writableLength;
-    for (const stream of this.#blocked) bytes += stream.writableLength;
+    for (const stream of this.#blockedStreams) bytes += stream.writableLength;
     return bytes;
   }
 
-  /** The bytes of responses that flow control has let pass. */
+  /** The total number of response body bytes that were sent in DATA frames. */
   get sentBytes(): number {
     return this.#sentBytes;
   }
 
   /** The number of frames that were sent for responses. */
   get responseFrames(): number {
-    return this.#responseFrames;
+    return this.#responseFrameCount;
   }
 
   /**
    * Sends a PING frame.
    *
-   * @param onAck Called if the client acknowledges it.
+   * @param onAck Called when the client acknowledges the ping.
    */
   ping(onAck: () => void = () => undefined): void {
     this.#pingCallbacks.push(onAck);
-    this.#output.frame(FrameType.PING, 0, 0, Buffer.alloc(8));
+    this.#frameWriter.frame(FrameType.PING, 0, 0, Buffer.alloc(8));
   }
 
   /**
-   * Asks the client for no more requests, and closes the connection when the open streams have ended.
-   * Requests that the client sent before it knew are still served (RFC 9113, section 6.8).
+   * Starts a graceful shutdown: sends GOAWAY, and closes the connection when the open streams have ended.
+   * Requests that the client sent before it received the GOAWAY are still served (RFC 9113, section 6.8).
    */
   close(): void {
     if (this.#isClosing || this.#graceTimer !== undefined) return;
-    const end = (): void => {
+    const endGracePeriod = (): void => {
       this.#graceTimer?.cancel();
       if (this.#isClosing || this.#isClosed) return;
       this.goaway(ErrorCode.NO_ERROR);
       this.#endIfIdle();
     };
     this.#sendGoaway(STREAM_MAX, ErrorCode.NO_ERROR, EMPTY);
-    this.#graceTimer = this.dependencies.clock.setTimer(GOAWAY_GRACE_MS, end);
-    this.ping(end);
+    this.#graceTimer = this.dependencies.clock.setTimer(GOAWAY_GRACE_MS, endGracePeriod);
+    this.ping(endGracePeriod);
   }
 
   /**
-   * Tells the client that its later streams are ignored.
+   * Sends GOAWAY, which tells the client that new streams will be ignored.
    *
-   * @param code One of RFC 9113, section 7.
+   * @param code An HTTP/2 error code (RFC 9113, section 7).
    */
   goaway(code: number, reason: Uint8Array = EMPTY): void {
     this.#isClosing = true;
@@ -214,49 +232,49 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
    */
   destroy(): void {
     if (this.#isClosed) return;
-    this.#output.flush();
+    this.#frameWriter.flush();
     this.#socket.end();
     setImmediate(() => this.#socket.destroy());
     this.#handleClose();
   }
 
-  // Called by the streams.
+  // The following methods implement `StreamConnection`. Only this connection's streams call them.
 
   sendHeaders(stream: Http2Stream, headers: OutgoingHttpHeaders, isEnd: boolean): void {
-    this.#responseFrames += 1;
-    let block = encodeHeaders(headers);
+    this.#responseFrameCount += 1;
+    let headerBlock = encodeHeaders(headers);
     if (!this.#hasSentHeaders) {
       this.#hasSentHeaders = true;
-      block = Buffer.concat([NO_TABLE, block]);
+      headerBlock = Buffer.concat([NO_TABLE, headerBlock]);
     }
     let flags = isEnd ? Flag.END_STREAM : 0;
     let type: number = FrameType.HEADERS;
     let offset = 0;
-    for (; block.length - offset > FRAME_BYTES; offset += FRAME_BYTES) {
-      this.#output.frame(type, flags, stream.id, block.subarray(offset, offset + FRAME_BYTES));
+    for (; headerBlock.length - offset > FRAME_BYTES; offset += FRAME_BYTES) {
+      this.#frameWriter.frame(type, flags, stream.id, headerBlock.subarray(offset, offset + FRAME_BYTES));
       type = FrameType.CONTINUATION;
       flags = 0;
     }
-    this.#output.frame(
+    this.#frameWriter.frame(
       type,
       flags | Flag.END_HEADERS,
       stream.id,
-      offset === 0 ? block : block.subarray(offset),
+      offset === 0 ? headerBlock : headerBlock.subarray(offset),
     );
   }
 
   pump(stream: Http2Stream): void {
     const allowedBytes = (): number =>
-      this.#output.isFull ? 0 : Math.min(stream.sendWindow, this.#sendWindow, FRAME_BYTES);
-    const isEmpty = stream.send(allowedBytes, (part, sent) => {
+      this.#frameWriter.isFull ? 0 : Math.min(stream.sendWindow, this.#sendWindow, FRAME_BYTES);
+    const isQueueEmpty = stream.send(allowedBytes, (part, onSent) => {
       stream.sendWindow -= part.length;
       this.#sendWindow -= part.length;
       this.#sentBytes += part.length;
-      this.#responseFrames += 1;
-      this.#output.frame(FrameType.DATA, 0, stream.id, part, sent);
+      this.#responseFrameCount += 1;
+      this.#frameWriter.frame(FrameType.DATA, 0, stream.id, part, onSent);
     });
-    if (isEmpty) stream.drained();
-    else this.#blocked.add(stream);
+    if (isQueueEmpty) stream.drained();
+    else this.#blockedStreams.add(stream);
   }
 
   consumed(stream: Http2Stream, bytes: number): void {
@@ -270,23 +288,23 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   }
 
   growWindow(stream: Http2Stream, bytes: number): void {
-    this.#output.frame(FrameType.WINDOW_UPDATE, 0, stream.id, uint32s(bytes));
+    this.#frameWriter.frame(FrameType.WINDOW_UPDATE, 0, stream.id, uint32s(bytes));
     stream.receiveWindow += bytes;
   }
 
   sendEnd(stream: Http2Stream): void {
-    this.#output.frame(FrameType.DATA, Flag.END_STREAM, stream.id, EMPTY);
+    this.#frameWriter.frame(FrameType.DATA, Flag.END_STREAM, stream.id, EMPTY);
   }
 
   finished(stream: Http2Stream): void {
     if (!stream.clientHasEnded) this.#resetAfterResponse(stream.id);
-    this.#forget(stream);
+    this.#removeStream(stream);
   }
 
   sendReset(stream: Http2Stream, code: number): void {
-    this.#output.frame(FrameType.RST_STREAM, 0, stream.id, uint32s(code));
-    if (!stream.clientHasEnded) this.#endedEarly.add(stream.id);
-    this.#forget(stream);
+    this.#frameWriter.frame(FrameType.RST_STREAM, 0, stream.id, uint32s(code));
+    if (!stream.clientHasEnded) this.#earlyEndedStreams.add(stream.id);
+    this.#removeStream(stream);
   }
 
   closeSoon(): void {
@@ -299,37 +317,37 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
    * section 8.1).
    */
   #resetAfterResponse(id: number): void {
-    this.#endedEarly.add(id);
+    this.#earlyEndedStreams.add(id);
     this.dependencies.clock.setTimer(RESET_DELAY_MS, () => {
       if (this.#isClosed) return;
-      if (this.#endedEarly.has(id))
-        this.#output.frame(FrameType.RST_STREAM, 0, id, uint32s(ErrorCode.NO_ERROR));
-      else this.ping(); // curl 7.88 has ended its request by now, but waits for another frame
+      if (this.#earlyEndedStreams.has(id))
+        this.#frameWriter.frame(FrameType.RST_STREAM, 0, id, uint32s(ErrorCode.NO_ERROR));
+      else this.ping(); // curl 7.88 has finished its request by now, but waits for one more frame, so a PING is sent
     });
   }
 
-  #sendGoaway(lastStream: number, code: number, reason: Uint8Array): void {
-    this.#output.frame(FrameType.GOAWAY, 0, 0, Buffer.concat([uint32s(lastStream, code), reason]));
+  #sendGoaway(lastStreamId: number, code: number, reason: Uint8Array): void {
+    this.#frameWriter.frame(FrameType.GOAWAY, 0, 0, Buffer.concat([uint32s(lastStreamId, code), reason]));
   }
 
-  #forget(stream: Http2Stream): void {
+  #removeStream(stream: Http2Stream): void {
     this.#streams.delete(stream.id);
-    this.#blocked.delete(stream);
+    this.#blockedStreams.delete(stream);
     this.#endIfIdle();
   }
 
   #endIfIdle(): void {
     if (!this.#isClosing || this.#streams.size > 0 || this.#isClosed) return;
     process.nextTick(() => {
-      this.#output.flush();
+      this.#frameWriter.flush();
       this.#socket.end();
     });
   }
 
-  #pumpBlocked(): void {
-    for (const stream of [...this.#blocked]) {
-      if (this.#output.isFull || this.#sendWindow <= 0) return;
-      this.#blocked.delete(stream); // `pump` adds it again at the end if it is still blocked
+  #resumeBlockedStreams(): void {
+    for (const stream of [...this.#blockedStreams]) {
+      if (this.#frameWriter.isFull || this.#sendWindow <= 0) return;
+      this.#blockedStreams.delete(stream); // `pump` re-adds the stream at the end of the set if it is still blocked
       this.pump(stream);
     }
   }
@@ -343,12 +361,12 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.#headersTimer?.cancel();
     for (const stream of [...this.#streams.values()]) stream.abort();
     this.#streams.clear();
-    this.#blocked.clear();
+    this.#blockedStreams.clear();
     this.emit("close");
   }
 
   #read(chunk: Buffer): void {
-    this.#receivedAt = this.dependencies.clock.now();
+    this.#lastReceivedAt = this.dependencies.clock.now();
     try {
       this.#reader.read(chunk);
       this.#updateHeadersTimer();
@@ -366,16 +384,16 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   }
 
   /**
-   * Starts or stops the timer that disconnects a client which begins to send headers, or its first settings,
-   * and doesn't finish.
+   * Starts or stops the header timeout. The timeout disconnects a client that doesn't finish sending a
+   * request's headers or its first SETTINGS frame.
    */
   #updateHeadersTimer(): void {
-    const { isAwaitingHeaders, completed } = this.#reader;
-    if (isAwaitingHeaders && this.#headersTimer !== undefined && completed === this.#framesAtTimerStart)
+    const { isAwaitingHeaders, completed: completedFrameCount } = this.#reader;
+    if (isAwaitingHeaders && this.#headersTimer !== undefined && completedFrameCount === this.#framesAtTimerStart)
       return;
     this.#headersTimer?.cancel();
     this.#headersTimer = undefined;
-    this.#framesAtTimerStart = completed;
+    this.#framesAtTimerStart = completedFrameCount;
     if (!isAwaitingHeaders || this.#isClosed) return;
     this.#headersTimer = this.dependencies.clock.setTimer(this.options.headersMs, () =>
       this.#fail(new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "headers took too long", "header-time")),
@@ -393,25 +411,29 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     };
   }
 
-  /** True if no request has used this stream yet. Only HEADERS may begin one (RFC 9113, section 5.1). */
-  #isIdle(id: number): boolean {
+  /**
+   * Returns true if the stream is in HTTP/2's "idle" state: no request has used the id yet. Only a HEADERS
+   * frame may open such a stream (RFC 9113, section 5.1).
+   */
+  #isIdleStream(id: number): boolean {
     return id % 2 === 0 || (id > this.#lastStreamId && !this.#isClosing);
   }
 
   /**
-   * Counts a frame that costs the server more than the client.
+   * Charges the rate limit for a frame that costs the server more than the client, such as RST_STREAM or
+   * PING.
    *
    * @throws {ConnectionError} The client sends too many such frames, or doesn't read the responses.
    */
   #countCostlyFrame(): void {
-    this.#checkClientReads();
+    this.#throwIfClientDoesNotRead();
     if (this.#costlyFrameLimit.take("", this.dependencies.clock.now()) > 0)
       throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "too many costly frames", "control-frames");
   }
 
   /** @throws {ConnectionError} The client doesn't read its responses. */
-  #checkClientReads(): void {
-    if (this.#output.isStuck)
+  #throwIfClientDoesNotRead(): void {
+    if (this.#frameWriter.isStuck)
       throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "answers are not read", "unread-answers");
   }
 
@@ -423,50 +445,50 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     if (stream !== undefined) return this.#handleTrailers(stream, headers, isEnd);
     if (id % 2 === 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "even stream identifier");
     if (id > this.#lastStreamId) {
-      if (!this.#isClosing) this.#open(id, headers, isEnd);
+      if (!this.#isClosing) this.#openStream(id, headers, isEnd);
       return;
     }
-    if (!this.#endedEarly.has(id))
+    if (!this.#earlyEndedStreams.has(id))
       throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "stream identifier lower than before");
-    if (isEnd) this.#endedEarly.delete(id);
+    if (isEnd) this.#earlyEndedStreams.delete(id);
   }
 
-  #open(id: number, headers: IncomingHttpHeaders | HeaderFault, isEnd: boolean): void {
-    this.#checkClientReads();
+  #openStream(id: number, headers: IncomingHttpHeaders | HeaderFault, isEnd: boolean): void {
+    this.#throwIfClientDoesNotRead();
     this.#lastStreamId = id;
     const stream = new Http2Stream(id, this.#initialWindows, isEnd, this);
     if (this.#streams.size >= this.options.streamsMax) return this.#refuseStream(stream);
     this.#streams.set(id, stream);
-    const { roles } = this.#decoder;
-    const refusal = refusalStatus(headers, roles);
+    const { roles: fieldFlags } = this.#decoder;
+    const errorStatus = refusalStatus(headers, fieldFlags);
     if (headers === "too-large") this.emit("limit", "header-bytes" satisfies Http2Limit);
-    if (refusal === BAD_REQUEST) return this.#refuseMalformed(stream);
-    if (typeof headers === "string" || refusal !== undefined)
-      return stream.respond({ ":status": refusal }, { endStream: true });
-    if ((roles & Role.HEAD) !== 0) stream.isHead = true;
-    if ((roles & Role.CONTENT_LENGTH) !== 0) {
+    if (errorStatus === BAD_REQUEST) return this.#refuseMalformed(stream);
+    if (typeof headers === "string" || errorStatus !== undefined)
+      return stream.respond({ ":status": errorStatus }, { endStream: true });
+    if ((fieldFlags & Role.HEAD) !== 0) stream.isHead = true;
+    if ((fieldFlags & Role.CONTENT_LENGTH) !== 0) {
       stream.contentLeft = Number(headers["content-length"]);
       if (!matchesContentLength(stream, 0, isEnd)) return this.#refuseMalformed(stream);
     }
     this.emit("stream", stream, headers);
     if (isEnd) stream.receive(EMPTY, true);
-    else if ((roles & Role.EXPECT) !== 0) this.#sendContinue(stream, headers);
+    else if ((fieldFlags & Role.EXPECT) !== 0) this.#sendContinue(stream, headers);
   }
 
   /**
-   * Refuses a stream above the limit. The client may repeat the request, because the application hasn't seen
-   * it (RFC 9113, section 8.7).
+   * Refuses a stream that exceeds the limit on concurrent streams. The client may retry the request, because
+   * the application hasn't seen the request (RFC 9113, section 8.7).
    */
   #refuseStream(stream: Http2Stream): void {
     this.emit("limit", "streams" satisfies Http2Limit);
     this.#failStream(stream, ErrorCode.REFUSED_STREAM);
   }
 
-  /** Sends `100 Continue` to a client that waits for it before it sends the body. */
+  /** Sends `100 Continue` if the client waits for that status before it sends the request body. */
   #sendContinue(stream: Http2Stream, headers: IncomingHttpHeaders): void {
     const hasResponse = stream.headersSent || stream.closed;
     if (!hasResponse && headers.expect?.toLowerCase() === "100-continue")
-      this.sendHeaders(stream, CONTINUE, false);
+      this.sendHeaders(stream, CONTINUE_HEADERS, false);
   }
 
   /** Trailers of a request are checked and dropped. */
@@ -477,36 +499,36 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     stream.receive(EMPTY, true);
   }
 
-  #handleData(id: number, data: Buffer, bytes: number, isEnd: boolean): void {
+  #handleData(id: number, data: Buffer, paddedBytes: number, isEnd: boolean): void {
     if (data.length === 0 && !isEnd) this.#countCostlyFrame();
-    this.#unreadBytes += bytes;
+    this.#unreadBytes += paddedBytes;
     if (this.#unreadBytes > this.options.connectionWindowBytes)
       throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, "flow-control window exceeded");
     const stream = this.#streams.get(id);
-    if (stream === undefined) return this.#handleDataOnClosedStream(id, bytes, isEnd);
-    stream.receiveWindow -= bytes;
+    if (stream === undefined) return this.#handleDataOnClosedStream(id, paddedBytes, isEnd);
+    stream.receiveWindow -= paddedBytes;
     if (
       stream.clientHasEnded ||
       stream.receiveWindow < 0 ||
       !matchesContentLength(stream, data.length, isEnd)
     ) {
-      this.#replenishWindow(bytes);
+      this.#replenishWindow(paddedBytes);
       if (stream.clientHasEnded) return this.#failStream(stream, ErrorCode.STREAM_CLOSED);
       if (stream.receiveWindow < 0) return this.#failStream(stream, ErrorCode.FLOW_CONTROL_ERROR);
       return this.#refuseMalformed(stream);
     }
-    if (data.length < bytes) this.consumed(stream, bytes - data.length);
+    if (data.length < paddedBytes) this.consumed(stream, paddedBytes - data.length);
     stream.receive(data, isEnd);
   }
 
   #handleDataOnClosedStream(id: number, bytes: number, isEnd: boolean): void {
-    if (this.#isIdle(id)) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "DATA on an idle stream");
+    if (this.#isIdleStream(id)) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "DATA on an idle stream");
     this.#replenishWindow(bytes);
-    if (id > this.#lastStreamId) return; // GOAWAY was sent
-    if (!this.#endedEarly.has(id)) {
+    if (id > this.#lastStreamId) return; // the stream began after GOAWAY was sent, so it is ignored
+    if (!this.#earlyEndedStreams.has(id)) {
       this.#countCostlyFrame();
-      this.#output.frame(FrameType.RST_STREAM, 0, id, uint32s(ErrorCode.STREAM_CLOSED));
-    } else if (isEnd) this.#endedEarly.delete(id);
+      this.#frameWriter.frame(FrameType.RST_STREAM, 0, id, uint32s(ErrorCode.STREAM_CLOSED));
+    } else if (isEnd) this.#earlyEndedStreams.delete(id);
   }
 
   /** Resets a stream because of a stream error (RFC 9113, section 5.4.2). */
@@ -515,20 +537,21 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     stream.reset(code);
   }
 
-  /**
-   * Malformed requests are a stream error, and the client should see a status, too (RFC 9113, section 8.1.1).
-   */
+  /** Responds to a malformed request with status 400, and resets its stream (RFC 9113, section 8.1.1). */
   #refuseMalformed(stream: Http2Stream): void {
     if (!stream.headersSent) stream.respond({ ":status": BAD_REQUEST });
     this.#failStream(stream, ErrorCode.PROTOCOL_ERROR);
   }
 
-  /** Returns bytes to the connection's window. */
+  /**
+   * Credits `bytes` to the connection's flow-control window. A WINDOW_UPDATE is sent once half of the window
+   * has been consumed.
+   */
   #replenishWindow(bytes: number): void {
     this.#unreadBytes -= bytes;
     this.#consumedBytes += bytes;
     if (this.#consumedBytes * 2 < this.options.connectionWindowBytes) return;
-    this.#output.frame(FrameType.WINDOW_UPDATE, 0, 0, uint32s(this.#consumedBytes));
+    this.#frameWriter.frame(FrameType.WINDOW_UPDATE, 0, 0, uint32s(this.#consumedBytes));
     this.#consumedBytes = 0;
   }
 
@@ -536,11 +559,11 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.#countCostlyFrame();
     const stream = this.#streams.get(id);
     if (stream === undefined) {
-      if (this.#isIdle(id))
+      if (this.#isIdleStream(id))
         throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "RST_STREAM on an idle stream");
-      return this.#endedEarly.delete(id);
+      return this.#earlyEndedStreams.delete(id);
     }
-    this.#forget(stream);
+    this.#removeStream(stream);
     stream.abort();
   }
 
@@ -548,34 +571,35 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.#countCostlyFrame();
     for (let offset = 0; offset < payload.length; offset += 6)
       this.#applySetting(payload.readUInt16BE(offset), payload.readUInt32BE(offset + 2));
-    this.#output.frame(FrameType.SETTINGS, Flag.ACK, 0, EMPTY);
-    this.#pumpBlocked();
+    this.#frameWriter.frame(FrameType.SETTINGS, Flag.ACK, 0, EMPTY);
+    this.#resumeBlockedStreams();
   }
 
   #applySetting(setting: number, value: number): void {
     switch (setting) {
-      case Setting.ENABLE_PUSH: // nothing is pushed
+      case Setting.ENABLE_PUSH: // only validated, because this server never pushes
         if (value > 1) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "ENABLE_PUSH is 0 or 1");
         return;
       case Setting.INITIAL_WINDOW_SIZE: {
         // The new size applies to open streams as well (RFC 9113, section 6.9.2).
-        const change = value - this.#initialWindows.send;
-        let largest = value;
+        const windowDelta = value - this.#initialWindows.send;
+        let largestWindow = value;
         for (const stream of this.#streams.values()) {
-          stream.sendWindow += change;
-          largest = Math.max(largest, stream.sendWindow);
+          stream.sendWindow += windowDelta;
+          largestWindow = Math.max(largestWindow, stream.sendWindow);
         }
-        if (largest > WINDOW_BYTES_MAX)
+        if (largestWindow > WINDOW_BYTES_MAX)
           throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, "window too large");
         this.#initialWindows = { ...this.#initialWindows, send: value };
         return;
       }
       case Setting.MAX_FRAME_SIZE:
-        // Larger frames are never sent, because other streams would wait behind them.
+        // The value is only validated. This server never sends frames above the default size, because large
+        // frames would delay other streams.
         if (value < FRAME_BYTES || value > FRAME_BYTES_MAX)
           throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "invalid maximum frame size");
         return;
-      default: // HEADER_TABLE_SIZE doesn't matter without a table, and unknown settings are ignored
+      default: // HEADER_TABLE_SIZE is irrelevant because responses use no dynamic table; unknown settings are ignored
         return;
     }
   }
@@ -583,7 +607,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   #handlePing(payload: Buffer, isAck: boolean): void {
     if (isAck) return this.#pingCallbacks.shift()?.();
     this.#countCostlyFrame();
-    this.#output.frame(FrameType.PING, Flag.ACK, 0, payload);
+    this.#frameWriter.frame(FrameType.PING, Flag.ACK, 0, payload);
     this.emit("ping", payload);
   }
 
@@ -593,25 +617,25 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
       if (increment === 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "window increment of 0");
       if (this.#sendWindow > WINDOW_BYTES_MAX)
         throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, "window too large");
-      return this.#pumpBlocked();
+      return this.#resumeBlockedStreams();
     }
     const stream = this.#streams.get(id);
     if (stream === undefined) {
-      if (this.#isIdle(id))
+      if (this.#isIdleStream(id))
         throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "WINDOW_UPDATE on an idle stream");
       return;
     }
     stream.sendWindow += increment;
     if (increment === 0) return this.#failStream(stream, ErrorCode.PROTOCOL_ERROR);
     if (stream.sendWindow > WINDOW_BYTES_MAX) return this.#failStream(stream, ErrorCode.FLOW_CONTROL_ERROR);
-    if (this.#blocked.delete(stream)) this.pump(stream);
+    if (this.#blockedStreams.delete(stream)) this.pump(stream);
   }
 }
 
 /**
- * Counts received bytes against `content-length`.
+ * Subtracts received body bytes from the request's remaining `content-length`.
  *
- * @returns False if they are too many, or too few at the end.
+ * @returns False if the body is longer than `content-length`, or has ended and is shorter.
  */
 function matchesContentLength(stream: Http2Stream, bytes: number, isEnd: boolean): boolean {
   if (stream.contentLeft === undefined) return true;

@@ -1,4 +1,4 @@
-/** The limits that a client can reach, as the application counts them. */
+/** The HTTP/2 limits that a client can reach. The connection reports these names in its "limit" event. */
 export type Http2Limit = "streams" | "control-frames" | "unread-answers" | "header-bytes" | "header-time";
 
 /** A client broke the protocol, so its connection is closed (RFC 9113, section 5.4.1). */
@@ -6,10 +6,10 @@ export class ConnectionError extends Error {
   override readonly name = "ConnectionError";
 
   constructor(
-    /** One of `ErrorCode`. */
+    /** The HTTP/2 error code for the GOAWAY frame: a value of `ErrorCode`. */
     readonly code: number,
     message: string,
-    /** The limit that the client has reached; `undefined`: the frames are invalid. */
+    /** The limit that the client has exceeded, or `undefined` if the error is about invalid frames. */
     readonly limit?: Http2Limit,
   ) {
     super(message);

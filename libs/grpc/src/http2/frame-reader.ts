@@ -2,29 +2,32 @@ import { ConnectionError } from "./errors";
 import { ErrorCode, Flag, FRAME_BYTES, FRAME_HEAD_BYTES, FrameType, PREFACE, STREAM_MAX } from "./frames";
 
 /**
- * Handles the frames of a client. Their format is valid; whether they fit the state of their stream is for
- * the handler to check.
+ * Handles the HTTP/2 frames that a client sends. The frames' format is already validated. The handler must
+ * check whether a frame is allowed in the current state of its stream.
  */
 export interface FrameHandler {
   /** @param bytes The length of the payload with its padding, which counts for flow control. */
-  data(stream: number, data: Buffer, bytes: number, isEnd: boolean): void;
-  /** @param block The whole field block, also if it came in several frames. */
-  headers(stream: number, block: Buffer, isEnd: boolean): void;
-  reset(stream: number, code: number): void;
+  data(streamId: number, data: Buffer, bytes: number, isEnd: boolean): void;
+  /** @param block The complete header block, even if it was split over several frames. */
+  headers(streamId: number, block: Buffer, isEnd: boolean): void;
+  reset(streamId: number, code: number): void;
   settings(payload: Buffer): void;
   ping(payload: Buffer, isAck: boolean): void;
-  windowUpdate(stream: number, increment: number): void;
+  windowUpdate(streamId: number, increment: number): void;
 }
 
 interface FrameFormat {
-  /** False: the frame is about the whole connection. `undefined`: both are possible. */
+  /**
+   * True if the frame must have a stream id, false if the frame applies to the whole connection, and
+   * `undefined` if both are allowed.
+   */
   readonly hasStream?: boolean;
   /** The length of the payload, if it is fixed. */
   readonly bytes?: number;
 }
 
 /** The format of each frame type, indexed by the type (RFC 9113, sections 6.1 to 6.10). */
-const FORMATS: readonly FrameFormat[] = [
+const FRAME_FORMATS: readonly FrameFormat[] = [
   { hasStream: true }, // DATA
   { hasStream: true }, // HEADERS
   { hasStream: true, bytes: 5 }, // PRIORITY
@@ -39,27 +42,34 @@ const FORMATS: readonly FrameFormat[] = [
 const SETTING_BYTES = 6;
 const PRIORITY_BYTES = 5;
 /**
- * The size limit of the encoded headers of one request, in all their frames. It is more than the decoder
- * accepts, so that most clients get an error response.
+ * The size limit for the encoded headers of one request, over all their frames. Exceeding this limit closes
+ * the connection. The limit is above the header decoder's limit, so that most clients with oversized headers
+ * get an error response instead.
  */
-const BLOCK_BYTES_MAX = 256 * 1024;
+const HEADER_BLOCK_BYTES_MAX = 256 * 1024;
 const EMPTY = Buffer.alloc(0);
 
-interface FieldBlock {
+interface PartialHeaderBlock {
   readonly stream: number;
   readonly isEnd: boolean;
   readonly parts: Buffer[];
   bytes: number;
 }
 
-/** Splits what a client sends into frames, checks their format and joins field blocks. */
+/**
+ * Splits a client's byte stream into HTTP/2 frames, validates their format, and joins header blocks that span
+ * several frames.
+ */
 export class FrameReader {
-  #received: Buffer = EMPTY;
+  #unparsedBytes: Buffer = EMPTY;
   #hasPreface = false;
   #hasSettings = false;
-  #block: FieldBlock | undefined;
+  #partialHeaderBlock: PartialHeaderBlock | undefined;
   #isStopped = false;
-  /** Frames that are complete, with all continuations. */
+  /**
+   * The number of frames received so far. A HEADERS frame counts once all its CONTINUATION frames have
+   * arrived.
+   */
   #completedFrames = 0;
 
   constructor(private readonly handler: FrameHandler) {}
@@ -70,31 +80,31 @@ export class FrameReader {
   }
 
   /**
-   * True while the client has yet to send the rest of its headers, or its first settings. The rest of a body
-   * doesn't count.
+   * True while the client has yet to send the rest of a request's headers, or its first SETTINGS frame. An
+   * incomplete DATA frame doesn't count.
    */
   get isAwaitingHeaders(): boolean {
-    const received = this.#received;
-    const isPartial = received.length >= FRAME_HEAD_BYTES && received[3] !== FrameType.DATA;
-    return isPartial || !this.#hasSettings || this.#block !== undefined;
+    const unparsed = this.#unparsedBytes;
+    const hasPartialNonDataFrame = unparsed.length >= FRAME_HEAD_BYTES && unparsed[3] !== FrameType.DATA;
+    return hasPartialNonDataFrame || !this.#hasSettings || this.#partialHeaderBlock !== undefined;
   }
 
-  /** Ignores everything from now on. */
+  /** Stops the reader, so that all further input is ignored. */
   stop(): void {
     this.#isStopped = true;
   }
 
   /**
-   * Handles all complete frames and keeps the rest.
+   * Dispatches all complete frames to the handler, and buffers the bytes of an incomplete frame.
    *
    * @throws {ConnectionError} The client broke the protocol.
    */
   read(chunk: Buffer): void {
-    const bytes = this.#received.length === 0 ? chunk : Buffer.concat([this.#received, chunk]);
-    this.#received = EMPTY;
+    const bytes = this.#unparsedBytes.length === 0 ? chunk : Buffer.concat([this.#unparsedBytes, chunk]);
+    this.#unparsedBytes = EMPTY;
     let offset = 0;
     if (!this.#hasPreface) {
-      if (bytes.length < PREFACE.length) return void (this.#received = bytes);
+      if (bytes.length < PREFACE.length) return void (this.#unparsedBytes = bytes);
       if (!bytes.subarray(0, PREFACE.length).equals(PREFACE))
         throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "invalid connection preface");
       this.#hasPreface = true;
@@ -105,67 +115,67 @@ export class FrameReader {
       if (length > FRAME_BYTES) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "frame too large");
       const end = offset + FRAME_HEAD_BYTES + length;
       if (end > bytes.length) break;
-      const stream = bytes.readUInt32BE(offset + 5) & STREAM_MAX;
+      const streamId = bytes.readUInt32BE(offset + 5) & STREAM_MAX;
       this.#dispatchFrame(
         bytes[offset + 3]!,
         bytes[offset + 4]!,
-        stream,
+        streamId,
         bytes.subarray(offset + FRAME_HEAD_BYTES, end),
       );
-      if (this.#block === undefined) this.#completedFrames += 1;
+      if (this.#partialHeaderBlock === undefined) this.#completedFrames += 1;
       offset = end;
     }
-    if (offset < bytes.length) this.#received = bytes.subarray(offset);
+    if (offset < bytes.length) this.#unparsedBytes = bytes.subarray(offset);
   }
 
-  #dispatchFrame(type: number, flags: number, stream: number, payload: Buffer): void {
-    this.#check(type, flags, stream, payload);
+  #dispatchFrame(type: number, flags: number, streamId: number, payload: Buffer): void {
+    this.#validateFrame(type, flags, streamId, payload);
     const { handler } = this;
     switch (type) {
       case FrameType.DATA: {
-        const data = unpadded(flags, payload);
-        return handler.data(stream, data, payload.length, (flags & Flag.END_STREAM) !== 0);
+        const data = stripPadding(flags, payload);
+        return handler.data(streamId, data, payload.length, (flags & Flag.END_STREAM) !== 0);
       }
       case FrameType.HEADERS: {
         const isEnd = (flags & Flag.END_STREAM) !== 0;
-        const fragment = withoutPriority(flags, unpadded(flags, payload));
-        if ((flags & Flag.END_HEADERS) !== 0) return handler.headers(stream, fragment, isEnd);
-        this.#block = { stream, isEnd, parts: [fragment], bytes: fragment.length };
+        const fragment = withoutPriority(flags, stripPadding(flags, payload));
+        if ((flags & Flag.END_HEADERS) !== 0) return handler.headers(streamId, fragment, isEnd);
+        this.#partialHeaderBlock = { stream: streamId, isEnd, parts: [fragment], bytes: fragment.length };
         return;
       }
       case FrameType.CONTINUATION:
-        return this.#appendContinuation(this.#block!, flags, payload);
+        return this.#appendContinuation(this.#partialHeaderBlock!, flags, payload);
       case FrameType.RST_STREAM:
-        return handler.reset(stream, payload.readUInt32BE(0));
+        return handler.reset(streamId, payload.readUInt32BE(0));
       case FrameType.SETTINGS:
         return (flags & Flag.ACK) === 0 ? handler.settings(payload) : undefined;
       case FrameType.PING:
         return handler.ping(payload, (flags & Flag.ACK) !== 0);
       case FrameType.WINDOW_UPDATE:
-        return handler.windowUpdate(stream, payload.readUInt32BE(0) & STREAM_MAX);
+        return handler.windowUpdate(streamId, payload.readUInt32BE(0) & STREAM_MAX);
       default: // PRIORITY, GOAWAY and unknown types are ignored
         return;
     }
   }
 
   /** @throws {ConnectionError} The frame is invalid in any state of its stream, or out of order. */
-  #check(type: number, flags: number, stream: number, payload: Buffer): void {
+  #validateFrame(type: number, flags: number, streamId: number, payload: Buffer): void {
     if (!this.#hasSettings) {
       if (type !== FrameType.SETTINGS || (flags & Flag.ACK) !== 0)
         throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "the first frame must be SETTINGS");
       this.#hasSettings = true;
     }
-    const block = this.#block;
+    const block = this.#partialHeaderBlock;
     const isContinuation = type === FrameType.CONTINUATION;
-    const isExpected = block === undefined ? !isContinuation : isContinuation && stream === block.stream;
+    const isExpected = block === undefined ? !isContinuation : isContinuation && streamId === block.stream;
     if (!isExpected)
       throw new ConnectionError(
         ErrorCode.PROTOCOL_ERROR,
         "CONTINUATION must follow HEADERS, and nothing else may",
       );
-    const format = FORMATS[type];
+    const format = FRAME_FORMATS[type];
     if (format === undefined) return;
-    if (format.hasStream !== undefined && format.hasStream !== stream > 0)
+    if (format.hasStream !== undefined && format.hasStream !== streamId > 0)
       throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "wrong stream identifier for this type of frame");
     if (format.bytes !== undefined && format.bytes !== payload.length)
       throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "wrong length for this type of frame");
@@ -174,14 +184,15 @@ export class FrameReader {
       throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "PUSH_PROMISE from a client");
   }
 
-  #appendContinuation(block: FieldBlock, flags: number, fragment: Buffer): void {
+  #appendContinuation(block: PartialHeaderBlock, flags: number, fragment: Buffer): void {
     block.parts.push(fragment);
-    // Empty frames count too, or a block could go on for ever.
+    // The frame header counts towards the limit too. Otherwise a client could send empty CONTINUATION frames
+    // for ever.
     block.bytes += fragment.length + FRAME_HEAD_BYTES;
-    if (block.bytes > BLOCK_BYTES_MAX)
+    if (block.bytes > HEADER_BLOCK_BYTES_MAX)
       throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "headers too large", "header-bytes");
     if ((flags & Flag.END_HEADERS) === 0) return;
-    this.#block = undefined;
+    this.#partialHeaderBlock = undefined;
     this.handler.headers(block.stream, Buffer.concat(block.parts), block.isEnd);
   }
 }
@@ -194,11 +205,11 @@ function checkSettings(flags: number, payload: Buffer): void {
 }
 
 /** @throws {ConnectionError} The padding is longer than the frame. */
-function unpadded(flags: number, payload: Buffer): Buffer {
-  if ((flags & Flag.PADDED) === 0) return payload;
-  const end = payload.length - (payload[0] ?? payload.length);
+function stripPadding(flags: number, paddedPayload: Buffer): Buffer {
+  if ((flags & Flag.PADDED) === 0) return paddedPayload;
+  const end = paddedPayload.length - (paddedPayload[0] ?? paddedPayload.length);
   if (end < 1) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "padding too long");
-  return payload.subarray(1, end);
+  return paddedPayload.subarray(1, end);
 }
 
 function withoutPriority(flags: number, payload: Buffer): Buffer {

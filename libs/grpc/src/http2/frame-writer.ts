@@ -8,57 +8,62 @@ export type WriteCallback = (error?: Error | null) => void;
 /** DATA frames wait while the socket buffers more than this. */
 const BUFFERED_BYTES_MAX = 256 * 1024;
 /**
- * A client with this many unread bytes is disconnected. Only DATA frames wait for the client, so the other
- * frames could pile up without a limit.
+ * A client is disconnected when this many bytes wait in its socket buffer. Only DATA frames are subject to
+ * backpressure, so other frames could otherwise pile up without a limit.
  */
 const UNREAD_BYTES_MAX = 64 * 1024 * 1024;
-/** Larger payloads get a write of their own, which is cheaper than copying them. */
+/**
+ * The largest payload that is copied into the shared write buffer. A larger payload gets its own socket
+ * write, which is cheaper than copying.
+ */
 const COPIED_BYTES_MAX = 4 * 1024;
 
 /** Writes frames to the socket. Frames of one turn of the event loop share a system call. */
 export class Http2FrameWriter {
-  #chunk: Buffer | undefined;
+  #writeBuffer: Buffer | undefined;
   #usedBytes = 0;
-  #isFlushDue = false;
+  #isFlushScheduled = false;
   #isCorked = false;
 
   constructor(
     private readonly socket: Duplex,
     private readonly chunks: ChunkPool,
     /** Called when DATA frames can be sent again. */
-    drained: () => void,
+    onDrain: () => void,
   ) {
-    socket.on("drain", drained);
+    socket.on("drain", onDrain);
   }
 
-  /** True if DATA frames must wait for the client. */
+  /** True if the socket's buffer is full, so that DATA frames must wait until the client has read more. */
   get isFull(): boolean {
     return this.socket.writableLength > BUFFERED_BYTES_MAX;
   }
 
-  /** True if the client has to be disconnected because it doesn't read. */
+  /** True if so much output is unread that the client must be disconnected. */
   get isStuck(): boolean {
     return this.socket.writableLength > UNREAD_BYTES_MAX;
   }
 
   /**
-   * @param sent Called when the socket has written the payload and everything before it, so the memory may be
-   *   reused. Without it, a payload of up to 4 KiB is copied and may be reused at once; a larger one must
-   *   never change.
+   * Writes one frame.
+   *
+   * @param onSent Called when the socket has written the payload and everything before it, so the payload's
+   *   memory may be reused. Without this callback, a payload of up to 4 KiB is copied and may be reused at
+   *   once, and a larger payload must never be modified.
    */
-  frame(type: number, flags: number, stream: number, payload: Uint8Array, sent?: WriteCallback): void {
-    if (!this.#isFlushDue) process.nextTick(this.#flushDue);
-    this.#isFlushDue = true;
-    // `sent` releases a whole buffer. The socket may still hold its earlier parts, so `sent` must wait for a
-    // real write after them.
-    const isCopied = payload.length <= COPIED_BYTES_MAX && sent === undefined;
+  frame(type: number, flags: number, streamId: number, payload: Uint8Array, onSent?: WriteCallback): void {
+    if (!this.#isFlushScheduled) process.nextTick(this.#runScheduledFlush);
+    this.#isFlushScheduled = true;
+    // A payload with an `onSent` callback is never copied. The callback may release a larger buffer whose
+    // earlier parts the socket still holds, so the callback must wait for a real socket write.
+    const isCopied = payload.length <= COPIED_BYTES_MAX && onSent === undefined;
     const chunk = this.#chunkWithSpace(FRAME_HEAD_BYTES + (isCopied ? payload.length : 0));
-    writeFrameHead(chunk, this.#usedBytes, payload.length, type, flags, stream);
+    writeFrameHead(chunk, this.#usedBytes, payload.length, type, flags, streamId);
     this.#usedBytes += FRAME_HEAD_BYTES;
     if (!isCopied) {
       this.#cork();
       this.#writeChunk();
-      this.#write(payload, sent);
+      this.#write(payload, onSent);
       return;
     }
     chunk.set(payload, this.#usedBytes);
@@ -72,12 +77,15 @@ export class Http2FrameWriter {
     this.socket.uncork();
   }
 
-  readonly #flushDue = (): void => {
-    this.#isFlushDue = false;
+  readonly #runScheduledFlush = (): void => {
+    this.#isFlushScheduled = false;
     this.flush();
   };
 
-  /** Corks the socket. Only several writes need this, and a single one costs less without it. */
+  /**
+   * Corks the socket, so that several writes share a system call. A single write is cheaper without corking,
+   * so the socket is corked only on demand.
+   */
   #cork(): void {
     if (this.#isCorked) return;
     this.#isCorked = true;
@@ -89,28 +97,28 @@ export class Http2FrameWriter {
       this.#cork();
       this.#writeChunk();
     }
-    return (this.#chunk ??= this.chunks.take());
+    return (this.#writeBuffer ??= this.chunks.take());
   }
 
   #writeChunk(): void {
-    const chunk = this.#chunk;
+    const chunk = this.#writeBuffer;
     if (chunk === undefined) return;
-    const used = chunk.subarray(0, this.#usedBytes);
-    this.#chunk = undefined;
+    const filledPart = chunk.subarray(0, this.#usedBytes);
+    this.#writeBuffer = undefined;
     this.#usedBytes = 0;
-    // A small remainder that must wait is copied, so that a slow connection doesn't keep a whole chunk for
-    // each.
-    if (used.length * 2 < CHUNK_BYTES && this.socket.writableLength > 0) {
-      this.#write(Buffer.from(used), undefined);
+    // If the chunk is less than half full and the socket has a backlog, the bytes are copied. Otherwise each
+    // small write to a slow client would hold a whole pooled chunk.
+    if (filledPart.length * 2 < CHUNK_BYTES && this.socket.writableLength > 0) {
+      this.#write(Buffer.from(filledPart), undefined);
       return this.chunks.release(chunk);
     }
-    this.#write(used, (error) => {
+    this.#write(filledPart, (error) => {
       if (error == null) this.chunks.release(chunk);
     });
   }
 
-  #write(bytes: Uint8Array, sent: WriteCallback | undefined): void {
-    if (this.socket.writable) this.socket.write(bytes, sent);
-    else if (sent !== undefined) process.nextTick(sent, new Error("The connection is closed"));
+  #write(bytes: Uint8Array, onSent: WriteCallback | undefined): void {
+    if (this.socket.writable) this.socket.write(bytes, onSent);
+    else if (onSent !== undefined) process.nextTick(onSent, new Error("The connection is closed"));
   }
 }

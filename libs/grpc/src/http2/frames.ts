@@ -14,7 +14,7 @@ export const FrameType = {
   CONTINUATION: 9,
 } as const;
 
-/** ACK and END_STREAM are the same bit, used by different frame types. */
+/** The flags of HTTP/2 frames. ACK and END_STREAM are the same bit, used by different frame types. */
 export const Flag = { ACK: 0x1, END_STREAM: 0x1, END_HEADERS: 0x4, PADDED: 0x8, PRIORITY: 0x20 } as const;
 
 export const Setting = {
@@ -41,9 +41,9 @@ export const ErrorCode = {
 
 export const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
 export const FRAME_HEAD_BYTES = 9;
-/** The default limit of a frame's payload. This server never changes it. */
+/** HTTP/2's default for the maximum payload size of a frame. This server never changes that setting. */
 export const FRAME_BYTES = 16_384;
-/** The largest value that a client may set instead. */
+/** The largest value that a client may set for SETTINGS_MAX_FRAME_SIZE. */
 export const FRAME_BYTES_MAX = 2 ** 24 - 1;
 /** The initial flow-control window of a stream and of a connection. */
 export const WINDOW_BYTES = 65_535;
@@ -57,17 +57,17 @@ export function writeFrameHead(
   length: number,
   type: number,
   flags: number,
-  stream: number,
+  streamId: number,
 ): void {
   target[offset] = length >>> 16;
   target[offset + 1] = length >>> 8;
   target[offset + 2] = length;
   target[offset + 3] = type;
   target[offset + 4] = flags;
-  target[offset + 5] = stream >>> 24;
-  target[offset + 6] = stream >>> 16;
-  target[offset + 7] = stream >>> 8;
-  target[offset + 8] = stream;
+  target[offset + 5] = streamId >>> 24;
+  target[offset + 6] = streamId >>> 16;
+  target[offset + 7] = streamId >>> 8;
+  target[offset + 8] = streamId;
 }
 
 /** Encodes the payload of a SETTINGS frame. */
@@ -85,9 +85,9 @@ export function uint32s(...values: readonly number[]): Buffer {
 }
 
 /**
- * Tells a client why its connection isn't served, and ends it. No SETTINGS come first: a gRPC client that has
- * got them takes the connection for a good one, and would connect again at once. Without them it waits longer
- * after each attempt.
+ * Rejects a connection with a GOAWAY frame that carries the reason. No SETTINGS frame is sent first, because
+ * a gRPC client that has received SETTINGS considers the attempt successful and reconnects at once. Without
+ * SETTINGS, the client backs off between attempts.
  */
 export function refuseConnection(socket: Duplex, reason: string): void {
   const payload = Buffer.concat([uint32s(0, ErrorCode.ENHANCE_YOUR_CALM), Buffer.from(reason)]);

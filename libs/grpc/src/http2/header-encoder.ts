@@ -2,27 +2,30 @@ import type { OutgoingHttpHeaders } from "node:http2";
 import { CONNECTION_FIELDS } from "./header-field";
 
 const STATUS_200 = 0x88;
-/** Starts a literal field without indexing whose name is a literal too. */
+/** The first byte of an HPACK "literal header field without indexing" with a literal name. */
 const LITERAL_FIELD = 0;
 const LENGTH_MASK = 0x7f;
 
 /**
- * Sets the dynamic table to 0 bytes. Sent once, before the first header block: a client may allow any size
- * later without a response to that (RFC 7541, section 4.2).
+ * An HPACK instruction that sets the dynamic table's size to 0. The server sends it once, before the first
+ * header block. If the client later changes the table size limit, the server then needn't send another size
+ * update (RFC 7541, section 4.2).
  */
 export const NO_TABLE = Buffer.of(0x20);
 
-/** Encoded blocks by their source object. Most responses reuse the same header objects. */
-const blocks = new WeakMap<OutgoingHttpHeaders, Buffer>();
+/**
+ * A cache of encoded header blocks, keyed by the header object. Most responses reuse the same header objects.
+ */
+const encodedBlockCache = new WeakMap<OutgoingHttpHeaders, Buffer>();
 
 /**
  * Encodes headers without the dynamic table (HPACK, RFC 7541, section 6.2.2), so that the result can be
  * cached. Leaves out fields that HTTP/2 forbids, such as `connection`.
  *
- * @param headers Must not be changed afterwards.
+ * @param headers The headers. The object is the cache key, so the caller must not modify it afterwards.
  */
 export function encodeHeaders(headers: OutgoingHttpHeaders): Buffer {
-  return blocks.getOrInsertComputed(headers, encodeBlock);
+  return encodedBlockCache.getOrInsertComputed(headers, encodeBlock);
 }
 
 function encodeBlock(headers: OutgoingHttpHeaders): Buffer {
@@ -32,10 +35,10 @@ function encodeBlock(headers: OutgoingHttpHeaders): Buffer {
   if (Number(status) === 200) bytes.push(STATUS_200);
   else if (status !== undefined) pushField(bytes, ":status", `${status}`);
   for (const [name, value] of Object.entries(fields)) {
-    const lower = name.toLowerCase();
-    if (value === undefined || CONNECTION_FIELDS.has(lower)) continue;
+    const lowerCaseName = name.toLowerCase();
+    if (value === undefined || CONNECTION_FIELDS.has(lowerCaseName)) continue;
     for (const item of Array.isArray(value) ? value : [value])
-      pushField(bytes, lower, sanitizeValue(`${item}`));
+      pushField(bytes, lowerCaseName, sanitizeValue(`${item}`));
   }
   return Buffer.from(bytes);
 }

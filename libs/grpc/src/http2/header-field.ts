@@ -1,6 +1,6 @@
 /**
- * Bit flags that say what a header field means to the connection. The flags of all fields in a block are
- * combined with "|".
+ * Bit flags that classify an HTTP/2 header field, for validating a request. The flags of all fields in a
+ * header block are combined with bitwise OR.
  */
 export const Role = {
   METHOD: 1,
@@ -17,24 +17,27 @@ export const Role = {
   /** The field is invalid, and so is the whole request (RFC 9113, section 8.1.1). */
   MALFORMED: 512,
 } as const;
-/** The roles of pseudo-header fields. */
+/** A bit mask with the `Role` flags of all pseudo-header fields. */
 export const PSEUDO = Role.METHOD | Role.SCHEME | Role.PATH | Role.AUTHORITY;
 
 export interface HeaderField {
   readonly name: string;
   readonly value: string;
-  /** See {@link Role}. */
+  /** The {@link Role} bit flags that classify this field. */
   readonly roles: number;
 }
 
-/** A token without upper-case letters (RFC 9113, section 8.2.1). */
-const NAME = /^[!#$%&'*+\-.^_`|~\da-z]+$/;
-const VALUE = /^(?![ \t])[^\0\r\n]*(?<![ \t])$/;
-/** The fields that begin with a colon, and their values (RFC 9113, section 8.3.1). */
+/** Matches a valid header name: an HTTP token without upper-case letters (RFC 9113, section 8.2.1). */
+const VALID_FIELD_NAME = /^[!#$%&'*+\-.^_`|~\da-z]+$/;
+const VALID_FIELD_VALUE = /^(?![ \t])[^\0\r\n]*(?<![ \t])$/;
+/**
+ * The pseudo-header fields, each with its `Role` flag and the pattern of its valid values (RFC 9113, section
+ * 8.3.1).
+ */
 const PSEUDO_FIELDS: ReadonlyMap<string, readonly [role: number, value: RegExp]> = new Map([
   [":method", [Role.METHOD, /^[!#$%&'*+\-.^_`|~\w]+$/]],
   [":scheme", [Role.SCHEME, /^[a-z][a-z\d+\-.]*$/i]],
-  [":authority", [Role.AUTHORITY, /^[^@]*$/]], // without a user's name
+  [":authority", [Role.AUTHORITY, /^[^@]*$/]], // no userinfo part
   [":path", [Role.PATH, /^(?:\/.*|\*)$/s]],
 ]);
 /** The connection-specific fields of HTTP/1.1, which HTTP/2 forbids (RFC 9113, section 8.2.2). */
@@ -46,16 +49,19 @@ export const CONNECTION_FIELDS: ReadonlySet<string> = new Set([
   "upgrade",
 ]);
 
-/** Checks a field of a request once, so that its later uses from the dynamic table cost nothing. */
+/**
+ * Validates and classifies a request's header field. The result is stored in HPACK's dynamic table, so a
+ * repeated field is validated only once.
+ */
 export function headerField(name: string, value: string): HeaderField {
-  const isValid = VALUE.test(value) && !CONNECTION_FIELDS.has(name);
-  return { name, value, roles: isValid ? rolesOf(name, value) : Role.MALFORMED };
+  const isValid = VALID_FIELD_VALUE.test(value) && !CONNECTION_FIELDS.has(name);
+  return { name, value, roles: isValid ? classifyField(name, value) : Role.MALFORMED };
 }
 
-function rolesOf(name: string, value: string): number {
+function classifyField(name: string, value: string): number {
   if (name.startsWith(":")) {
-    const [role, valid] = PSEUDO_FIELDS.get(name) ?? [Role.MALFORMED, VALUE];
-    if (!valid.test(value)) return Role.MALFORMED;
+    const [role, valuePattern] = PSEUDO_FIELDS.get(name) ?? [Role.MALFORMED, VALID_FIELD_VALUE];
+    if (!valuePattern.test(value)) return Role.MALFORMED;
     if (role !== Role.METHOD) return role;
     if (value === "HEAD") return role | Role.HEAD;
     return value === "CONNECT" ? role | Role.CONNECT : role;
@@ -68,6 +74,6 @@ function rolesOf(name: string, value: string): number {
     case "expect":
       return Role.REGULAR | Role.EXPECT;
     default:
-      return NAME.test(name) ? Role.REGULAR : Role.MALFORMED;
+      return VALID_FIELD_NAME.test(name) ? Role.REGULAR : Role.MALFORMED;
   }
 }

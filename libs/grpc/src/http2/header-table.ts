@@ -69,29 +69,36 @@ const STATIC_FIELDS: readonly HeaderField[] = STATIC_TABLE.map(([name, value]) =
 /** Added to the length of each field when the table's size is computed (RFC 7541, section 4.1). */
 export const FIELD_OVERHEAD_BYTES = 32;
 
-/** The static table followed by the dynamic one: the fields that the client sent, newest first. */
+/**
+ * HPACK's header table: the static table, followed by the dynamic table. The dynamic table holds the fields
+ * that the client sent, newest first.
+ */
 export class HeaderTable {
-  readonly #dynamic: HeaderField[] = [];
-  #bytes = 0;
+  readonly #dynamicFields: HeaderField[] = [];
+  #dynamicTableBytes = 0;
   #bytesMax: number;
 
-  /** @param limit The largest size that a client may set, in bytes. */
+  /** @param limit The maximum size that a client may set for the dynamic table, in bytes. */
   constructor(private readonly limit: number) {
     this.#bytesMax = limit;
   }
 
-  /** @param index Counted from 1. */
+  /** Returns the field at an HPACK index. Indexes start at 1. */
   get(index: number): HeaderField | undefined {
-    return STATIC_FIELDS[index - 1] ?? this.#dynamic[index - STATIC_FIELDS.length - 1];
+    return STATIC_FIELDS[index - 1] ?? this.#dynamicFields[index - STATIC_FIELDS.length - 1];
   }
 
   add(field: HeaderField): void {
-    this.#dynamic.unshift(field);
-    this.#bytes += sizeOf(field);
+    this.#dynamicFields.unshift(field);
+    this.#dynamicTableBytes += sizeOf(field);
     this.#evict();
   }
 
-  /** @returns false if `bytesMax` exceeds the limit. */
+  /**
+   * Changes the maximum size of the dynamic table.
+   *
+   * @returns false if `bytesMax` exceeds the server's limit.
+   */
   resize(bytesMax: number): boolean {
     if (bytesMax > this.limit) return false;
     this.#bytesMax = bytesMax;
@@ -100,7 +107,7 @@ export class HeaderTable {
   }
 
   #evict(): void {
-    while (this.#bytes > this.#bytesMax) this.#bytes -= sizeOf(this.#dynamic.pop()!);
+    while (this.#dynamicTableBytes > this.#bytesMax) this.#dynamicTableBytes -= sizeOf(this.#dynamicFields.pop()!);
   }
 }
 

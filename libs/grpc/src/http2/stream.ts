@@ -3,12 +3,15 @@ import type { OutgoingHttpHeaders } from "node:http2";
 import { compactLastChunk } from "@quorate/base";
 import type { WriteCallback } from "./frame-writer";
 
-/** The connection as its streams use it. */
+/** The methods of an HTTP/2 connection that its streams call. */
 export interface StreamConnection {
   sendHeaders(stream: Http2Stream, headers: OutgoingHttpHeaders, isEnd: boolean): void;
   /** Sends queued data as far as the flow-control windows allow. */
   pump(stream: Http2Stream): void;
-  /** Reports that received bytes were read, so the client may send as many again. */
+  /**
+   * Reports that the application has read `bytes` received bytes, so the flow-control windows can be
+   * replenished.
+   */
   consumed(stream: Http2Stream, bytes: number): void;
   /** Sends WINDOW_UPDATE, so that the client may send `bytes` more bytes. */
   growWindow(stream: Http2Stream, bytes: number): void;
@@ -18,7 +21,10 @@ export interface StreamConnection {
   finished(stream: Http2Stream): void;
   /** Sends RST_STREAM. */
   sendReset(stream: Http2Stream, code: number): void;
-  /** Takes no more requests, and ends the connection after a moment, also if streams are open. */
+  /**
+   * Stops accepting requests, and closes the connection after a short grace period, even if streams are still
+   * open.
+   */
   closeSoon(): void;
 }
 
@@ -28,44 +34,47 @@ export interface StreamWindows {
   readonly receive: number;
 }
 
-/** `write` returns false while more than this is queued, as in Node. */
+/**
+ * The high-water mark of the send queue: `write` returns false while more bytes than this are queued, as in
+ * Node.
+ */
 const QUEUED_BYTES_MAX = 16 * 1024;
 
 /**
- * A request and its response. It has the events "data", "end", "close", "drain" and "wantTrailers" of Node's
- * `ServerHttp2Stream`, with one difference: "data" is emitted at once, so add listeners in the "stream"
- * event.
+ * An HTTP/2 stream: one request and its response. The stream emits the events "data", "end", "close", "drain"
+ * and "wantTrailers", like Node's `ServerHttp2Stream`. Unlike in Node, "data" is emitted synchronously, so
+ * listeners must be added during the connection's "stream" event.
  */
 export class Http2Stream extends EventEmitter {
   headersSent = false;
   /** True after the response has ended or either side has reset the stream. */
   closed = false;
   /**
-   * Bytes that may still be sent. A changed setting of the client can make it negative (RFC 9113, section
-   * 6.9.2).
+   * The stream's send window: how many bytes flow control still allows the server to send. The window can
+   * become negative if the client lowers its initial window size (RFC 9113, section 6.9.2).
    */
   sendWindow: number;
-  /** Bytes that the client may still send. */
+  /** The stream's receive window: how many bytes flow control still allows the client to send. */
   receiveWindow: number;
   /** Bytes read since the last WINDOW_UPDATE frame. */
   consumedBytes = 0;
   /** The bytes that are still to come, according to the request's `content-length`. */
   contentLeft: number | undefined = undefined;
   /**
-   * While it is true, the client gets no WINDOW_UPDATE for this stream, although its bytes are read. Other
-   * streams go on.
+   * While true, the client gets no WINDOW_UPDATE for this stream, even when its bytes are read. This applies
+   * backpressure to one stream without blocking the other streams.
    */
   isWindowFrozen = false;
   /** True for HEAD: the response has no body. */
   isHead = false;
-  readonly #queue: { readonly bytes: Uint8Array; readonly sent: WriteCallback | undefined }[] = [];
-  /** Bytes already sent of the first entry in the queue. */
-  #sentBytes = 0;
+  readonly #sendQueue: { readonly bytes: Uint8Array; readonly sent: WriteCallback | undefined }[] = [];
+  /** How many bytes of the send queue's first item have been sent already. */
+  #sentBytesOfFirstItem = 0;
   #queuedBytes = 0;
   #needsDrain = false;
   #hasEmittedTrailers = false;
   #isEnding = false;
-  readonly #received: Buffer[] = [];
+  readonly #undeliveredChunks: Buffer[] = [];
   #isPaused = false;
   #clientHasEnded: boolean;
   #hasUndeliveredEnd = false;
@@ -96,7 +105,7 @@ export class Http2Stream extends EventEmitter {
   }
 
   /**
-   * Sends the headers of the response. With `endStream` they are the whole response. No-op on a closed
+   * Sends the response headers. With `endStream`, the headers are the whole response. No-op on a closed
    * stream.
    */
   respond(headers: OutgoingHttpHeaders, { endStream = false }: { endStream?: boolean } = {}): void {
@@ -114,25 +123,25 @@ export class Http2Stream extends EventEmitter {
   }
 
   /**
-   * Sends a part of the body, which is dropped in the response to a HEAD request.
+   * Sends a part of the response body. For a HEAD request, the bytes are dropped.
    *
-   * @param sent Called when the memory of `bytes` may be reused. If it gets an error, the socket may still
-   *   read that memory.
+   * @param onSent Called when the memory of `bytes` may be reused. If the callback gets an error, the socket
+   *   may still read that memory.
    * @returns false if the caller should wait for "drain".
    */
-  write(bytes: Uint8Array, sent?: WriteCallback): boolean {
-    this.#push(bytes, sent);
+  write(bytes: Uint8Array, onSent?: WriteCallback): boolean {
+    this.#enqueue(bytes, onSent);
     this.connection.pump(this);
     this.#needsDrain ||= this.#queuedBytes > QUEUED_BYTES_MAX;
     return !this.#needsDrain;
   }
 
   /**
-   * Ends the response once everything is sent: "wantTrailers" listeners must call `sendTrailers`. Without a
-   * listener it ends at once.
+   * Ends the response once all queued data is sent. The stream then emits "wantTrailers", whose listener must
+   * call `sendTrailers`. If there is no listener, the response ends without trailers.
    */
-  end(last?: Uint8Array): void {
-    if (last !== undefined) this.#push(last, undefined);
+  end(lastChunk?: Uint8Array): void {
+    if (lastChunk !== undefined) this.#enqueue(lastChunk, undefined);
     this.#isEnding = true;
     this.connection.pump(this);
   }
@@ -142,11 +151,12 @@ export class Http2Stream extends EventEmitter {
   }
 
   /**
-   * Makes the stream emit empty data first when it resumes. A reader that has kept some messages can then
-   * handle them, while later frames stay here and keep the client's window closed.
+   * Makes the stream emit an empty "data" event first when it resumes. A reader that paused with unprocessed
+   * messages can then process those messages before it gets new frames. The new frames stay unread in this
+   * stream meanwhile, so the client's flow-control window isn't replenished.
    */
   callAgainOnResume(): void {
-    this.#received.unshift(Buffer.alloc(0));
+    this.#undeliveredChunks.unshift(Buffer.alloc(0));
   }
 
   pause(): this {
@@ -156,20 +166,23 @@ export class Http2Stream extends EventEmitter {
 
   resume(): this {
     this.#isPaused = false;
-    this.#deliver();
+    this.#emitReceivedData();
     return this;
   }
 
-  /** Clears {@link isWindowFrozen}, and lets the client send `bytes` more bytes at once. */
+  /**
+   * Resumes flow-control updates for this stream (see {@link isWindowFrozen}), and immediately lets the
+   * client send `bytes` more bytes.
+   */
   growWindow(bytes: number): void {
     this.isWindowFrozen = false;
     if (!this.closed && !this.#clientHasEnded) this.connection.growWindow(this, bytes);
   }
 
   /**
-   * Breaks off the request and its response. No-op on a closed stream.
+   * Aborts the request and its response with RST_STREAM. No-op on a closed stream.
    *
-   * @param code One of RFC 9113, section 7.
+   * @param code An HTTP/2 error code (RFC 9113, section 7).
    */
   reset(code: number): void {
     if (this.closed) return;
@@ -186,41 +199,42 @@ export class Http2Stream extends EventEmitter {
   abort(): void {
     if (this.closed) return;
     this.closed = true;
-    for (const { sent } of this.#queue.splice(0)) {
-      // The socket may still hold the first part of the first entry.
+    for (const { sent } of this.#sendQueue.splice(0)) {
+      // The callback gets an error so that the caller doesn't reuse the memory: the socket may still hold a
+      // part of the first queued item.
       if (sent !== undefined) process.nextTick(sent, new Error("The stream was reset"));
     }
     this.#queuedBytes = 0;
-    for (const { length } of this.#received.splice(0)) this.connection.consumed(this, length);
+    for (const { length } of this.#undeliveredChunks.splice(0)) this.connection.consumed(this, length);
     process.nextTick(() => this.emit("close"));
   }
 
   /**
-   * Passes queued data to `send` in parts of at most `allowed()` bytes.
+   * Passes the queued response data to the `send` callback, in parts of at most `allowedBytes()` bytes.
    *
-   * @returns false if data is left.
+   * @returns false if data remains in the queue.
    */
-  send(allowed: () => number, send: (part: Uint8Array, sent: WriteCallback | undefined) => void): boolean {
-    for (let first = this.#queue[0]; first !== undefined; first = this.#queue[0]) {
-      const remainingBytes = first.bytes.length - this.#sentBytes;
-      const length = Math.min(remainingBytes, allowed());
+  send(allowedBytes: () => number, send: (part: Uint8Array, sent: WriteCallback | undefined) => void): boolean {
+    for (let firstItem = this.#sendQueue[0]; firstItem !== undefined; firstItem = this.#sendQueue[0]) {
+      const remainingBytes = firstItem.bytes.length - this.#sentBytesOfFirstItem;
+      const length = Math.min(remainingBytes, allowedBytes());
       if (length <= 0 && remainingBytes > 0) return false;
-      const part = first.bytes.subarray(this.#sentBytes, this.#sentBytes + length);
+      const part = firstItem.bytes.subarray(this.#sentBytesOfFirstItem, this.#sentBytesOfFirstItem + length);
       this.#queuedBytes -= length;
       if (length < remainingBytes) {
-        this.#sentBytes += length;
+        this.#sentBytesOfFirstItem += length;
         send(part, undefined);
         continue;
       }
-      this.#queue.shift();
-      this.#sentBytes = 0;
-      if (length > 0) send(part, first.sent);
-      else if (first.sent !== undefined) process.nextTick(first.sent);
+      this.#sendQueue.shift();
+      this.#sentBytesOfFirstItem = 0;
+      if (length > 0) send(part, firstItem.sent);
+      else if (firstItem.sent !== undefined) process.nextTick(firstItem.sent);
     }
     return true;
   }
 
-  /** Called when the queue is empty. */
+  /** Called by the connection when this stream's send queue is empty. */
   drained(): void {
     if (this.#needsDrain) {
       this.#needsDrain = false;
@@ -238,18 +252,19 @@ export class Http2Stream extends EventEmitter {
       this.#clientHasEnded = true;
       this.#hasUndeliveredEnd = true;
     }
-    if (payload.length > 0) this.#received.push(payload);
-    // The empty data of `callAgainOnResume` must stay empty.
-    if (this.#isPaused && this.#received.at(-2)?.length !== 0) compactLastChunk(this.#received);
-    this.#deliver();
+    if (payload.length > 0) this.#undeliveredChunks.push(payload);
+    // Merges small chunks while paused, except into the empty chunk that `callAgainOnResume` queued, which
+    // must stay empty.
+    if (this.#isPaused && this.#undeliveredChunks.at(-2)?.length !== 0) compactLastChunk(this.#undeliveredChunks);
+    this.#emitReceivedData();
   }
 
-  #push(bytes: Uint8Array, sent: WriteCallback | undefined): void {
+  #enqueue(bytes: Uint8Array, onSent: WriteCallback | undefined): void {
     if (this.closed || this.isHead) {
-      if (sent !== undefined) process.nextTick(sent);
+      if (onSent !== undefined) process.nextTick(onSent);
       return;
     }
-    this.#queue.push({ bytes, sent });
+    this.#sendQueue.push({ bytes, sent: onSent });
     this.#queuedBytes += bytes.length;
   }
 
@@ -258,9 +273,9 @@ export class Http2Stream extends EventEmitter {
     this.abort();
   }
 
-  #deliver(): void {
-    while (!this.#isPaused && !this.closed && this.#received.length > 0) {
-      const payload = this.#received.shift()!;
+  #emitReceivedData(): void {
+    while (!this.#isPaused && !this.closed && this.#undeliveredChunks.length > 0) {
+      const payload = this.#undeliveredChunks.shift()!;
       this.emit("data", payload);
       this.connection.consumed(this, payload.length);
     }

@@ -1,9 +1,9 @@
 /** Receives the result of a health check: the reason for its failure, or `undefined` if it has passed. */
 export type HealthResultCallback = (fault: string | undefined) => void;
 
-/** A named check. A probe such as `/readyz` consists of several. */
+/** A named health check. A probe endpoint such as `/readyz` runs several checks. */
 export interface HealthCheck {
-  /** Part of the URL, as in `/readyz/NAME`, and a value for `?exclude=`. */
+  /** The check's name, as used in the URL `/readyz/NAME` and in `?exclude=NAME`. */
   readonly name: string;
   /** Runs the check, and calls `done` once, synchronously or later. */
   run(done: HealthResultCallback): void;

@@ -3,17 +3,21 @@ import type { MetricRegistry } from "@quorate/telemetry";
 import { sendJson, sendPlainText, queryOf, type HttpHandler, type HttpResponse } from "../http-exchange";
 import type { HealthCheck } from "./health-check";
 
-/** `livez` asks whether to restart the process, `readyz` whether to send it requests. */
+/**
+ * The health probe endpoints. `livez` tells whether the process needs a restart, and `readyz` tells whether
+ * the process can serve requests.
+ */
 export type Probe = "livez" | "readyz";
 
 /** An HTTP path with its handler. */
 export type GetRoute = readonly [path: string, handler: HttpHandler];
 
 /**
- * Returns the route of a probe, with etcd's `?verbose` and `?exclude=NAME`, and a route for each of its
- * checks.
+ * Returns the HTTP routes of a health probe: `/PROBE`, which supports etcd's `?verbose` and `?exclude=NAME`,
+ * and `/PROBE/NAME` for each check.
  *
- * @param checks In the order in which they are shown. A probe without checks always succeeds.
+ * @param checks The checks, in the order in which the response lists them. A probe without checks always
+ *   succeeds.
  */
 export function probeRoutes(
   probe: Probe,
@@ -40,11 +44,11 @@ export function healthRoute(
     report: (reason: string | undefined, warning?: string) => void,
   ) => void,
 ): GetRoute {
-  const success = registry.counter(
+  const successCounter = registry.counter(
     "etcd_server_health_success",
     "Requests to /health that were answered as healthy.",
   );
-  const failures = registry.counter(
+  const failureCounter = registry.counter(
     "etcd_server_health_failures",
     "Requests to /health that were answered as unhealthy.",
   );
@@ -52,7 +56,7 @@ export function healthRoute(
     "/health",
     (request, response) =>
       checkHealth(queryOf(request), (reason, warning = "") => {
-        (reason === undefined ? success : failures).value += 1;
+        (reason === undefined ? successCounter : failureCounter).value += 1;
         const body = { health: reason === undefined ? "true" : "false", reason: reason ?? warning };
         sendJson(response, reason === undefined ? 200 : 503, utf8(JSON.stringify(body)));
       }),
@@ -62,20 +66,20 @@ export function healthRoute(
 /**
  * Runs all checks concurrently.
  *
- * @param done Gets their results in the order of `checks`, once all have finished.
+ * @param done Called once all checks have finished, with their results in the order of `checks`.
  */
 export function runHealthChecks(
   checks: readonly HealthCheck[],
   done: (faults: readonly (string | undefined)[]) => void,
 ): void {
   const faults = new Array<string | undefined>(checks.length).fill(undefined);
-  let running = checks.length;
-  if (running === 0) return done(faults);
+  let runningCount = checks.length;
+  if (runningCount === 0) return done(faults);
   for (const [index, check] of checks.entries()) {
     check.run((fault) => {
       faults[index] = fault;
-      running -= 1;
-      if (running === 0) done(faults);
+      runningCount -= 1;
+      if (runningCount === 0) done(faults);
     });
   }
 }
@@ -89,8 +93,8 @@ function withMetrics(probe: Probe, check: HealthCheck, registry: MetricRegistry)
       ...labels,
       status,
     });
-  const success = createCounter("success");
-  const error = createCounter("error");
+  const successCounter = createCounter("success");
+  const errorCounter = createCounter("error");
   let lastResult: number | undefined;
   registry.observe(
     "gauge",
@@ -103,7 +107,7 @@ function withMetrics(probe: Probe, check: HealthCheck, registry: MetricRegistry)
     run: (done) =>
       check.run((fault) => {
         lastResult = fault === undefined ? 1 : 0;
-        (fault === undefined ? success : error).value += 1;
+        (fault === undefined ? successCounter : errorCounter).value += 1;
         done(fault);
       }),
   };
@@ -116,8 +120,8 @@ function withMetrics(probe: Probe, check: HealthCheck, registry: MetricRegistry)
 function probeHandler(checks: readonly HealthCheck[]): HttpHandler {
   return (request, response) => {
     const query = queryOf(request);
-    const excluded = query.getAll("exclude");
-    const selectedChecks = checks.filter(({ name }) => !excluded.includes(name));
+    const excludedNames = query.getAll("exclude");
+    const selectedChecks = checks.filter(({ name }) => !excludedNames.includes(name));
     runHealthChecks(selectedChecks, (faults) =>
       sendProbeResult(response, selectedChecks, faults, query.has("verbose")),
     );

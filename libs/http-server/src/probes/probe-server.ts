@@ -15,8 +15,8 @@ import { healthRoute, probeRoutes, runHealthChecks } from "./probe-routes";
 
 export interface ProbeServerOptions {
   /**
-   * Addresses `http://HOST:PORT` or `https://HOST:PORT`; port 0 takes a free one. An empty list serves
-   * nothing.
+   * The listen URLs, `http://HOST:PORT` or `https://HOST:PORT`. Port 0 selects a free port. With an empty
+   * list, the server doesn't listen.
    */
   readonly urls: readonly string[];
   /** The TLS settings for the `https://` addresses. */
@@ -36,7 +36,8 @@ export interface ProbeServerDependencies {
   /** The checks of `/livez`, for faults that only a restart can fix. Default: none. */
   readonly live?: readonly HealthCheck[];
   /**
-   * The registry that `/metrics` serves. The server adds the process metrics to it. Default: a new registry.
+   * The metric registry that `/metrics` serves. The server adds the process metrics to this registry.
+   * Default: a new registry.
    */
   readonly registry?: MetricRegistry;
   /** Logs refused TLS clients and reloaded certificates. */
@@ -48,32 +49,33 @@ const TIMEOUTS = { headersMs: 10_000, requestMs: 10_000, keepAliveMs: 5000 };
 const CONNECTIONS_MAX = 256;
 
 /**
- * Serves `/livez`, `/readyz`, `/health` and `/metrics` of a process that serves nothing else over HTTP.
- * `/livez` fails only for faults that a restart can fix. The same metrics are exported by OTLP, also if the
- * server has no address.
+ * Serves `/livez`, `/readyz`, `/health` and `/metrics` for a process that has no other HTTP endpoints.
+ * `/livez` fails only for faults that a restart can fix. The metrics are also exported over OTLP, even if the
+ * server has no listen address.
  */
 export class ProbeServer implements AsyncDisposable {
   readonly #listeners: Server[] = [];
-  readonly #http: HttpServer;
+  readonly #httpServer: HttpServer;
   readonly #tls: TlsTermination | undefined;
-  #metricExport: AsyncDisposable | undefined;
+  #metricExporter: AsyncDisposable | undefined;
 
   private constructor(
     handler: ConnectionHandler,
     tls: TlsOptions | undefined,
     logger: TlsDependencies["logger"],
   ) {
-    this.#http = createHttp1Server(TIMEOUTS, (request, response) =>
+    this.#httpServer = createHttp1Server(TIMEOUTS, (request, response) =>
       handler(request, response, "encrypted" in request.socket),
     );
-    // This HTTP server never listens itself: it is handed its sockets. But Node tracks connections only after
-    // the event "listening", and without tracking it could neither time them out nor close them.
-    this.#http.emit("listening");
-    const opened = (socket: Socket): void => void this.#http.emit("connection", socket);
+    // This HTTP server never listens itself: separate listeners pass their sockets to it. Node tracks a
+    // server's connections only after the "listening" event, and can't time out or close untracked
+    // connections. So the event is emitted by hand.
+    this.#httpServer.emit("listening");
+    const passToHttpServer = (socket: Socket): void => void this.#httpServer.emit("connection", socket);
     if (tls !== undefined)
       this.#tls = new TlsTermination(
         { ...tls, protocols: ["http/1.1"] },
-        { now: systemClock.now, opened, logger },
+        { now: systemClock.now, opened: passToHttpServer, logger },
       );
   }
 
@@ -83,15 +85,15 @@ export class ProbeServer implements AsyncDisposable {
    */
   static async listen(
     { urls, tls }: ProbeServerOptions,
-    { ready, live = [], registry = new MetricRegistry(), logger }: ProbeServerDependencies,
+    { ready: readinessChecks, live: livenessChecks = [], registry = new MetricRegistry(), logger }: ProbeServerDependencies,
   ): Promise<ProbeServer> {
     registerProcessMetrics(registry);
     const routes = new Map([
       healthRoute(registry, (_query, report) =>
-        runHealthChecks(ready, (faults) => report(faults.find((fault) => fault !== undefined))),
+        runHealthChecks(readinessChecks, (faults) => report(faults.find((fault) => fault !== undefined))),
       ),
-      ...probeRoutes("livez", live, registry),
-      ...probeRoutes("readyz", ready, registry),
+      ...probeRoutes("livez", livenessChecks, registry),
+      ...probeRoutes("readyz", readinessChecks, registry),
       [
         "/metrics",
         (_request, response) => sendResponse(response, 200, METRICS_CONTENT_TYPE, utf8(registry.text())),
@@ -106,7 +108,7 @@ export class ProbeServer implements AsyncDisposable {
       await server[Symbol.asyncDispose]();
       throw error;
     }
-    server.#metricExport = exportMetrics((done) => done(registry.text()));
+    server.#metricExporter = exportMetrics((done) => done(registry.text()));
     return server;
   }
 
@@ -120,15 +122,15 @@ export class ProbeServer implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const listener of this.#listeners.splice(0)) listener.close();
-    this.#http.close().closeAllConnections();
-    await this.#metricExport?.[Symbol.asyncDispose]();
+    this.#httpServer.close().closeAllConnections();
+    await this.#metricExporter?.[Symbol.asyncDispose]();
   }
 
   async #listen(url: string): Promise<void> {
     const listener = createServer({ allowHalfOpen: true }, (socket) => {
       if (!FILE_DESCRIPTORS.admit(socket, "monitoring")) socket.destroy();
       else if (isEncryptedUrl(url)) this.#tls!.accept(socket);
-      else this.#http.emit("connection", socket);
+      else this.#httpServer.emit("connection", socket);
     });
     listener.maxConnections = CONNECTIONS_MAX;
     await listenOn(listener, url);

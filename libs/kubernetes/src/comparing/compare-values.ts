@@ -11,8 +11,8 @@ import { findWriter, type WriterOptions } from "./writer";
 
 export interface CompareOptions extends DisplayOptions, WriterOptions {
   /**
-   * Also shows changes that count as noise: leases, events, `status`, and bookkeeping such as
-   * `managedFields`.
+   * If true, changes that normally count as noise are shown too: leases, events, `status`, and bookkeeping
+   * fields such as `managedFields`.
    */
   readonly showNoise?: boolean | undefined;
 }
@@ -20,7 +20,9 @@ export interface CompareOptions extends DisplayOptions, WriterOptions {
 /** The result of comparing two values of a key. */
 export interface Comparison {
   readonly differences: readonly Difference[];
-  /** How many differences were left out as noise. */
+  /**
+   * How many differences were left out as noise (`status` and bookkeeping fields such as `managedFields`).
+   */
   readonly noiseCount: number;
   /** The field manager that wrote the newer value, if `managedFields` identifies one. */
   readonly writer: string | undefined;
@@ -67,30 +69,30 @@ export function compareValues(
 
 function compareObjects(before: JsonObject, after: JsonObject, options: CompareOptions): Comparison {
   const kind = textAt(after, "kind")!;
-  const all = jsonDifferences(before, after, kindSchema(textAt(after, "apiVersion")!, kind));
-  const shown = options.showNoise ? all : withoutNoise(all);
-  const secrets = options.showSecrets ? [] : secretPaths([before, after]);
+  const allDifferences = jsonDifferences(before, after, kindSchema(textAt(after, "apiVersion")!, kind));
+  const shownDifferences = options.showNoise ? allDifferences : withoutNoise(allDifferences);
+  const hiddenSecretPaths = options.showSecrets ? [] : secretPaths([before, after]);
   // `managedFields` doesn't record who removed a field, so across several writes a removal may have come from
   // any writer.
   const mayHaveOtherWriter =
-    options.spansWrites === true && shown.some((difference) => difference.after === undefined);
+    options.spansWrites === true && shownDifferences.some((difference) => difference.after === undefined);
   return {
-    differences: shown.map((difference) =>
+    differences: shownDifferences.map((difference) =>
       toDifference(
         difference,
-        secrets.some((path) => overlaps(difference, path)),
+        hiddenSecretPaths.some((path) => overlaps(difference, path)),
       ),
     ),
-    noiseCount: all.length - shown.length,
+    noiseCount: allDifferences.length - shownDifferences.length,
     writer: mayHaveOtherWriter ? undefined : findWriter(before, after, options),
-    note: all.length === 0 ? "the same object in another encoding" : undefined,
+    note: allDifferences.length === 0 ? "the same object in another encoding" : undefined,
     kind,
   };
 }
 
-/** True if a difference lies inside a path, or contains it. */
-function overlaps({ path }: JsonDifference, other: PropertyPath): boolean {
-  return other.every((name, index) => index >= path.length || path[index] === name);
+/** Returns true if the path of a difference lies inside `otherPath`, or contains `otherPath`. */
+function overlaps({ path }: JsonDifference, otherPath: PropertyPath): boolean {
+  return otherPath.every((name, index) => index >= path.length || path[index] === name);
 }
 
 /**

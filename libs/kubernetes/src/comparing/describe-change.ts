@@ -25,25 +25,28 @@ export interface Change extends Comparison {
    * escaped.
    */
   readonly subject: string;
-  /** The kind of noise, if the whole change is noise. Never set with `showNoise`. */
+  /**
+   * Set if the whole change is routine noise (a lease, an event or a status update), to the kind of noise.
+   * Never set with `showNoise`.
+   */
   readonly noise: Noise | undefined;
 }
 
-/** Says what a write did, and whether it is worth showing. */
+/** Describes what a write changed, and whether the change is only routine noise such as a lease renewal. */
 export function describeChange(write: KeyWrite, options: CompareOptions = {}): Change {
   const { key, before, after, isCreation = before === undefined } = write;
   const putAction = isCreation ? "created" : "modified";
   const action = after === undefined ? "deleted" : putAction;
-  const parsed = parseRegistryKey(key, options.prefix);
-  const keyNoise = parsed === undefined || options.showNoise ? undefined : noiseOfKey(parsed);
-  const comparison = keyNoise === undefined ? compare(write, action, options) : NO_DIFFERENCES;
-  const kind = comparison.kind ?? (parsed && builtInKindOf(parsed));
-  const isStatus = comparison.noiseCount > 0 && comparison.differences.length === 0;
-  const noise = keyNoise ?? (isStatus ? "status" : undefined);
-  return { ...comparison, kind, action, subject: printable(formatSubject(key, parsed, kind)), noise };
+  const registryKey = parseRegistryKey(key, options.prefix);
+  const keyNoise = registryKey === undefined || options.showNoise ? undefined : noiseOfKey(registryKey);
+  const comparison = keyNoise === undefined ? compareWrite(write, action, options) : NO_DIFFERENCES;
+  const kind = comparison.kind ?? (registryKey && builtInKindOf(registryKey));
+  const isStatusOnlyChange = comparison.noiseCount > 0 && comparison.differences.length === 0;
+  const noise = keyNoise ?? (isStatusOnlyChange ? "status" : undefined);
+  return { ...comparison, kind, action, subject: printable(formatSubject(key, registryKey, kind)), noise };
 }
 
-function compare(
+function compareWrite(
   { key, before, after }: KeyWrite,
   action: Change["action"],
   options: CompareOptions,
@@ -59,12 +62,12 @@ function compare(
   };
 }
 
-function formatSubject(key: string, parsed: RegistryKey | undefined, kind: string | undefined): string {
-  if (parsed === undefined) return key;
+function formatSubject(key: string, registryKey: RegistryKey | undefined, kind: string | undefined): string {
+  if (registryKey === undefined) return key;
   // The API server's internal records, such as `/registry/ranges/serviceips`, are identified only by their
   // key.
-  const isKnownResource = parsed.group !== undefined || builtInKindOf(parsed) !== undefined;
-  if (!isKnownResource && (kind === undefined || parsed.namespace === undefined)) return key;
-  const type = kind ?? [parsed.resource, parsed.group].filter(Boolean).join(".");
-  return `${type} ${[parsed.namespace, parsed.name].filter(Boolean).join("/")}`;
+  const isKnownResource = registryKey.group !== undefined || builtInKindOf(registryKey) !== undefined;
+  if (!isKnownResource && (kind === undefined || registryKey.namespace === undefined)) return key;
+  const resourceType = kind ?? [registryKey.resource, registryKey.group].filter(Boolean).join(".");
+  return `${resourceType} ${[registryKey.namespace, registryKey.name].filter(Boolean).join("/")}`;
 }

@@ -1,16 +1,18 @@
-/** One difference between two versions of a value, and its text. */
+/** One difference between two versions of a value, prepared for display. */
 import { printable } from "@quorate/base";
 import { structuredPatch } from "diff";
 import { jsonText, type Json } from "../json/json";
 import { EDITS_MAX, type JsonDifference, type PathStep } from "./json-differences";
 
 export interface Difference {
-  /** Such as `spec.containers[api].image`. Empty for the whole value. */
+  /**
+   * The path of the changed field, such as `spec.containers[api].image`. Empty if the whole value changed.
+   */
   readonly path: string;
   readonly change: "added" | "removed" | "changed";
   readonly before?: Json;
   readonly after?: Json;
-  /** True if the values belong to a Secret. They are then left out. */
+  /** True if the values belong to a Kubernetes Secret. `before` and `after` are then left out. */
   readonly isHidden?: true;
   /**
    * A line diff, which replaces `before` and `after` for multi-line texts. Each line begins with `- `, `+ `
@@ -28,13 +30,13 @@ const LOOKS_LIKE_LITERAL = /^(?:true|false|null|[\d.]+(?:e[+-]?\d+)?)$/;
 
 export function toDifference({ path, before, after }: JsonDifference, isHidden: boolean): Difference {
   const change = before === undefined ? "added" : after === undefined ? "removed" : "changed";
-  const common = { path: pathText(path), change } as const;
-  if (isHidden) return { ...common, isHidden };
+  const pathAndChange = { path: pathText(path), change } as const;
+  if (isHidden) return { ...pathAndChange, isHidden };
   const lines =
     typeof before === "string" && typeof after === "string" ? changedLines(before, after) : undefined;
-  if (lines !== undefined) return { ...common, lines };
+  if (lines !== undefined) return { ...pathAndChange, lines };
   return {
-    ...common,
+    ...pathAndChange,
     ...(before === undefined ? {} : { before }),
     ...(after === undefined ? {} : { after }),
   };
@@ -47,9 +49,9 @@ export function differenceLines({ path, change, before, after, isHidden, lines }
   if (lines !== undefined) return [`${label}:`, ...lines.map((line) => `  ${printable(line)}`)];
   const oldText = valueText(before);
   const newText = valueText(after);
-  let equalCount = 0;
-  while (equalCount < oldText.length && oldText[equalCount] === newText[equalCount]) equalCount += 1;
-  return [`${label}: ${excerpt(oldText, equalCount)} -> ${excerpt(newText, equalCount)}`];
+  let commonPrefixLength = 0;
+  while (commonPrefixLength < oldText.length && oldText[commonPrefixLength] === newText[commonPrefixLength]) commonPrefixLength += 1;
+  return [`${label}: ${excerpt(oldText, commonPrefixLength)} -> ${excerpt(newText, commonPrefixLength)}`];
 }
 
 function pathText(path: readonly PathStep[]): string {
@@ -61,8 +63,8 @@ function pathText(path: readonly PathStep[]): string {
 }
 
 /**
- * Returns a line diff of two texts, or `undefined` if both are single lines or they have too many
- * differences.
+ * Returns a line diff of two texts. Returns `undefined` if both texts are single lines, or if the texts have
+ * too many differences.
  */
 function changedLines(before: string, after: string): string[] | undefined {
   if (![before, after].some((text) => text.slice(0, -1).includes("\n"))) return undefined;
@@ -85,6 +87,6 @@ function excerpt(text: string, position: number): string {
   if (text.length <= VALUE_CHARACTERS_MAX) return text;
   const start = Math.max(0, position - CONTEXT_CHARACTERS);
   const end = start + VALUE_CHARACTERS_MAX;
-  // The cut may split a surrogate pair.
+  // `printable` escapes the result, because the cut may split a UTF-16 surrogate pair.
   return printable(`${start > 0 ? "..." : ""}${text.slice(start, end)}${end < text.length ? "..." : ""}`);
 }

@@ -17,8 +17,8 @@ export interface JsonDifference {
 }
 
 /**
- * The last path step of a difference that says that a list was reordered. The values of such a difference are
- * the items' merge keys.
+ * A pseudo path step that marks a difference as "the list was reordered". In such a difference, `before` and
+ * `after` list the items' merge keys in the old and the new order.
  */
 export const ORDER_STEP: PathStep = { item: "order of items" };
 /**
@@ -26,8 +26,11 @@ export const ORDER_STEP: PathStep = { item: "order of items" };
  * in the number of differences.
  */
 export const EDITS_MAX = 1000;
-/** The merge keys to try for a list that has none in the schema, as in custom resources. */
-const USUAL_MERGE_KEYS = [["name"], ["type"]];
+/**
+ * The Kubernetes merge keys (fields that identify a list item) to try if the schema defines none for a list,
+ * as in custom resources.
+ */
+const FALLBACK_MERGE_KEYS = [["name"], ["type"]];
 
 /** What the generated schema says about a value. */
 interface TypeInfo {
@@ -36,38 +39,41 @@ interface TypeInfo {
   readonly isMap?: boolean;
 }
 
-/** Returns the smallest parts that differ. An added or removed item of a list is one difference. */
+/**
+ * Returns the smallest parts in which two JSON values differ. An added or removed list item is one
+ * difference.
+ */
 export function jsonDifferences(before: Json, after: Json, schema?: MessageSchema): JsonDifference[] {
   const differences: JsonDifference[] = [];
-  compare({ path: [], before, after }, { schema }, differences);
+  collectDifferences({ path: [], before, after }, { schema }, differences);
   return differences;
 }
 
-function compare(pair: JsonDifference, typeInfo: TypeInfo, differences: JsonDifference[]): void {
-  const { path, before, after } = pair;
+function collectDifferences(valuePair: JsonDifference, typeInfo: TypeInfo, differences: JsonDifference[]): void {
+  const { path, before, after } = valuePair;
   if (equalJson(before, after)) return;
-  // A missing object or list counts as an empty one, so that each of its entries is named.
-  const mayBeMissing = typeof path.at(-1) === "string";
-  const oldValue = before ?? (mayBeMissing ? emptyLike(after) : before);
-  const newValue = after ?? (mayBeMissing ? emptyLike(before) : after);
+  // A missing object or list is treated as empty, so that each added or removed entry is reported separately.
+  const isObjectProperty = typeof path.at(-1) === "string";
+  const oldValue = before ?? (isObjectProperty ? emptyLike(after) : before);
+  const newValue = after ?? (isObjectProperty ? emptyLike(before) : after);
   const countBefore = differences.length;
   if (isObject(oldValue) && isObject(newValue)) {
     for (const name of new Set([...Object.keys(oldValue), ...Object.keys(newValue)])) {
-      const member = {
+      const propertyPair = {
         path: [...path, name],
         before: valueAt(oldValue, name),
         after: valueAt(newValue, name),
       };
-      compare(member, propertyTypeInfo(typeInfo, name), differences);
+      collectDifferences(propertyPair, propertyTypeInfo(typeInfo, name), differences);
     }
   } else if (isList(oldValue) && isList(newValue)) {
     const pairs =
-      pairsByKey(oldValue, newValue, typeInfo.mergeKeys ?? []) ?? pairsByPosition(oldValue, newValue);
-    for (const item of pairs)
-      if (item.path[0] === ORDER_STEP) differences.push({ ...item, path: [...path, ORDER_STEP] });
-      else compare({ ...item, path: [...path, ...item.path] }, { schema: typeInfo.schema }, differences);
+      pairItemsByMergeKey(oldValue, newValue, typeInfo.mergeKeys ?? []) ?? pairItemsByPosition(oldValue, newValue);
+    for (const itemPair of pairs)
+      if (itemPair.path[0] === ORDER_STEP) differences.push({ ...itemPair, path: [...path, ORDER_STEP] });
+      else collectDifferences({ ...itemPair, path: [...path, ...itemPair.path] }, { schema: typeInfo.schema }, differences);
   }
-  if (differences.length === countBefore) differences.push(pair);
+  if (differences.length === countBefore) differences.push(valuePair);
 }
 
 function emptyLike(json: Json | undefined): Json | undefined {
@@ -85,14 +91,14 @@ function propertyTypeInfo({ schema, isMap }: TypeInfo, name: string): TypeInfo {
  * Pairs the items of two lists by their merge keys. Returns `undefined` if no merge keys identify every item
  * uniquely.
  */
-function pairsByKey(
+function pairItemsByMergeKey(
   before: readonly Json[],
   after: readonly Json[],
   mergeKeys: readonly string[],
 ): JsonDifference[] | undefined {
-  for (const keys of mergeKeys.length > 0 ? [mergeKeys] : USUAL_MERGE_KEYS) {
-    const oldItems = itemsByKey(before, keys);
-    const newItems = itemsByKey(after, keys);
+  for (const candidateMergeKeys of mergeKeys.length > 0 ? [mergeKeys] : FALLBACK_MERGE_KEYS) {
+    const oldItems = itemsByKey(before, candidateMergeKeys);
+    const newItems = itemsByKey(after, candidateMergeKeys);
     if (oldItems === undefined || newItems === undefined) continue;
     const pairs: JsonDifference[] = [...new Set([...oldItems.keys(), ...newItems.keys()])].map((item) => ({
       path: [{ item }],
@@ -111,39 +117,39 @@ function pairsByKey(
 function itemsByKey(items: readonly Json[], keys: readonly string[]): Map<string, Json> | undefined {
   const byKey = new Map<string, Json>();
   for (const item of items) {
-    const parts = keys.map((key) => valueAt(item, key)).filter((part) => part !== undefined);
-    if (parts.length === 0) return undefined;
-    byKey.set(parts.map((part) => (typeof part === "string" ? part : jsonText(part))).join("/"), item);
+    const mergeKeyValues = keys.map((key) => valueAt(item, key)).filter((part) => part !== undefined);
+    if (mergeKeyValues.length === 0) return undefined;
+    byKey.set(mergeKeyValues.map((part) => (typeof part === "string" ? part : jsonText(part))).join("/"), item);
   }
   return byKey.size === items.length ? byKey : undefined;
 }
 
 /**
- * Pairs the items of two lists by position, after aligning the equal items, so that one inserted item is one
- * difference. A removed item has its old index.
+ * Pairs the items of two lists by position. Equal items are aligned first, so that one inserted item is one
+ * difference. The path of a removed item has the item's old index.
  */
-function pairsByPosition(before: readonly Json[], after: readonly Json[]): JsonDifference[] {
-  const runs = diffArrays(before.map(jsonText), after.map(jsonText), { maxEditLength: EDITS_MAX }) ?? [];
+function pairItemsByPosition(before: readonly Json[], after: readonly Json[]): JsonDifference[] {
+  const diffRuns = diffArrays(before.map(jsonText), after.map(jsonText), { maxEditLength: EDITS_MAX }) ?? [];
   const pairs: JsonDifference[] = [];
-  const start = { before: 0, after: 0 };
-  const end = { before: 0, after: 0 };
-  const pairUp = (): void => {
-    while (start.before < end.before || start.after < end.after) {
-      const item = String(start.after < end.after ? start.after : start.before);
-      const oldItem = start.before < end.before ? before[start.before++] : undefined;
-      const newItem = start.after < end.after ? after[start.after++] : undefined;
+  const unpairedStart = { before: 0, after: 0 };
+  const unpairedEnd = { before: 0, after: 0 };
+  const pairChangedItems = (): void => {
+    while (unpairedStart.before < unpairedEnd.before || unpairedStart.after < unpairedEnd.after) {
+      const item = String(unpairedStart.after < unpairedEnd.after ? unpairedStart.after : unpairedStart.before);
+      const oldItem = unpairedStart.before < unpairedEnd.before ? before[unpairedStart.before++] : undefined;
+      const newItem = unpairedStart.after < unpairedEnd.after ? after[unpairedStart.after++] : undefined;
       pairs.push({ path: [{ item }], before: oldItem, after: newItem });
     }
   };
-  for (const { added, removed, count } of runs) {
+  for (const { added, removed, count } of diffRuns) {
     const isEqual = !added && !removed;
-    if (isEqual) pairUp();
-    if (!added) end.before += count;
-    if (!removed) end.after += count;
-    if (isEqual) Object.assign(start, end);
+    if (isEqual) pairChangedItems();
+    if (!added) unpairedEnd.before += count;
+    if (!removed) unpairedEnd.after += count;
+    if (isEqual) Object.assign(unpairedStart, unpairedEnd);
   }
-  end.before = before.length;
-  end.after = after.length;
-  pairUp();
+  unpairedEnd.before = before.length;
+  unpairedEnd.after = after.length;
+  pairChangedItems();
   return pairs;
 }

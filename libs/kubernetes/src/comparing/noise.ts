@@ -14,22 +14,29 @@ const NOISY_RESOURCES: ReadonlyMap<string, "lease" | "event"> = new Map([
   ["peerserverleases", "lease"],
   ["events", "event"],
 ]);
-const BOOKKEEPING: ReadonlySet<unknown> = new Set(["managedFields", "generation", "resourceVersion"]);
-const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
+const BOOKKEEPING_FIELDS: ReadonlySet<unknown> = new Set(["managedFields", "generation", "resourceVersion"]);
+const LAST_APPLIED_ANNOTATION = "kubectl.kubernetes.io/last-applied-configuration";
 
-/** Returns the kind of noise if every change of this key is noise, whatever its value. */
+/**
+ * Returns "lease" or "event" if the key belongs to a Kubernetes resource whose changes are always routine
+ * noise, whatever the value.
+ */
 export function noiseOfKey({ group, resource }: RegistryKey): "lease" | "event" | undefined {
   return group === undefined ? NOISY_RESOURCES.get(resource) : undefined;
 }
 
-/** Returns the differences of an object that aren't noise. */
+/**
+ * Filters out the differences that are routine noise: an object's `status`, and bookkeeping fields such as
+ * `managedFields`.
+ */
 export function withoutNoise(differences: readonly JsonDifference[]): JsonDifference[] {
-  const relevant = differences.filter(
-    ({ path: [first, second] }) => first !== "status" && !(first === "metadata" && BOOKKEEPING.has(second)),
+  const relevantDifferences = differences.filter(
+    ({ path: [first, second] }) => first !== "status" && !(first === "metadata" && BOOKKEEPING_FIELDS.has(second)),
   );
-  // `kubectl apply` repeats the other differences in this annotation.
-  const withoutLastApplied = relevant.filter(
-    ({ path }) => path[0] !== "metadata" || path[2] !== LAST_APPLIED,
+  // The last-applied-configuration annotation of `kubectl apply` only repeats the other differences. So it is
+  // shown only if nothing else changed.
+  const withoutLastApplied = relevantDifferences.filter(
+    ({ path }) => path[0] !== "metadata" || path[2] !== LAST_APPLIED_ANNOTATION,
   );
-  return withoutLastApplied.length > 0 ? withoutLastApplied : relevant;
+  return withoutLastApplied.length > 0 ? withoutLastApplied : relevantDifferences;
 }

@@ -1,9 +1,10 @@
 /**
- * Finds the field manager that wrote a version of an object, from its `managedFields`.
+ * Finds the Kubernetes field manager that wrote a version of an object, from the object's `managedFields`.
  *
- * An API server stamps the writer's entry with the time of each write that sets a field. It records nothing
- * for a write that only removes fields. A restore or an undo bypasses the API server, and brings back old
- * entries. A wrong name is worse than none, so no writer is reported if there is any doubt.
+ * On each write that sets a field, the API server stamps the writer's `managedFields` entry with the time.
+ * The API server records nothing for a write that only removes fields. A restore or an undo bypasses the API
+ * server, and brings back old entries. A wrong name is worse than no name, so no writer is reported if there
+ * is any doubt.
  */
 import {
   equalJson,
@@ -22,8 +23,8 @@ const CLOCK_SKEW_MS = 60_000;
 
 export interface WriterOptions {
   /**
-   * The earliest time at which the newer value can have been written, in milliseconds since 1970. It keeps a
-   * restored object from being attributed to its old manager.
+   * The earliest time at which the newer value can have been written, in milliseconds since 1970. This bound
+   * prevents a restored object from being attributed to its old field manager.
    */
   readonly earliest?: number | undefined;
   /**
@@ -43,34 +44,37 @@ export function findWriter(
   after: JsonObject,
   { earliest = 0, spansWrites }: WriterOptions,
 ): string | undefined {
-  const oldEntries = listAt(before, "metadata", "managedFields");
-  const newEntries = listAt(after, "metadata", "managedFields");
+  const oldManagedFields = listAt(before, "metadata", "managedFields");
+  const newManagedFields = listAt(after, "metadata", "managedFields");
   const isReplaced =
     before !== undefined && textAt(before, "metadata", "uid") !== textAt(after, "metadata", "uid");
   if (isReplaced || generationOf(after) < generationOf(before)) return undefined;
-  const notBefore = oldEntries.reduce<number>(
+  const earliestWriteTime = oldManagedFields.reduce<number>(
     (time, entry) => Math.max(time, entryTime(entry) ?? 0),
     earliest - CLOCK_SKEW_MS,
   );
   // A write through the `scale` subresource leaves an entry without a time.
-  const recent = newEntries.filter((entry) => (entryTime(entry) ?? Infinity) >= notBefore);
-  if (before === undefined && recent.length < newEntries.length) return undefined;
-  // Whoever changes a field becomes its owner.
-  const owners = recent.filter((entry) => ownsChange(valueAt(entry, "fieldsV1"), before, after));
-  // An unchanged entry proves nothing, because a put that bypasses the API server also leaves it unchanged.
+  const recentEntries = newManagedFields.filter((entry) => (entryTime(entry) ?? Infinity) >= earliestWriteTime);
+  if (before === undefined && recentEntries.length < newManagedFields.length) return undefined;
+  // In Kubernetes, the manager that changes a field becomes the field's owner. So the writer must own a
+  // changed field.
+  const entriesOwningChange = recentEntries.filter((entry) => ownsChange(valueAt(entry, "fieldsV1"), before, after));
+  // An unchanged `managedFields` entry doesn't identify the writer, because a put that bypasses the API
+  // server also leaves the entry unchanged.
   const provenManagerOf = (entries: readonly Json[]): string | undefined =>
-    entries.some((entry) => oldEntries.some((old) => equalJson(old, entry)))
+    entries.some((entry) => oldManagedFields.some((old) => equalJson(old, entry)))
       ? undefined
-      : onlyManagerOf(entries);
+      : findSoleManager(entries);
   if (spansWrites)
-    return provenManagerOf(owners.filter((entry) => textAt(entry, "subresource") !== "status"));
-  const oldStamps = new Set(oldEntries.map(stampOf));
-  const stamped = recent.filter((entry) => !oldStamps.has(stampOf(entry)));
-  // A second write within one second leaves the stamp as it was, but may add fields to the entry.
-  return provenManagerOf(stamped.length > 0 ? stamped : owners);
+    return provenManagerOf(entriesOwningChange.filter((entry) => textAt(entry, "subresource") !== "status"));
+  const oldStamps = new Set(oldManagedFields.map(toWriteStamp));
+  const newlyStampedEntries = recentEntries.filter((entry) => !oldStamps.has(toWriteStamp(entry)));
+  // Timestamps have a resolution of one second. A second write within the same second leaves the entry's
+  // timestamp unchanged, so the owners of the changed fields are the fallback.
+  return provenManagerOf(newlyStampedEntries.length > 0 ? newlyStampedEntries : entriesOwningChange);
 }
 
-function onlyManagerOf(entries: readonly Json[]): string | undefined {
+function findSoleManager(entries: readonly Json[]): string | undefined {
   const names = new Set(entries.map((entry) => textAt(entry, "manager")));
   return names.size === 1 ? [...names][0] : undefined;
 }
@@ -86,7 +90,7 @@ function entryTime(entry: Json): number | undefined {
   return time === undefined ? undefined : Date.parse(time);
 }
 
-function stampOf(entry: Json): string {
+function toWriteStamp(entry: Json): string {
   return JSON.stringify(["manager", "operation", "subresource", "time"].map((name) => textAt(entry, name)));
 }
 
@@ -98,10 +102,10 @@ function ownsChange(fields: Json | undefined, before: Json | undefined, after: J
   if (!isObject(fields) || after === undefined || equalJson(before, after)) return false;
   const steps = Object.entries(fields);
   if (steps.length === 0) return !isObject(after);
-  return steps.some(([step, inner]) => ownsChange(inner, followStep(before, step), followStep(after, step)));
+  return steps.some(([step, nestedFields]) => ownsChange(nestedFields, resolveFieldsV1Step(before, step), resolveFieldsV1Step(after, step)));
 }
 
-function followStep(json: Json | undefined, step: string): Json | undefined {
+function resolveFieldsV1Step(json: Json | undefined, step: string): Json | undefined {
   if (step.startsWith("f:")) return valueAt(json, step.slice(2));
   const keys = step.startsWith("k:") ? parseJson(step.slice(2)) : undefined;
   if (!isObject(keys) || !isList(json)) return undefined;

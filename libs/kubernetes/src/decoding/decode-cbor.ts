@@ -1,14 +1,14 @@
 /**
- * Reads the CBOR (RFC 8949) in which an API server may store custom resources. A general library would need
- * as much code to undo Kubernetes' conventions: text is written as byte strings, and real bytes have the tag
- * for base64.
+ * Reads the CBOR (RFC 8949) in which a Kubernetes API server may store custom resources. Kubernetes writes
+ * text as byte strings, and marks real bytes with the base64 tag. Undoing these conventions on top of a
+ * general CBOR library would need as much code as this decoder.
  */
 import { base64Text, utf8Text } from "../json/byte-text";
 import { DEPTH_MAX, integerJson, setProperty, type Json } from "../json/json";
 
-const MAJOR = { unsigned: 0, negative: 1, bytes: 2, text: 3, list: 4, map: 5, tag: 6, simple: 7 };
+const CBOR_MAJOR_TYPE = { unsigned: 0, negative: 1, bytes: 2, text: 3, list: 4, map: 5, tag: 6, simple: 7 };
 const BASE64_TAG = 22;
-const SIMPLE: Readonly<Record<number, Json>> = { 20: false, 21: true, 22: null };
+const CBOR_SIMPLE_VALUES: Readonly<Record<number, Json>> = { 20: false, 21: true, 22: null };
 
 /**
  * Decodes CBOR to JSON. Returns `undefined` if the bytes aren't valid CBOR, or use a feature that Kubernetes
@@ -25,50 +25,50 @@ export function decodeCbor(bytes: Uint8Array): Json | undefined {
   }
 
   function readItem(depth: number, isBase64 = false): Json {
-    const head = readBytes(1)[0]!;
-    const info = head & 0x1f;
-    if (depth > DEPTH_MAX || info > 27) throw new RangeError("The value is too deep, or has no length.");
-    const start = offset;
+    const initialByte = readBytes(1)[0]!;
+    const additionalInfo = initialByte & 0x1f;
+    if (depth > DEPTH_MAX || additionalInfo > 27) throw new RangeError("The value is too deep, or has no length.");
+    const argumentOffset = offset;
     const argument =
-      info < 24
-        ? BigInt(info)
-        : readBytes(2 ** (info - 24)).reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
+      additionalInfo < 24
+        ? BigInt(additionalInfo)
+        : readBytes(2 ** (additionalInfo - 24)).reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
     const count = Number(argument);
-    switch (head >> 5) {
-      case MAJOR.unsigned:
+    switch (initialByte >> 5) {
+      case CBOR_MAJOR_TYPE.unsigned:
         return integerJson(argument);
-      case MAJOR.negative:
+      case CBOR_MAJOR_TYPE.negative:
         return integerJson(-1n - argument);
-      case MAJOR.bytes:
-      case MAJOR.text:
+      case CBOR_MAJOR_TYPE.bytes:
+      case CBOR_MAJOR_TYPE.text:
         return (isBase64 ? base64Text : utf8Text)(readBytes(count));
-      case MAJOR.list: {
+      case CBOR_MAJOR_TYPE.list: {
         const list: Json[] = [];
         while (list.length < count) list.push(readItem(depth + 1));
         return list;
       }
-      case MAJOR.map: {
+      case CBOR_MAJOR_TYPE.map: {
         const object: Record<string, Json> = {};
-        for (let done = 0; done < count; done += 1) {
+        for (let pairsRead = 0; pairsRead < count; pairsRead += 1) {
           const name = readItem(depth + 1);
           if (typeof name !== "string") throw new RangeError("A member's name is no text.");
           setProperty(object, name, readItem(depth + 1));
         }
         return object;
       }
-      case MAJOR.tag:
+      case CBOR_MAJOR_TYPE.tag:
         return readItem(depth + 1, count === BASE64_TAG);
       default:
-        return info < 25 ? simpleValue(count) : readFloat(start, info, count);
+        return additionalInfo < 25 ? simpleValue(count) : readFloat(argumentOffset, additionalInfo, count);
     }
   }
 
-  function readFloat(start: number, info: number, bits: number): number {
-    if (info > 25) return info === 26 ? view.getFloat32(start) : view.getFloat64(start);
-    // Older browsers lack `getFloat16`.
+  function readFloat(start: number, additionalInfo: number, bits: number): number {
+    if (additionalInfo > 25) return additionalInfo === 26 ? view.getFloat32(start) : view.getFloat64(start);
+    // Decodes a half-precision float by hand, because older browsers lack `DataView.getFloat16`.
     const exponent = (bits >> 10) & 0x1f;
-    const size = ((bits & 0x3ff) + (exponent === 0 ? 0 : 0x400)) * 2 ** (Math.max(exponent, 1) - 25);
-    return bits >> 15 === 0 ? size : -size;
+    const magnitude = ((bits & 0x3ff) + (exponent === 0 ? 0 : 0x400)) * 2 ** (Math.max(exponent, 1) - 25);
+    return bits >> 15 === 0 ? magnitude : -magnitude;
   }
 
   try {
@@ -79,8 +79,8 @@ export function decodeCbor(bytes: Uint8Array): Json | undefined {
   }
 }
 
-function simpleValue(number: number): Json {
-  const value = SIMPLE[number];
+function simpleValue(simpleValueCode: number): Json {
+  const value = CBOR_SIMPLE_VALUES[simpleValueCode];
   if (value === undefined) throw new RangeError("JSON has no such value.");
   return value;
 }

@@ -10,19 +10,19 @@ import { hexId } from "@quorate/base";
 /**
  * Returns a random cluster id.
  *
- * @param keepsName The former cluster has the same name.
+ * @param reusesFormerName True if the new cluster has the same name as the cluster that it was forced or recovered from. The id then ends with a checksum, by which `reusesClusterName` recognizes it.
  */
-export function randomClusterId(keepsName: boolean): bigint {
+export function randomClusterId(reusesFormerName: boolean): bigint {
   const id = randomBytes(8).readBigUInt64BE();
-  return keepsName ? withChecksum(id) : id;
+  return reusesFormerName ? withChecksum(id) : id;
 }
 
-/** Whether a cluster with this id was forced or recovered under the name of its former cluster. */
+/** Returns whether the cluster with this id has the same name as the cluster that it was forced or recovered from. Such an id ends with a checksum of its first half. */
 export function reusesClusterName(clusterId: bigint): boolean {
   return clusterId === withChecksum(clusterId);
 }
 
 function withChecksum(id: bigint): bigint {
-  const beginning = id >> 32n;
-  return (beginning << 32n) | BigInt(createHash("sha256").update(hexId(beginning)).digest().readUInt32BE());
+  const upperHalf = id >> 32n;
+  return (upperHalf << 32n) | BigInt(createHash("sha256").update(hexId(upperHalf)).digest().readUInt32BE());
 }

@@ -31,28 +31,27 @@ export function withInitialMemberIds(
 /**
  * Derives the id of a new cluster from its initial members.
  *
- * @param directories Ids of the initial members' data directories. They make sure that initial members with
- *   new disks get a new cluster id. Without them, the id is the same as in etcd.
+ * @param directoryIds The random ids of the initial members' data directories. They ensure that initial members with new disks get a new cluster id. Without directory ids, the cluster id is the same as in etcd.
  */
 export function bootstrapClusterId(
-  members: readonly bigint[],
-  directories: ReadonlyMap<bigint, string> = new Map(),
+  memberIds: readonly bigint[],
+  directoryIds: ReadonlyMap<bigint, string> = new Map(),
 ): bigint {
-  const bytes = Buffer.alloc(members.length * 8);
-  [...members].sort((a, b) => (a < b ? -1 : 1)).forEach((id, index) => bytes.writeBigUInt64BE(id, index * 8));
-  return hashToId(Buffer.concat([bytes, Buffer.from([...directories.values()].sort().join(""))]));
+  const bytes = Buffer.alloc(memberIds.length * 8);
+  [...memberIds].sort((a, b) => (a < b ? -1 : 1)).forEach((id, index) => bytes.writeBigUInt64BE(id, index * 8));
+  return hashToId(Buffer.concat([bytes, Buffer.from([...directoryIds.values()].sort().join(""))]));
 }
 
 /** Parses `--initial-cluster`: NAME=URL,NAME=URL. A name may have several URLs. */
 export function parseInitialCluster(text: string): InitialMember[] {
-  const urls = new Map<string, string[]>();
-  for (const part of text.split(",")) {
-    const separatorIndex = part.indexOf("=");
-    const name = part.slice(0, separatorIndex).trim();
-    const url = part.slice(separatorIndex + 1).trim();
-    urls.getOrInsert(name, []).push(url);
+  const peerUrlsByName = new Map<string, string[]>();
+  for (const nameAndUrl of text.split(",")) {
+    const separatorIndex = nameAndUrl.indexOf("=");
+    const name = nameAndUrl.slice(0, separatorIndex).trim();
+    const url = nameAndUrl.slice(separatorIndex + 1).trim();
+    peerUrlsByName.getOrInsert(name, []).push(url);
   }
-  return [...urls].map(([name, peerUrls]) => ({ name, peerUrls: peerUrls.sort() }));
+  return [...peerUrlsByName].map(([name, peerUrls]) => ({ name, peerUrls: peerUrls.sort() }));
 }
 
 function hashToId(content: string | Buffer): bigint {

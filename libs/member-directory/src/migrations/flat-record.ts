@@ -1,10 +1,7 @@
 /**
- * Format 1 of a member's record: a flat list of optional fields in `lifecycle.json`, with parts of it
- * repeated in `founding.json` and `admission.json`. The oldest directories have only those two files, or none
- * of the three.
+ * Migrates format 1 of a member's lifecycle record. Format 1 is a flat list of optional fields in `lifecycle.json`, and some of the fields are repeated in `founding.json` and `admission.json`. The oldest directories have only the latter two files, or none of the three.
  *
- * These functions are pure, so that `quorate recover` can read a stopped or quarantined directory without
- * changing it.
+ * These functions are pure, so that `quorate recover` can read a stopped or quarantined directory without changing the directory.
  */
 import {
   lineageOf,
@@ -39,7 +36,7 @@ export const FLAT_RETIREMENT = RETIRED.pick({ clusterId: true, fromIndex: true }
   cause: RETIRED.shape.state,
   kept: RETIRED.shape.extraWrites,
 });
-const FAILOVER_INTENT = RECOVERY_ID.extend({ held: FORK, abandoned: z.array(ID).optional() });
+const FORMAT_1_FAILOVER_SCHEMA = RECOVERY_ID.extend({ held: FORK, abandoned: z.array(ID).optional() });
 export const FLAT_RECORD = ADDRESSES.omit({ own: true }).extend({
   directoryId: z.string().optional(),
   hasBegun: z.boolean(),
@@ -53,7 +50,7 @@ export const FLAT_RECORD = ADDRESSES.omit({ own: true }).extend({
   marksRestores: z.boolean().optional(),
   restoredAt: z.number().optional(),
   cancelled: RECOVERY_ID.optional(),
-  failoverOrder: FAILOVER_INTENT.optional(),
+  failoverOrder: FORMAT_1_FAILOVER_SCHEMA.optional(),
   proposals: z.array(ID).optional(),
   successor: LINEAGE.optional(),
   succession: SUCCESSION.optional(),
@@ -65,9 +62,7 @@ export const FLAT_RECORD = ADDRESSES.omit({ own: true }).extend({
 
 export type FlatRecord = z.infer<typeof FLAT_RECORD>;
 
-/**
- * The format 1 files in a raft-node's directory. A field is `undefined` if its file is missing or corrupt.
- */
+/** The contents of the files that hold a member's lifecycle record in the old format 1. A field is `undefined` if its file is missing or corrupt. */
 export interface OldFiles {
   readonly record?: FlatRecord | undefined;
   readonly bootstrap?: z.infer<typeof BOOTSTRAP_FILE_SCHEMA> | undefined;
@@ -77,102 +72,93 @@ export interface OldFiles {
 }
 
 export function upgradeOldFiles(files: OldFiles): MemberRecord {
-  const flat = mergeOldFiles(files);
-  const { directoryId, identity, lineage, agreement, failoverOrder } = flat;
-  const { peerUrls: own, rejoin, formerPeers, predecessorPeers, vacated, forcedFrom } = flat;
+  const flatRecord = mergeOldFiles(files);
+  const { directoryId, identity, lineage, agreement, failoverOrder } = flatRecord;
+  const { peerUrls: ownPeerUrls, rejoin: rejoinUrls, formerPeers, predecessorPeers, vacated: vacatedPeerUrls, forcedFrom } = flatRecord;
   const record: MemberRecord = {
-    membership: membershipOf(flat),
-    retirement: flat.retirement === undefined ? NONE : retirementOf(flat.retirement),
-    recovery: recoveryOf(flat),
-    cancellation: cancellationOf(flat),
-    splitBrain: splitBrainOf(flat),
+    membership: toMembershipState(flatRecord),
+    retirement: flatRecord.retirement === undefined ? NONE : retirementOf(flatRecord.retirement),
+    recovery: toRecoveryState(flatRecord),
+    cancellation: toCancellationState(flatRecord),
+    splitBrain: toSplitBrainState(flatRecord),
     directoryId,
     identity,
     lineage,
     agreement,
-    addresses: { own, rejoin, formerPeers, predecessorPeers, vacated, forcedFrom },
-    notedSuccessor: flat.successor,
-    proposedFailovers: flat.proposals,
-    etcdRestore: { revivedClusterId: flat.rivalId, isMarked: flat.marksRestores, writtenAt: flat.restoredAt },
+    addresses: { own: ownPeerUrls, rejoin: rejoinUrls, formerPeers, predecessorPeers, vacated: vacatedPeerUrls, forcedFrom },
+    notedSuccessor: flatRecord.successor,
+    proposedFailovers: flatRecord.proposals,
+    etcdRestore: { revivedClusterId: flatRecord.rivalId, isMarked: flatRecord.marksRestores, writtenAt: flatRecord.restoredAt },
   };
-  if (failoverOrder === undefined || flat.succession !== undefined) return record;
-  // A format 1 failover intent doesn't name the cluster that it replaces.
-  const source = lineageOf(record, (files.anchor ?? identity ?? lineage)?.clusterId ?? 0n);
-  return withRecoveryIntent(record, toRecoveryIntent(failoverOrder, source));
+  if (failoverOrder === undefined || flatRecord.succession !== undefined) return record;
+  // Format 1 doesn't record which cluster a confirmed failover replaces, so that cluster's id is taken from the member's other files.
+  const replacedClusterLineage = lineageOf(record, (files.anchor ?? identity ?? lineage)?.clusterId ?? 0n);
+  return withRecoveryIntent(record, toRecoveryIntent(failoverOrder, replacedClusterLineage));
 }
 
-/**
- * Merges the files into one flat record. The two small files were written last, and some builds wrote only
- * them. So they win wherever they differ from `lifecycle.json`.
- */
+/** Merges the format 1 files into one flat record. `founding.json` and `admission.json` were written last, and some builds wrote only these two files. So they take precedence wherever they differ from `lifecycle.json`. */
 function mergeOldFiles({
   record: storedRecord,
   bootstrap,
-  admission: storedAdmission,
+  admission: storedJoinAdmission,
   hasLog,
   anchor,
 }: OldFiles): FlatRecord {
   const record =
     bootstrap === undefined || bootstrap.directoryId === storedRecord?.directoryId ? storedRecord : undefined;
-  const hadBegun = record?.hasBegun === true;
-  const admissionFromAnchor = anchor && { memberId: anchor.memberId, isGranted: true };
+  const hadBegunPerRecord = record?.hasBegun === true;
+  const joinAdmissionFromAnchorFile = anchor && { memberId: anchor.memberId, isGranted: true };
   const admission =
-    storedAdmission === "corrupt"
-      ? (record?.admission ?? admissionFromAnchor)
-      : (storedAdmission ?? (hadBegun ? record.admission : undefined));
-  if (bootstrap === undefined) return { ...record, admission, hasBegun: hadBegun || hasLog === true };
+    storedJoinAdmission === "corrupt"
+      ? (record?.admission ?? joinAdmissionFromAnchorFile)
+      : (storedJoinAdmission ?? (hadBegunPerRecord ? record.admission : undefined));
+  if (bootstrap === undefined) return { ...record, admission, hasBegun: hadBegunPerRecord || hasLog === true };
   const { directoryId, clusterId, hasInitialBackup, directories = new Map<bigint, string>() } = bootstrap;
-  const agreement = clusterId === undefined ? undefined : { clusterId, directories, hasInitialBackup };
-  return { ...record, directoryId, hasBegun: bootstrap.hasBegun || hadBegun, agreement, admission };
+  const bootstrapAgreement = clusterId === undefined ? undefined : { clusterId, directories, hasInitialBackup };
+  return { ...record, directoryId, hasBegun: bootstrap.hasBegun || hadBegunPerRecord, agreement: bootstrapAgreement, admission };
 }
 
-function membershipOf({ hasBegun, admission }: FlatRecord): MemberRecord["membership"] {
+function toMembershipState({ hasBegun, admission }: FlatRecord): MemberRecord["membership"] {
   if (hasBegun)
     return { state: "active", admittedId: admission?.isGranted === true ? admission.memberId : undefined };
   if (admission === undefined) return { state: "blank" };
   return { state: admission.isGranted ? "admitted" : "joining", memberId: admission.memberId };
 }
 
-export function retirementOf({ cause, kept, ...rest }: z.infer<typeof FLAT_RETIREMENT>): Retired {
-  return { ...rest, state: cause, extraWrites: kept };
+export function retirementOf({ cause, kept: extraWrites, ...otherFields }: z.infer<typeof FLAT_RETIREMENT>): Retired {
+  return { ...otherFields, state: cause, extraWrites };
 }
 
-function recoveryOf({ succession: intent, mayBeUnlisted }: FlatRecord): MemberRecord["recovery"] {
+function toRecoveryState({ succession: recoveryIntent, mayBeUnlisted }: FlatRecord): MemberRecord["recovery"] {
   const state = mayBeUnlisted === true ? "following" : "none";
-  return intent === undefined ? { state } : { state: "applying", order: intent, next: state };
+  return recoveryIntent === undefined ? { state } : { state: "applying", order: recoveryIntent, next: state };
 }
 
-/**
- * Some builds didn't clear one field when they set the next, and a kill may have left two. An unfinished
- * check is repeated then.
- */
-function cancellationOf({ outlivedBy, isUsed, cancelled }: FlatRecord): MemberRecord["cancellation"] {
+/** Converts the format 1 fields that track the cancellation of a recovery. Several of the fields may be set at once, because some builds didn't clear one field when they set the next, or the process was killed in between. In that case the state "checking" wins, so that the unfinished check is repeated. */
+function toCancellationState({ outlivedBy, isUsed, cancelled }: FlatRecord): MemberRecord["cancellation"] {
   if (outlivedBy !== undefined) return { state: "checking", predecessorUrls: outlivedBy };
   if (cancelled !== undefined) return { state: "cancelled", recovery: cancelled };
   return isUsed === true ? { state: "ruled-out" } : NONE;
 }
 
-function splitBrainOf({ split }: FlatRecord): MemberRecord["splitBrain"] {
+function toSplitBrainState({ split }: FlatRecord): MemberRecord["splitBrain"] {
   if (split === undefined) return NONE;
   return { state: split.isHeld ? "fenced" : "serving", clusterId: split.clusterId, otherSide: split.rival };
 }
 
-/**
- * Converts a format 1 failover intent, which has no revision. The failover is completed if the log already
- * has its entry, and dropped otherwise.
- */
-function toRecoveryIntent(intent: z.infer<typeof FAILOVER_INTENT>, source: Lineage): RecoveryIntent {
-  const { clusterId, held: fork, orderedAt: at, abandoned = [] } = intent;
-  const others = abandoned.map((id) => ({ clusterId: id, ancestors: [] }));
-  const { lineage, ...rest } = createSourceIntent({
+/** Converts the format 1 record of a confirmed failover to the current format. Format 1 has no revision for the new cluster. So the failover is completed if the log already has the failover's entry, and is dropped otherwise. */
+function toRecoveryIntent(failoverIntent: z.infer<typeof FORMAT_1_FAILOVER_SCHEMA>, replacedClusterLineage: Lineage): RecoveryIntent {
+  const { clusterId, held: fork, orderedAt: confirmedAt, abandoned: abandonedClusterIds = [] } = failoverIntent;
+  const abandonedClusters = abandonedClusterIds.map((id) => ({ clusterId: id, ancestors: [] }));
+  const { lineage, ...otherIntentFields } = createSourceIntent({
     clusterId,
-    source,
+    source: replacedClusterLineage,
     fork,
-    others,
-    confirmedAt: at,
+    others: abandonedClusters,
+    confirmedAt,
     revision: 0,
     isFailover: true,
   });
   const ancestors = lineage.ancestors.with(0, { ...lineage.ancestors[0]!, nextRevision: undefined });
-  return { ...rest, lineage: { ...lineage, ancestors } };
+  return { ...otherIntentFields, lineage: { ...lineage, ancestors } };
 }

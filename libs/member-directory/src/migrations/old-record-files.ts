@@ -13,31 +13,25 @@ const ADMISSION_FILE = "admission.json";
 
 const FLAT_RECORD_JSON = { format: RECORD_FORMAT, schema: FLAT_RECORD.extend({ format: z.literal(1) }) };
 
-/**
- * Returns the record of a raft-node's directory in format 1, or `undefined` if it has no file of that format.
- * Changes nothing.
- */
+/** Reads a member's lifecycle record from the old format 1 files in a raft-node's directory. Returns `undefined` if there is no such file. Changes nothing on disk. */
 export function readOldRecord(dataDir: string): MemberRecord | undefined {
   const record = readJsonFileUnlessCorrupt(join(dataDir, RECORD_FILE), FLAT_RECORD_JSON);
-  const bootstrap = readJsonFileUnlessCorrupt(join(dataDir, BOOTSTRAP_FILE), {
+  const bootstrapFile = readJsonFileUnlessCorrupt(join(dataDir, BOOTSTRAP_FILE), {
     format: 1,
     schema: BOOTSTRAP_FILE_SCHEMA,
   });
   const admissionPath = join(dataDir, ADMISSION_FILE);
-  const admission = existsSync(admissionPath)
+  const admissionFile = existsSync(admissionPath)
     ? (readJsonFileUnlessCorrupt(admissionPath, { format: 1, schema: ADMISSION_FILE_SCHEMA }) ?? "corrupt")
     : undefined;
-  if ((record ?? bootstrap ?? admission) === undefined) return undefined;
+  if ((record ?? bootstrapFile ?? admissionFile) === undefined) return undefined;
   const hasLog = existsSync(join(dataDir, LOG_DIRECTORY));
-  const needsAnchor = admission === "corrupt" || record?.failoverOrder !== undefined;
-  const anchor = needsAnchor ? readAnchor(dataDir) : undefined;
-  return upgradeOldFiles({ record, bootstrap, admission, hasLog, anchor });
+  const needsIdsFromAnchorFile = admissionFile === "corrupt" || record?.failoverOrder !== undefined;
+  const anchorFileRecord = needsIdsFromAnchorFile ? readAnchor(dataDir) : undefined;
+  return upgradeOldFiles({ record, bootstrap: bootstrapFile, admission: admissionFile, hasLog, anchor: anchorFileRecord });
 }
 
-/**
- * Removes the format 1 files. Call it once the record is on disk in the current format. They are ignored from
- * then on, so a crash in between does no harm.
- */
+/** Removes the files of the old record format 1. Call this once the record is on disk in the current format. From then on the old files are ignored, so a crash before their removal does no harm. */
 export function removeOldFiles(dataDir: string): void {
   for (const name of [BOOTSTRAP_FILE, ADMISSION_FILE]) rmSync(join(dataDir, name), { force: true });
 }

@@ -15,10 +15,7 @@ import { messageOf } from "@quorate/base";
 import { syncDirectory } from "@quorate/files";
 import { StorageOpenError, StorageWriteError, type AnchorMedium } from "@quorate/storage";
 
-/**
- * The anchor's slots, in a file of the member's directory beside the databases. Only the thread that opened
- * it may use it.
- */
+/** The anchor file: a small file beside a member's databases that records the term, the vote and the end of the log, to detect a log that has lost entries. Only the thread that opened the file may use this object. */
 export class AnchorFile implements AnchorMedium {
   #descriptor: number | undefined;
 
@@ -56,16 +53,16 @@ export class AnchorFile implements AnchorMedium {
     this.#descriptor = undefined;
   }
 
-  /** A member doesn't start without its anchor, so one that a cleanup job has deleted is written again. */
+  /** Recreates the anchor file if something, such as a cleanup job, has deleted it. A member refuses to start without this file. */
   #restoreIfDeleted(descriptor: number): void {
     if (existsSync(this.location)) return;
-    const slots = new Uint8Array(fstatSync(descriptor).size);
-    readSync(descriptor, slots, 0, slots.length, 0);
-    this.#create(0, slots);
+    const fileContent = new Uint8Array(fstatSync(descriptor).size);
+    readSync(descriptor, fileContent, 0, fileContent.length, 0);
+    this.#create(0, fileContent);
     closeSync(descriptor);
   }
 
-  /** The name of a new file is durable only after a sync of its directory. */
+  /** Creates the file with its first content. The directory is synced too, because the name of a new file is durable only after that. */
   #create(offset: number, bytes: Uint8Array): void {
     this.#descriptor = openSync(this.location, "wx+", 0o600);
     writeAll(this.#descriptor, bytes, offset);

@@ -4,24 +4,18 @@ import { join } from "node:path";
 import * as z from "zod";
 import { parseStoredJson, writeJsonFile } from "@quorate/storage";
 
-/**
- * The part of a member that is corrupt. "state" can be fetched from other members. "log" can't: it holds what
- * this member has acknowledged.
- */
+/** Which part of a member's data is corrupt. A corrupt "state" can be fetched again from other members. A corrupt "log" can't, because the log holds what this member has acknowledged. */
 export type CorruptPart = "state" | "log";
 
-/**
- * Says why a member must not run with its data. It is stored as a marker file beside the data, which only an
- * operator's command removes.
- */
+/** Records why a member is fenced (must neither vote nor serve) because its data are corrupt. The marker is stored as a file beside the data, and only an operator's command removes the file. */
 export interface FenceMarker {
   readonly part: CorruptPart;
-  /** The corruption, as a text for people. */
+  /** A human-readable description of the corruption. */
   readonly why: string;
   /** When the member was fenced, in ISO 8601. */
   readonly at: string;
   readonly memberName: string;
-  /** In hexadecimal. */
+  /** The member's id, in hexadecimal. */
   readonly memberId: string;
   /**
    * True if the member was the only voter and its log no longer has all entries. Then no other member has the
@@ -43,28 +37,21 @@ const FENCE_JSON = {
 };
 export const FENCE_FILE = "fenced.json";
 
-/**
- * Reads the fence marker, or returns `undefined` if the member in `dataDir` is not fenced.
- *
- * @returns `undefined` if the member in `dataDir` is not fenced.
- */
+/** Reads the marker file that records a member's corruption. Returns `undefined` if the member in `dataDir` is not fenced (has no such marker). */
 export function readFence(dataDir: string): FenceMarker | undefined {
   const path = join(dataDir, FENCE_FILE);
   if (!existsSync(path)) return undefined;
   return parseFenceMarker(readFileSync(path, "utf8"));
 }
 
-/**
- * Fences the member in `dataDir`, durably. An existing marker is kept, because the first corruption matters
- * most.
- */
+/** Durably writes the marker file that keeps the corrupt member in `dataDir` from voting and serving. An existing marker is kept, because the first corruption matters most. */
 export function writeFence(dataDir: string, marker: FenceMarker): void {
   const path = join(dataDir, FENCE_FILE);
   if (existsSync(path)) return;
   writeJsonFile(path, FENCE_JSON, marker);
 }
 
-/** A text for the operator: what happened and what to do. */
+/** Returns a message for the operator that says why the member is fenced, and how to repair the member. */
 export function explainFence(dataDir: string, marker: FenceMarker): string {
   const { memberName, memberId, at, why, part, isOnlyCopy } = marker;
   return `${memberName} is fenced since ${at}: ${why}. Its data are kept as they are. ${remedy()}`;
@@ -90,7 +77,7 @@ export function explainFence(dataDir: string, marker: FenceMarker): string {
   }
 }
 
-/** Parses a fence marker. An unreadable one counts as a corrupt log, which is the worse of the two cases. */
+/** Parses the marker file of a fenced (corrupt) member. An unreadable marker is treated as reporting a corrupt log, which is worse than a corrupt state. */
 export function parseFenceMarker(text: string): FenceMarker {
   try {
     return parseStoredJson(text, FENCE_JSON, FENCE_FILE);

@@ -4,30 +4,24 @@ import { join } from "node:path";
 import { maxOf } from "@quorate/base";
 import { syncDirectory } from "@quorate/files";
 
-/**
- * Data that a member gives up are never deleted. They are quarantined in a directory whose name is a prefix
- * and a number.
- */
+/** Returns the names in `directory` that begin with `prefix`. Used to find quarantined data: a member never deletes data that it stops using, but moves the data to a directory whose name is a prefix and a number. */
 
 export function namesWithPrefix(directory: string, prefix: string): string[] {
   return existsSync(directory) ? readdirSync(directory).filter((name) => name.startsWith(prefix)) : [];
 }
 
-/** Returns a name with a higher number than all others of this prefix. */
+/** Returns `prefix` followed by a number that is higher than in all existing names with this prefix. */
 export function nextNumberedName(directory: string, prefix: string): string {
   const numbers = namesWithPrefix(directory, prefix).map((name) => Number(name.slice(prefix.length)));
   return `${prefix}${1 + maxOf([0, ...numbers.filter(Number.isInteger)])}`;
 }
 
-/**
- * Moves those of `names` that exist in `from`, in this order, and makes that durable. After a crash it may be
- * repeated.
- */
-export function moveInto(destination: string, from: string, names: readonly string[]): void {
+/** Durably moves the given files from `sourceDirectory` to `destination`, in the given order. Missing files are skipped, so the call can be repeated after a crash. */
+export function moveInto(destination: string, sourceDirectory: string, names: readonly string[]): void {
   mkdirSync(destination, { recursive: true, mode: 0o700 });
-  syncDirectory(from);
+  syncDirectory(sourceDirectory);
   for (const name of names)
-    if (existsSync(join(from, name))) renameSync(join(from, name), join(destination, name));
+    if (existsSync(join(sourceDirectory, name))) renameSync(join(sourceDirectory, name), join(destination, name));
   syncDirectory(destination);
-  syncDirectory(from);
+  syncDirectory(sourceDirectory);
 }

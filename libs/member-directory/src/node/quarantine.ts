@@ -12,18 +12,15 @@ const QUARANTINE_PREFIX = "set-aside-";
 const UNFINISHED_DIRECTORY = "setting-aside";
 /** A temporary directory that holds a replica while it is inspected. */
 export const SCRATCH_DIRECTORY = "measured.copy";
-/**
- * The file that says where the backups are. It is never quarantined, because that is when it matters most.
- */
+/** The file that records where the cluster's backups are. This file is never moved into quarantine, because the backups matter most when a member's data are quarantined. */
 export const SOURCES_FILE = "sources.json";
 const HOUR_MS = 3_600_000;
 const MIB = 1024 * 1024;
 
 /**
- * Moves all of a member into a new directory inside `dataDir`, which may be the root of a volume. After a
- * crash, a second call finishes the work.
+ * Quarantines a member's data by moving the data into a new subdirectory of `dataDir`. `dataDir` itself isn't renamed, because it may be the root of a volume. After a crash, a second call finishes the move.
  *
- * @returns The new directory.
+ * @returns The new subdirectory.
  */
 export function quarantineData(dataDir: string): string {
   moveInto(join(dataDir, UNFINISHED_DIRECTORY), dataDir, namesToQuarantine(dataDir));
@@ -42,7 +39,7 @@ export function listQuarantined(dataDir: string): string[] {
   return namesWithPrefix(dataDir, QUARANTINE_PREFIX).map((name) => join(dataDir, name));
 }
 
-/** Returns why the corrupt part must not be quarantined and fetched again now. */
+/** Returns why a corrupt state or log must not be moved into quarantine and fetched again now, or `undefined` if nothing prevents that. */
 export function reasonNotToQuarantine(
   dataDir: string,
   part: CorruptPart,
@@ -59,23 +56,22 @@ export function reasonNotToQuarantine(
       `the disk has no room for a new copy beside the corrupt one: it needs ${Math.ceil(neededBytes / MIB)} MiB, and has ` +
       `${Math.floor(freeBytes / MIB)}. Enlarge it, or move ${QUARANTINE_PREFIX}* and ${STATE_PREFIX}* out of ${dataDir}`
     );
-  // The leader limits how often members are replaced. It doesn't learn of states that were fetched again, so
-  // those are counted here.
-  const recent = namesWithPrefix(dataDir, STATE_PREFIX).filter(
+  // Enforces `--auto-heal-limit` for corrupt states. The leader limits how often members are replaced, but doesn't learn when a member only fetches its state again.
+  const recentlyQuarantinedStates = namesWithPrefix(dataDir, STATE_PREFIX).filter(
     (name) => Math.abs(now - quarantinedAt(join(dataDir, name))) < HOUR_MS,
   );
-  if (part === "log" || recent.length < perHourMax) return undefined;
-  return `the state was corrupt and fetched again ${recent.length} times within an hour (--auto-heal-limit). Check the disk and the memory`;
+  if (part === "log" || recentlyQuarantinedStates.length < perHourMax) return undefined;
+  return `the state was corrupt and fetched again ${recentlyQuarantinedStates.length} times within an hour (--auto-heal-limit). Check the disk and the memory`;
 }
 
 function namesToQuarantine(dataDir: string): string[] {
-  const stays = (name: string): boolean =>
+  const staysInPlace = (name: string): boolean =>
     [UNFINISHED_DIRECTORY, "lost+found", "ballast", SOURCES_FILE].includes(name) ||
-    // `quorate recover` prepares the replacement of these data there.
+    // `quorate recover` builds the replacement for the member's data in such a directory.
     name.startsWith("recovery.") ||
     name.startsWith(QUARANTINE_PREFIX) ||
     name.startsWith(STATE_PREFIX);
-  return readdirSync(dataDir).filter((name) => !stays(name));
+  return readdirSync(dataDir).filter((name) => !staysInPlace(name));
 }
 
 function diskUsage(path: string): number {

@@ -15,34 +15,32 @@ export class RestoreTargetError extends Error {
 }
 
 /**
- * Fills a directory completely or not at all. `fill` works in a directory beside `target`, which is renamed
- * at the end. An empty directory that exists, such as a volume, is filled in place. Meanwhile a marker file
- * keeps members from starting there.
+ * Fills the directory `target` atomically: completely or not at all. `fill` writes to a temporary directory beside `target`, which is renamed at the end. If `target` exists and is empty, as with a mounted volume, it is filled in place. A marker file keeps members from starting in the directory until it is complete.
  *
- * @param fill If it throws, its files are removed.
- * @throws {RestoreTargetError} `target` is a file, or not empty.
+ * @param fill Writes the files. If `fill` throws, its files are removed.
+ * @throws {RestoreTargetError} `target` is a file, or is not empty.
  */
 export async function fillDirectory<T>(target: string, fill: (directory: string) => Promise<T>): Promise<T> {
   const path = resolve(target);
-  const exists = checkRestoreTarget(path);
-  const directory = exists ? path : `${path}${TEMPORARY_SUFFIX}${randomBytes(4).toString("hex")}`;
+  const targetExists = checkRestoreTarget(path);
+  const workDirectory = targetExists ? path : `${path}${TEMPORARY_SUFFIX}${randomBytes(4).toString("hex")}`;
   try {
-    if (!exists) {
+    if (!targetExists) {
       mkdirSync(dirname(path), { recursive: true });
-      mkdirSync(directory, { mode: 0o700 });
+      mkdirSync(workDirectory, { mode: 0o700 });
     }
-    markHalfRestored(directory);
-    const result = await fill(directory);
-    markRestored(directory);
-    if (!exists) {
+    markHalfRestored(workDirectory);
+    const result = await fill(workDirectory);
+    markRestored(workDirectory);
+    if (!targetExists) {
       // A rename onto an existing path fails, unless that is an empty directory.
-      renameSync(directory, path);
+      renameSync(workDirectory, path);
       syncDirectory(dirname(path));
     }
     return result;
   } catch (error) {
-    clearDirectory(directory);
-    if (!exists) rmSync(directory, { recursive: true, force: true });
+    clearDirectory(workDirectory);
+    if (!targetExists) rmSync(workDirectory, { recursive: true, force: true });
     throw error;
   }
 }
@@ -50,7 +48,7 @@ export async function fillDirectory<T>(target: string, fill: (directory: string)
 /**
  * Checks that a restore may write to this path.
  *
- * @returns Whether there is an empty directory.
+ * @returns True if the path is an empty directory, and false if the path doesn't exist.
  * @throws {RestoreTargetError}
  */
 export function checkRestoreTarget(path: string): boolean {
@@ -70,7 +68,7 @@ export function checkRestoreTarget(path: string): boolean {
   return true;
 }
 
-/** The directories beside `target` in which other restores work, or worked until they were killed. */
+/** Returns the temporary directories beside `target` that belong to running or killed restores. */
 export function unfinishedRestores(target: string): string[] {
   const path = resolve(target);
   try {
@@ -79,11 +77,11 @@ export function unfinishedRestores(target: string): string[] {
     );
     return names.map((name) => join(dirname(path), name));
   } catch {
-    return []; // a restore needs neither an existing parent, nor the right to list it
+    return []; // the parent directory may be missing or unreadable, which doesn't prevent a restore
   }
 }
 
-/** Deletes everything in a directory, the marker file last. */
+/** Deletes everything in a directory. The "restoring" marker file is deleted last, so that no member starts on partly deleted data. */
 function clearDirectory(directory: string): void {
   const names = listDataDirectory(directory).filter((name) => name !== RESTORING_MARKER);
   for (const name of [...names, RESTORING_MARKER])
@@ -95,16 +93,13 @@ export function isHalfRestored(directory: string): boolean {
   return existsSync(join(directory, RESTORING_MARKER));
 }
 
-/**
- * Writes the marker file that keeps any member from starting in this directory. It is on disk when this
- * returns.
- */
+/** Durably writes the marker file that keeps any member from starting in this directory during a restore. */
 export function markHalfRestored(directory: string): void {
   writeFileSync(join(directory, RESTORING_MARKER), "", { mode: 0o600, flush: true });
   syncDirectory(directory);
 }
 
-/** Removes the marker file. The directory must be complete, and on disk. */
+/** Removes the marker file of an unfinished restore. The restored files must already be complete and synced to disk. */
 export function markRestored(directory: string): void {
   syncDirectory(directory);
   rmSync(join(directory, RESTORING_MARKER), { force: true });

@@ -8,24 +8,24 @@ import { StoredMemberError } from "../errors";
 import { inferForced } from "../migrations/infer-forced";
 import { IDENTITY } from "../record-schema";
 
-/** `forced` is `null` if the last start had no `--force-new-cluster`. */
+/** The format of `member.json`. `forced` is `null` if the last start had no `--force-new-cluster`. */
 const MEMBER_JSON = { format: 1, schema: IDENTITY.extend({ forced: IDENTITY.shape.forced.nullable() }) };
 
-/** The file with the identity of a member, beside its directory `member`. */
+/** The file that holds a member's identity. The file lies next to the subdirectory `member`. */
 export const MEMBER_FILE = "member.json";
 
 /**
- * Returns `undefined` before the first start.
+ * Reads the member's identity from `member.json`. Returns `undefined` if the member has never started.
  *
  * @throws {StoredMemberError} The file can't be read or is corrupt.
  */
 export function readMember(dataDir: string): Identity | undefined {
   try {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
-    const stored = readJsonFile(join(dataDir, MEMBER_FILE), MEMBER_JSON);
-    if (stored === undefined) return undefined;
-    const { forced = inferForced(stored) } = stored;
-    return { ...stored, forced: forced ?? undefined };
+    const storedIdentity = readJsonFile(join(dataDir, MEMBER_FILE), MEMBER_JSON);
+    if (storedIdentity === undefined) return undefined;
+    const { forced = inferForced(storedIdentity) } = storedIdentity;
+    return { ...storedIdentity, forced: forced ?? undefined };
   } catch (error) {
     if (error instanceof StorageFormatError) throw error;
     if (!(error instanceof CorruptJsonError))
@@ -38,9 +38,9 @@ export function readMember(dataDir: string): Identity | undefined {
   }
 }
 
-/** Writes the file and syncs it. After a crash there is the old file or the new one, never half of it. */
+/** Writes the member's identity to `member.json`, durably and atomically: a crash leaves either the old or the new content. */
 export async function writeMember(dataDir: string, member: Identity): Promise<void> {
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
-  const stored = { ...member, forced: member.forced ?? null };
-  await replaceFileAsync(join(dataDir, MEMBER_FILE), formatStoredJson(MEMBER_JSON, stored));
+  const storedIdentity = { ...member, forced: member.forced ?? null };
+  await replaceFileAsync(join(dataDir, MEMBER_FILE), formatStoredJson(MEMBER_JSON, storedIdentity));
 }

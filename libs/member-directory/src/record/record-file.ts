@@ -13,34 +13,27 @@ import { RECORD, RECORD_FILE, RECORD_FORMAT } from "../record-schema";
 const RECORD_JSON = { format: RECORD_FORMAT, schema: RECORD };
 
 /**
- * Returns the record in a raft-node's directory, and changes nothing there. If the file is missing or
- * corrupt, the record is inferred from the log.
+ * Reads the member's lifecycle record (identity, membership and recovery state) from a raft-node's directory, without changing anything. If the file is missing or corrupt, the record is inferred from the Raft log.
  *
  * @throws {StorageFormatError} A newer build wrote the file.
  */
 export function readRecord(dataDir: string): MemberRecord {
-  return storedRecord(dataDir) ?? inferRecordFromLog(dataDir);
+  return readStoredRecord(dataDir) ?? inferRecordFromLog(dataDir);
 }
 
-/**
- * The record is on disk when this returns. An unchanged one isn't written, because a member must be able to
- * start on a full disk.
- */
+/** Durably writes the member's lifecycle record. An unchanged record isn't rewritten, because a member must be able to start on a full disk. */
 export function writeRecord(dataDir: string, record: MemberRecord): void {
-  const stored = storedRecord(dataDir);
-  if (stored !== undefined && isDeepStrictEqual(asJson(stored), asJson(record))) return;
+  const recordOnDisk = readStoredRecord(dataDir);
+  if (recordOnDisk !== undefined && isDeepStrictEqual(asJson(recordOnDisk), asJson(record))) return;
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
   replaceRecord(dataDir, record);
 }
 
-/**
- * Rewrites a record of an older format in the current one. On a full disk it stays as it is, until its next
- * change or the next start.
- */
+/** Rewrites the member's lifecycle record in the current format. If the disk is full, the old file stays until the record next changes or the member next starts. */
 export function migrateRecord(dataDir: string): void {
-  const stored = storedRecord(dataDir);
+  const recordOnDisk = readStoredRecord(dataDir);
   try {
-    if (stored !== undefined) replaceRecord(dataDir, stored);
+    if (recordOnDisk !== undefined) replaceRecord(dataDir, recordOnDisk);
   } catch (error) {
     if (!hasErrorCode(error, ["ENOSPC", "EDQUOT"])) throw error;
   }
@@ -50,26 +43,23 @@ export function changeRecord(dataDir: string, change: (record: MemberRecord) => 
   writeRecord(dataDir, change(readRecord(dataDir)));
 }
 
-/** Returns the id of a directory in which no member has run yet. If it has none, a random one is stored. */
+/** Returns the id of a data directory in which no member has run yet. If the directory has no id, a random id is generated and stored. */
 export function ensureDirectoryId(dataDir: string): string {
   const { directoryId = randomUUID() } = readRecord(dataDir);
   changeRecord(dataDir, (record) => ({ ...record, directoryId }));
   return directoryId;
 }
 
-/** Whether the member in `dataDir` has a log with which it may have voted. If so, its data must be kept. */
+/** Returns whether the member in `dataDir` has a Raft log with which it may have voted. If so, the member's data must be kept. */
 export function hasActiveLog(dataDir: string): boolean {
   return existsSync(join(dataDir, LOG_DIRECTORY)) && readRecord(dataDir).membership.state === "active";
 }
 
-function storedRecord(dataDir: string): MemberRecord | undefined {
+function readStoredRecord(dataDir: string): MemberRecord | undefined {
   return readJsonFileUnlessCorrupt(join(dataDir, RECORD_FILE), RECORD_JSON) ?? readOldRecord(dataDir);
 }
 
-/**
- * Infers the record when there is no usable file. A member with a log may have voted. A corrupt record may
- * have held an id that the leader granted, so the id in the anchor is used then.
- */
+/** Infers the member's lifecycle record when there is no usable record file. A member with a Raft log may have voted, so it counts as active. If the record file is corrupt, it may have held a member id that the leader granted. That id is then read from the anchor file, which stores the member's ids too. */
 function inferRecordFromLog(dataDir: string): MemberRecord {
   if (!existsSync(join(dataDir, LOG_DIRECTORY))) return NO_RECORD;
   const admittedId = existsSync(join(dataDir, RECORD_FILE)) ? readAnchor(dataDir)?.memberId : undefined;

@@ -1,6 +1,5 @@
 /* eslint-disable quorate/no-blocking-calls -- a small file, which changes only at the start or in a command */
-// `recovered.json` has those parts of a member's record that must outlast a quarantine, which moves
-// `lifecycle.json` away with the data.
+// `recovered.json` holds the parts of a member's lifecycle record that must survive a quarantine of the member's data. The main record file, `lifecycle.json`, is moved away together with the data.
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { NONE, type MemberRecord } from "@quorate/lifecycle";
@@ -15,72 +14,66 @@ const RECOVERED_FILE = "recovered.json";
 const RECOVERED_JSON = {
   format: RECOVERY_FORMAT,
   schema: z.object({
-    /** The clusters that this member's cluster replaces, the newest first. */
+    /** The ids of the clusters that this member's cluster has replaced, newest first. */
     formerIds: z.array(ID),
     rejoin: z.array(z.string()).optional(),
-    /** See `EtcdRestore.revivedClusterId`. */
+    /** The stored name of `EtcdRestore.revivedClusterId`. */
     rival: ID.optional(),
     cancelled: RECOVERY_ID.optional(),
   }),
 };
 
 /**
- * Writes `recovered.json`, or removes it if the record has nothing to store there.
+ * Writes `recovered.json`, or removes the file if the record has nothing to store there.
  *
- * @param directory `--data-dir`.
+ * @param directory The member's `--data-dir`.
  */
 export function writeRecoveredFile(directory: string, record: MemberRecord): void {
   const { lineage, addresses, etcdRestore, cancellation } = record;
-  const formerIds = (lineage?.ancestors ?? []).map(({ clusterId }) => clusterId);
-  const { rejoin } = addresses;
+  const replacedClusterIds = (lineage?.ancestors ?? []).map(({ clusterId }) => clusterId);
+  const { rejoin: rejoinUrls } = addresses;
   const revivedClusterId = etcdRestore.revivedClusterId;
-  const cancelled = cancellation.state === "cancelled" ? cancellation.recovery : undefined;
+  const cancelledRecovery = cancellation.state === "cancelled" ? cancellation.recovery : undefined;
   const path = join(directory, RECOVERED_FILE);
-  if (formerIds.length === 0 && rejoin === undefined && revivedClusterId === undefined)
+  if (replacedClusterIds.length === 0 && rejoinUrls === undefined && revivedClusterId === undefined)
     rmSync(path, { force: true });
-  else writeJsonFile(path, RECOVERED_JSON, { formerIds, rejoin, rival: revivedClusterId, cancelled });
+  else writeJsonFile(path, RECOVERED_JSON, { formerIds: replacedClusterIds, rejoin: rejoinUrls, rival: revivedClusterId, cancelled: cancelledRecovery });
 }
 
 /**
- * Returns the record, updated from `recovered.json`. That file is written first, so it wins where the two
- * differ.
+ * Returns the member's lifecycle record, updated from `recovered.json`. `recovered.json` is written before the record file, so it takes precedence where the two differ.
  *
- * @param directory `--data-dir`.
+ * @param directory The member's `--data-dir`.
  */
 export function withRecoveredFile(directory: string, record: MemberRecord): MemberRecord {
-  const stored = readRecoveryFile(join(directory, RECOVERED_FILE), RECOVERED_JSON);
+  const recoveredFile = readRecoveryFile(join(directory, RECOVERED_FILE), RECOVERED_JSON);
   return {
     ...record,
-    lineage: resolveLineage(record, stored?.formerIds ?? []),
-    addresses: { ...record.addresses, rejoin: stored?.rejoin },
-    etcdRestore: { ...record.etcdRestore, revivedClusterId: stored?.rival },
-    cancellation: resolveCancellation(record, stored?.cancelled),
+    lineage: resolveLineage(record, recoveredFile?.formerIds ?? []),
+    addresses: { ...record.addresses, rejoin: recoveredFile?.rejoin },
+    etcdRestore: { ...record.etcdRestore, revivedClusterId: recoveredFile?.rival },
+    cancellation: resolveCancellation(record, recoveredFile?.cancelled),
   };
 }
 
-/**
- * The file outlives the data when an operator restores `member/`. So its ids count only for a cluster that a
- * recovery can have made.
- */
+/** Returns the cluster's lineage (its identity and the clusters that it has replaced), from the record or else from the ids in `recovered.json`. That file may be stale, because it stays when an operator restores `member/`. So its ids are used only if the cluster id is one that a recovery can have created. */
 function resolveLineage(
   { identity, lineage }: MemberRecord,
-  formerIds: readonly bigint[],
+  replacedClusterIds: readonly bigint[],
 ): Lineage | undefined {
   if (identity === undefined) return lineage;
   const { clusterId, forced } = identity;
   if (lineage !== undefined && [clusterId, forced?.clusterId].includes(lineage.clusterId)) return lineage;
-  const isOwn = reusesClusterName(clusterId) && formerIds.length > 0 && !formerIds.includes(clusterId);
-  return isOwn ? { clusterId, ancestors: formerIds.map((id) => ({ clusterId: id })) } : undefined;
+  const idsBelongToThisCluster = reusesClusterName(clusterId) && replacedClusterIds.length > 0 && !replacedClusterIds.includes(clusterId);
+  return idsBelongToThisCluster ? { clusterId, ancestors: replacedClusterIds.map((id) => ({ clusterId: id })) } : undefined;
 }
 
-/**
- * A kill between the two files may leave an unfinished check beside `cancelled`. The check is repeated then.
- */
+/** Merges the record's cancellation state with the cancelled recovery in `recovered.json`. If the process was killed between writing the two files, the record may still say "checking". That state wins, so that the check is repeated. */
 function resolveCancellation(
   { cancellation }: MemberRecord,
-  cancelled: z.infer<typeof RECOVERY_ID> | undefined,
+  cancelledRecovery: z.infer<typeof RECOVERY_ID> | undefined,
 ): MemberRecord["cancellation"] {
   if (cancellation.state === "checking") return cancellation;
-  if (cancelled !== undefined) return { state: "cancelled", recovery: cancelled };
+  if (cancelledRecovery !== undefined) return { state: "cancelled", recovery: cancelledRecovery };
   return cancellation.state === "cancelled" ? NONE : cancellation;
 }

@@ -5,15 +5,15 @@ import { StoredMemberError } from "../errors";
 export const RECOVERY_FORMAT = 1;
 
 /**
- * Reads one of the files of `quorate recover`.
+ * Reads one of the JSON files that `quorate recover` writes.
  *
- * @returns `undefined` if it is missing.
- * @throws {StorageFormatError} A newer build wrote it.
- * @throws {StoredMemberError} It is corrupt.
+ * @returns `undefined` if the file is missing.
+ * @throws {StorageFormatError} A newer build wrote the file.
+ * @throws {StoredMemberError} The file is corrupt.
  */
-export function readRecoveryFile<T>(path: string, kind: JsonFormat<T>): T | undefined {
+export function readRecoveryFile<T>(path: string, jsonFormat: JsonFormat<T>): T | undefined {
   try {
-    return readJsonFile(path, kind);
+    return readJsonFile(path, jsonFormat);
   } catch (error) {
     if (!(error instanceof CorruptJsonError)) throw error;
     throw new StoredMemberError(

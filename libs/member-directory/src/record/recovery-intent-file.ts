@@ -7,26 +7,22 @@ import { writeJsonFile } from "@quorate/storage";
 import { SUCCESSION } from "../record-schema";
 import { readRecoveryFile } from "./recovery-file";
 
-/**
- * The file with the recovery intent: what the operator has confirmed in `quorate recover`. It lies in the
- * raft-node's directory, so only the owner of the data can write it. It isn't a part of the record, because a
- * running member writes that too.
- */
+/** The file with the recovery intent: the recovery that the operator has confirmed in `quorate recover`. The file is in the raft-node's directory, so only the owner of the data can write it. The intent is kept apart from the member's lifecycle record, because a running member writes that record concurrently. */
 export const SUCCESSION_FILE = "succession.json";
 export const SUCCESSION_FORMAT = 1;
 
-const INTENT_JSON = { format: SUCCESSION_FORMAT, schema: SUCCESSION };
+const RECOVERY_INTENT_JSON = { format: SUCCESSION_FORMAT, schema: SUCCESSION };
 
 export function hasInPlaceIntent(nodeDir: string): boolean {
   return existsSync(join(nodeDir, SUCCESSION_FILE));
 }
 
 export function readInPlaceIntent(nodeDir: string): RecoveryIntent | undefined {
-  return readRecoveryFile(join(nodeDir, SUCCESSION_FILE), INTENT_JSON);
+  return readRecoveryFile(join(nodeDir, SUCCESSION_FILE), RECOVERY_INTENT_JSON);
 }
 
-export function writeInPlaceIntent(nodeDir: string, intent: RecoveryIntent): void {
-  writeJsonFile(join(nodeDir, SUCCESSION_FILE), INTENT_JSON, intent);
+export function writeInPlaceIntent(nodeDir: string, recoveryIntent: RecoveryIntent): void {
+  writeJsonFile(join(nodeDir, SUCCESSION_FILE), RECOVERY_INTENT_JSON, recoveryIntent);
 }
 
 export function removeInPlaceIntent(nodeDir: string): void {

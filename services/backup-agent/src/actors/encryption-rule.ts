@@ -1,8 +1,4 @@
-/**
- * Backups hold all data, with the Secrets of Kubernetes, so they go to S3 without a key only if the operator
- * says so. An unencrypted chain that the target already has goes on, because an upgrade must not stop the
- * backups.
- */
+/** The settings that decide whether backups may be stored unencrypted. Backups hold all data, including Kubernetes Secrets, so they go to S3 without an encryption key only if the operator allows that. An unencrypted backup chain that already exists in the target is continued, because an upgrade must not stop the backups. */
 import { isRemoteTarget, type BackupCatalog, type BackupKey } from "@quorate/backup";
 
 export interface EncryptionChoice {
@@ -17,21 +13,20 @@ export class EncryptionNeededError extends Error {
   readonly code = "backup-encryption-needed";
 }
 
-/** True if backups may be made only where they continue an unencrypted chain. */
+/** Returns true if the target is S3 and the operator gave neither a key nor `--unencrypted`. Backups are then allowed only if they continue an existing unencrypted backup chain. */
 export function requiresExistingChain({ targetAddress, key, isUnencrypted }: EncryptionChoice): boolean {
   return isRemoteTarget(targetAddress) && key === undefined && isUnencrypted !== true;
 }
 
 /**
- * Refuses to write unencrypted backups to S3, unless the operator allows it or they continue an unencrypted
- * chain.
+ * Refuses to write unencrypted backups to S3, unless the operator allows that or the backups continue an existing unencrypted chain.
  *
- * @param catalog Must be loaded.
+ * @param catalog The catalog of the target's backups, which must already be loaded.
  * @throws {EncryptionNeededError}
  */
 export function checkEncryption(choice: EncryptionChoice, catalog: Pick<BackupCatalog, "histories">): void {
   if (!requiresExistingChain(choice)) return;
-  const backups = catalog.histories.flatMap(({ ownBackups: made }) => made);
+  const backups = catalog.histories.flatMap(({ ownBackups }) => ownBackups);
   const newest = backups.toSorted((a, b) => a.createdAt - b.createdAt).at(-1);
   if (newest === undefined)
     throw new EncryptionNeededError(

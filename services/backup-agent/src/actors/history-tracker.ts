@@ -1,12 +1,7 @@
 /**
- * Finds out which history the running cluster continues, and begins a new branch if it was rolled back (see
- * `histories.ts` of libs/backup).
+ * Finds out which backup history (sequence of backups) the running cluster continues, and begins a new branch of that history if the cluster was rolled back. See `histories.ts` in libs/backup.
  *
- * A cluster that starts from an old copy of its data has the same identity, and reuses terms, log indexes and
- * revisions. While it is behind its backups, that is obvious. Once it has passed them, two things can reveal
- * it: its members' start lists (see `continuity.ts` there), and its events, because each backup has a hash of
- * the events of its last revision. If neither proves continuity, a new branch begins too. Otherwise retention
- * could remove the abandoned backups.
+ * A cluster that starts from an old copy of its data has the same identity, and reuses terms, log indexes and revisions. While the cluster is behind its backups, the rollback is obvious. Once the cluster has passed its backups, two things can reveal the rollback: the members' lists of their process starts (see `continuity.ts` in libs/backup), and the cluster's events, because each backup has a hash of the events of its last revision. If neither proves continuity, a new branch begins too, because otherwise retention could remove the abandoned backups.
  */
 import {
   branchesOf,
@@ -36,74 +31,62 @@ export interface HistoryTrackerDependencies {
   readonly timestamps?: RevisionTimestamps;
 }
 
-type Branches = readonly History<BackupRecord>[];
+type HistoryBranches = readonly History<BackupRecord>[];
 
-/** A leader that was cut off lacks writes too, but steps down within this many milliseconds. */
+/** How long to wait before concluding that the cluster was rolled back. A partitioned leader also lacks recent writes, but steps down within this many milliseconds. */
 const LEADER_STEP_DOWN_MS = 10_000;
-/**
- * The maximum number of earlier branches that a branch records. What it shares with older ones is kept until
- * an operator removes it.
- */
-const FORKS_MAX = 16;
+/** The maximum number of fork points that a branch of the backup history records. A fork point is where the branch diverged from an earlier branch. Backups that are shared with still older branches are kept until an operator removes them. */
+const FORK_POINTS_MAX = 16;
 
 export class HistoryTracker {
-  #tracking: Promise<unknown> = Promise.resolve();
-  /**
-   * The last backup that was compared, and the cluster's state at that time. An idle cluster is not read
-   * again.
-   */
-  #lastComparison = "";
-  /**
-   * The last backup that the cluster was proven to continue, with the members' starts at the time of that
-   * proof. The members that the backup itself names may have been replaced since.
-   */
-  #proven: (ObservedState & Pick<BackupRecord, "id">) | undefined;
+  #lastTrackCall: Promise<unknown> = Promise.resolve();
+  /** Identifies the last successful comparison of a backup with the cluster's events: the backup id, and the cluster's revision and effect hash. An unchanged cluster is not read again. */
+  #lastComparisonKey = "";
+  /** The last backup that the cluster was proven to continue, with the members' process starts at the time of that proof. These newer starts are needed because the members that the backup itself lists may have been replaced since. */
+  #lastProvenBackup: (ObservedState & Pick<BackupRecord, "id">) | undefined;
 
   constructor(private readonly dependencies: HistoryTrackerDependencies) {}
 
   /**
-   * Surveys the cluster, and makes the catalog follow its history. The catalog must be loaded.
+   * Queries the members' status, and tells the backup catalog which branch of the backup history the cluster continues. The catalog must already be loaded.
    *
    * @throws {SourceError}
    * @throws {BlobStoreError}
    */
   track(): Promise<ClusterView> {
-    const tracked = this.#tracking.then(() => this.#track());
-    this.#tracking = tracked.catch(() => undefined);
-    return tracked;
+    const trackResult = this.#lastTrackCall.then(() => this.#track());
+    this.#lastTrackCall = trackResult.catch(() => undefined);
+    return trackResult;
   }
 
   async #track(): Promise<ClusterView> {
     const { catalog, clock } = this.dependencies;
-    const first = await this.#survey();
-    const { running } = catalog;
-    const isFollowed = ({ lineage, branch }: History<BackupRecord>): boolean =>
-      running?.branch.rollbacks === branch.rollbacks && isSameCluster(running.lineage, lineage);
-    const current = first.branches.findLast(isFollowed) ?? first.branches.at(-1);
-    if ((await this.#belongsTo(current, first.view)) === true)
-      return this.#follow(first.view, current?.branch);
+    const firstSurvey = await this.#survey();
+    const { running: runningCluster } = catalog;
+    const isBranchOfRunningCluster = ({ lineage, branch }: History<BackupRecord>): boolean =>
+      runningCluster?.branch.rollbacks === branch.rollbacks && isSameCluster(runningCluster.lineage, lineage);
+    const currentHistory = firstSurvey.branches.findLast(isBranchOfRunningCluster) ?? firstSurvey.branches.at(-1);
+    if ((await this.#clusterBelongsTo(currentHistory, firstSurvey.view)) === true)
+      return this.#selectBranch(firstSurvey.view, currentHistory?.branch);
 
-    if (first.view.statuses.length < first.view.members.length) await pause(LEADER_STEP_DOWN_MS, clock);
-    // Another agent may have begun the new branch already.
+    if (firstSurvey.view.statuses.length < firstSurvey.view.members.length) await pause(LEADER_STEP_DOWN_MS, clock);
+    // Reloads the catalog, because another agent may already have begun a new branch of the backup history.
     await catalog.refresh();
     const { view, branches } = await this.#survey();
-    let verdict: boolean | undefined;
-    for (const history of new Set([branches.findLast(isFollowed) ?? branches.at(-1), branches.at(-1)])) {
-      verdict = await this.#belongsTo(history, view);
-      if (verdict === true) return this.#follow(view, history?.branch);
+    let continuesHistory: boolean | undefined;
+    for (const history of new Set([branches.findLast(isBranchOfRunningCluster) ?? branches.at(-1), branches.at(-1)])) {
+      continuesHistory = await this.#clusterBelongsTo(history, view);
+      if (continuesHistory === true) return this.#selectBranch(view, history?.branch);
     }
-    const why =
-      verdict === false
+    const reason =
+      continuesHistory === false
         ? "the cluster was rolled back to an earlier copy of its data"
         : "nothing proves that the cluster continues its last backup";
-    return this.#follow(view, await this.#newBranch(branches, view, why));
+    return this.#selectBranch(view, await this.#createBranch(branches, view, reason));
   }
 
-  /**
-   * Surveys the cluster, and returns its branches as they were before the survey. A segment that is written
-   * meanwhile would make the cluster seem older than its backups.
-   */
-  async #survey(): Promise<{ readonly view: ClusterView; readonly branches: Branches }> {
+  /** Queries the members' status, and returns it with the branches of the backup history as they were before the query. A backup that is written during the query would make the cluster seem older than its backups. */
+  async #survey(): Promise<{ readonly view: ClusterView; readonly branches: HistoryBranches }> {
     const { catalog, source, guard, timestamps } = this.dependencies;
     const histories = catalog.historiesOfAllKeys;
     const view = await source.survey();
@@ -112,81 +95,76 @@ export class HistoryTracker {
     return { view, branches: branchesOf(histories, view.lineage) };
   }
 
-  #follow(view: ClusterView, branch = FIRST_BRANCH): ClusterView {
+  #selectBranch(view: ClusterView, branch = FIRST_BRANCH): ClusterView {
     this.dependencies.catalog.setRunningCluster({ lineage: view.lineage, branch });
     return view;
   }
 
-  /**
-   * Whether the cluster's next backups belong to this history. `undefined` if there is no proof either way.
-   */
-  async #belongsTo(
+  /** Returns whether the cluster's next backups belong to this backup history, or `undefined` if there is no proof either way. */
+  async #clusterBelongsTo(
     history: History<BackupRecord> | undefined,
     view: ClusterView,
   ): Promise<boolean | undefined> {
-    const last = history?.backups.at(-1);
-    if (last === undefined) return true;
-    // The last backup is inherited from the source of a restore or a recovery.
-    if (!isSameCluster({ clusterId: last.clusterId, mark: (last.lineage ?? last.label)?.mark }, view.lineage))
+    const lastBackup = history?.backups.at(-1);
+    if (lastBackup === undefined) return true;
+    // If the last backup comes from another cluster, this cluster was restored or recovered from that cluster, and has no backups of its own to contradict.
+    if (!isSameCluster({ clusterId: lastBackup.clusterId, mark: (lastBackup.lineage ?? lastBackup.label)?.mark }, view.lineage))
       return true;
-    if (hasLostWrites(last, view)) return false;
-    // Members that lag prove nothing, and no backup is made of them.
-    if (view.appliedIndex < last.appliedIndex) return true;
-    return await this.#continues(last, view);
+    if (hasLostWrites(lastBackup, view)) return false;
+    // If the members lag behind the last backup, nothing can be compared. That is safe, because no backup is made from lagging members.
+    if (view.appliedIndex < lastBackup.appliedIndex) return true;
+    return await this.#clusterContinuesBackup(lastBackup, view);
   }
 
-  async #continues(backup: BackupRecord, view: ClusterView): Promise<boolean | undefined> {
+  async #clusterContinuesBackup(backup: BackupRecord, view: ClusterView): Promise<boolean | undefined> {
     const { id, appliedIndex } = backup;
-    const hasEntries = this.#hasEntriesOf(backup, view);
-    if (hasEntries === false) return false;
-    const compared = `${id} ${view.revision} ${view.effectHash}`;
-    const hasEvents =
-      compared === this.#lastComparison || (await this.dependencies.source.continues(view, backup));
-    if (hasEvents === true) this.#lastComparison = compared;
-    const continues = hasEvents ?? hasEntries;
-    if (continues === true) this.#proven = { id, appliedIndex, starts: view.starts };
+    const hasBackedUpEntries = this.#clusterHasEntriesOf(backup, view);
+    if (hasBackedUpEntries === false) return false;
+    const comparisonKey = `${id} ${view.revision} ${view.effectHash}`;
+    const hasBackedUpEvents =
+      comparisonKey === this.#lastComparisonKey || (await this.dependencies.source.continues(view, backup));
+    if (hasBackedUpEvents === true) this.#lastComparisonKey = comparisonKey;
+    const continues = hasBackedUpEvents ?? hasBackedUpEntries;
+    if (continues === true) this.#lastProvenBackup = { id, appliedIndex, starts: view.starts };
     return continues;
   }
 
-  #hasEntriesOf(backup: BackupRecord, { startLists }: ClusterView): boolean | undefined {
-    const proven = this.#proven?.id === backup.id ? hasKeptEntries(this.#proven, startLists) : undefined;
-    return proven ?? hasKeptEntries(backup, startLists);
+  #clusterHasEntriesOf(backup: BackupRecord, { startLists }: ClusterView): boolean | undefined {
+    const resultFromLastProof = this.#lastProvenBackup?.id === backup.id ? hasKeptEntries(this.#lastProvenBackup, startLists) : undefined;
+    return resultFromLastProof ?? hasKeptEntries(backup, startLists);
   }
 
-  async #newBranch(branches: Branches, view: ClusterView, why: string): Promise<Branch> {
-    let forks: Branch["forks"] = [];
-    for (const { ownBackups: made, branch } of branches) {
-      const shared = await this.#lastShared(made, view);
-      if (shared === undefined || shared.appliedIndex < (forks[0]?.index ?? 0)) continue;
-      const fork = { rollbacks: branch.rollbacks, index: shared.appliedIndex, revision: shared.revision };
-      forks = [fork, ...branch.forks].slice(0, FORKS_MAX);
+  async #createBranch(branches: HistoryBranches, view: ClusterView, reason: string): Promise<Branch> {
+    let forkPoints: Branch["forks"] = [];
+    for (const { ownBackups, branch } of branches) {
+      const lastSharedBackup = await this.#findLastSharedBackup(ownBackups, view);
+      if (lastSharedBackup === undefined || lastSharedBackup.appliedIndex < (forkPoints[0]?.index ?? 0)) continue;
+      const forkPoint = { rollbacks: branch.rollbacks, index: lastSharedBackup.appliedIndex, revision: lastSharedBackup.revision };
+      forkPoints = [forkPoint, ...branch.forks].slice(0, FORK_POINTS_MAX);
     }
     this.dependencies.logger.warn(
-      `${why}, so its backups begin a new history. The abandoned backups stay until \`quorate backup prune\` removes them`,
-      { revision: view.revision, abandoned: branches.at(-1)!.id, sharedUpToRevision: forks[0]?.revision },
+      `${reason}, so its backups begin a new history. The abandoned backups stay until \`quorate backup prune\` removes them`,
+      { revision: view.revision, abandoned: branches.at(-1)!.id, sharedUpToRevision: forkPoints[0]?.revision },
     );
     this.dependencies.timestamps?.clear();
-    return { rollbacks: branches.at(-1)!.branch.rollbacks + 1, since: Infinity, forks };
+    return { rollbacks: branches.at(-1)!.branch.rollbacks + 1, since: Infinity, forks: forkPoints };
   }
 
-  /**
-   * Finds the last backup of a branch that the cluster still continues. A binary search works, because a
-   * cluster that continues one backup continues all earlier ones.
-   */
-  async #lastShared(backups: readonly BackupRecord[], view: ClusterView): Promise<BackupRecord | undefined> {
-    const compacted = maxOf(view.statuses.map(({ compactRevision }) => compactRevision));
+  /** Finds the last backup whose writes the cluster still has. A binary search works, because a cluster that has the writes of one backup also has the writes of all earlier backups. */
+  async #findLastSharedBackup(backups: readonly BackupRecord[], view: ClusterView): Promise<BackupRecord | undefined> {
+    const highestCompactRevision = maxOf(view.statuses.map(({ compactRevision }) => compactRevision));
     const candidates = backups.filter((backup) => {
       const { revision, appliedIndex, endDigest } = backup;
       if (revision > view.revision || appliedIndex > view.appliedIndex) return false;
-      return this.#hasEntriesOf(backup, view) ?? (endDigest !== undefined && compacted <= revision);
+      return this.#clusterHasEntriesOf(backup, view) ?? (endDigest !== undefined && highestCompactRevision <= revision);
     });
-    let shared = -1;
-    let abandoned = candidates.length;
-    while (abandoned - shared > 1) {
-      const middle = Math.floor((shared + abandoned) / 2);
-      if ((await this.#continues(candidates[middle]!, view)) === true) shared = middle;
-      else abandoned = middle;
+    let lastSharedIndex = -1;
+    let firstAbandonedIndex = candidates.length;
+    while (firstAbandonedIndex - lastSharedIndex > 1) {
+      const middle = Math.floor((lastSharedIndex + firstAbandonedIndex) / 2);
+      if ((await this.#clusterContinuesBackup(candidates[middle]!, view)) === true) lastSharedIndex = middle;
+      else firstAbandonedIndex = middle;
     }
-    return candidates[shared];
+    return candidates[lastSharedIndex];
   }
 }

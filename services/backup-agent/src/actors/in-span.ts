@@ -1,6 +1,6 @@
 import type { Span } from "@quorate/telemetry";
 
-/** Ends `span` when `work` ends, and records its error. There is no span if the run is not sampled. */
+/** Runs `work`, records any error in `span`, and ends the span. `span` is `undefined` if the trace is not sampled. */
 export async function inSpan<T>(span: Span | undefined, work: () => Promise<T>): Promise<T> {
   try {
     return await work();

@@ -2,47 +2,40 @@ import { hasKeptEntries, type RevisionTimestamp } from "@quorate/backup";
 import { isSameCluster } from "@quorate/lineage";
 import type { ClusterView } from "../source/backup-source";
 
-/** Almost five hours of timestamps, at one a second. */
+/** The maximum number of revision timestamps that are kept: almost five hours at one timestamp per second. */
 const TIMESTAMPS_MAX = 17_280;
 
-/**
- * Records which revision was the newest at different times since the last backup. With these timestamps a
- * cluster can be restored to a time.
- */
+/** Records which revision was the newest at different times since the last backup. These timestamps make a point-in-time restore possible. */
 export class RevisionTimestamps {
   #timestamps: RevisionTimestamp[] = [];
-  /** The view from which the newest timestamp came. */
-  #view: ClusterView | undefined;
+  /** The cluster status from which the newest timestamp was taken. */
+  #lastClusterView: ClusterView | undefined;
 
-  /**
-   * Drops all timestamps if this view is of another cluster, or of one that was rolled back. Their revisions
-   * would then stand for other writes.
-   */
+  /** Drops all timestamps if `view` shows a different cluster, or a cluster that was rolled back. The recorded revisions would then refer to different writes. */
   clearIfDiverged(view: ClusterView): void {
-    const lastView = this.#view;
+    const lastView = this.#lastClusterView;
     if (lastView === undefined) return;
-    // If members don't report their starts, a rollback shows only while they are behind.
-    const hasEntries =
+    // A rollback is normally detected from the members' lists of process starts. Without those lists, a rollback is visible only while the cluster's revision is lower than before.
+    const wasNotRolledBack =
       lastView.starts.length > 0
         ? hasKeptEntries(lastView, view.startLists) === true
         : !(view.revision < lastView.revision && isQuiescent(view));
-    if (!hasEntries || !isSameCluster(lastView.lineage, view.lineage)) this.clear();
+    if (!wasNotRolledBack || !isSameCluster(lastView.lineage, view.lineage)) this.clear();
   }
 
   /**
-   * Adds a timestamp. While the revision stays the same, only its first and its last timestamp are kept.
+   * Records the cluster's current revision with a timestamp. While the revision stays the same, only the first and the last timestamp of that revision are kept.
    *
-   * @param time Milliseconds since 1970. It may be earlier than the last one if the clock was set back; the
-   *   restore handles that.
+   * @param time Milliseconds since 1970. The time may be earlier than the previous timestamp if the clock was set back. The restore handles that case.
    */
   add(time: number, view: ClusterView): void {
     this.clearIfDiverged(view);
     const timestamps = this.#timestamps;
     const { revision } = view;
-    const last = timestamps.at(-1);
-    if (last !== undefined && revision < last.revision) return; // a member that lags has answered
-    this.#view = view;
-    if (last?.revision === revision && timestamps.at(-2)?.revision === revision) timestamps.pop();
+    const lastTimestamp = timestamps.at(-1);
+    if (lastTimestamp !== undefined && revision < lastTimestamp.revision) return; // the status came from a lagging member
+    this.#lastClusterView = view;
+    if (lastTimestamp?.revision === revision && timestamps.at(-2)?.revision === revision) timestamps.pop();
     timestamps.push({ time, revision });
     if (timestamps.length > TIMESTAMPS_MAX)
       this.#timestamps = timestamps.filter((_, index) => index % 2 === 0);
@@ -60,11 +53,11 @@ export class RevisionTimestamps {
 
   clear(): void {
     this.#timestamps = [];
-    this.#view = undefined;
+    this.#lastClusterView = undefined;
   }
 }
 
-/** True if all members answer, and have applied all that they have. */
+/** Returns true if all members have responded, and each member has applied its whole log. */
 function isQuiescent({ statuses, members }: ClusterView): boolean {
   return (
     statuses.length === members.length && statuses.every((status) => status.appliedIndex === status.lastIndex)

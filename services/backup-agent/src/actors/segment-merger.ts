@@ -29,80 +29,77 @@ export interface SegmentMergerDependencies {
   readonly randomIdSuffix: () => string;
 }
 
-/** Merged segments stay for at least this many milliseconds, which is longer than a listing takes. */
+/** How long the segments of a continuous backup stay in the store after they were merged, in milliseconds. The delay is longer than a listing of the store takes. */
 const REMOVAL_DELAY_MS = 30_000;
 
 /**
- * Merges the segments of streams, and removes them a round later. A listing is not a snapshot: if they were
- * removed at once, it could miss both the segments and the merged backup. It only ever removes what another
- * stored backup also has, so it may be killed at any step.
+ * Merges the segments (small incremental backups) of a continuous backup into larger backups, and removes the merged segments in the next round.
+ *
+ * The removal is delayed because a listing of the store is not atomic: a concurrent listing could otherwise miss both the segments and the merged backup. A segment is removed only if another stored backup contains its data, so the process may be killed at any step.
  */
 export class SegmentMerger {
-  #work: Promise<void> | undefined;
-  /** The ids of the backups that were covered at the end of the last round, and its time. */
-  #covered = { ids: new Set<string>(), at: -Infinity };
+  #runningRound: Promise<void> | undefined;
+  /** The ids of the backups that a merged backup had made redundant by the end of the last round, and the time of that round. The next round removes these backups. */
+  #redundantAtLastRound = { ids: new Set<string>(), at: -Infinity };
 
   constructor(private readonly dependencies: SegmentMergerDependencies) {}
 
-  /** The round that is running. */
+  /** The merge round that is running, if any. */
   get work(): Promise<void> | undefined {
-    return this.#work;
+    return this.#runningRound;
   }
 
-  /**
-   * Starts a round if one is due. Call it right after a listing, which shows that the merged backups are
-   * still there.
-   */
+  /** Starts a round of merges and removals if a round is due. Call this method right after listing the store, because the listing confirms that the merged backups still exist. */
   startRoundIfDue(): void {
     const { catalog, clock, signal } = this.dependencies;
-    if (this.#work !== undefined || signal.aborted || catalog.running === undefined) return;
-    if (clock.now() - this.#covered.at < REMOVAL_DELAY_MS) return;
-    if (catalog.covered.size === 0 && this.#plan().length === 0) return;
-    this.#work = this.#round().finally(() => (this.#work = undefined));
+    if (this.#runningRound !== undefined || signal.aborted || catalog.running === undefined) return;
+    if (clock.now() - this.#redundantAtLastRound.at < REMOVAL_DELAY_MS) return;
+    if (catalog.covered.size === 0 && this.#planNextMerge().length === 0) return;
+    this.#runningRound = this.#runRound().finally(() => (this.#runningRound = undefined));
   }
 
-  #plan(): ReturnType<typeof planMerge<BackupRecord>> {
+  #planNextMerge(): ReturnType<typeof planMerge<BackupRecord>> {
     return planMerge(this.dependencies.catalog.backups);
   }
 
-  async #round(): Promise<void> {
+  async #runRound(): Promise<void> {
     const { catalog, health, clock, metrics, signal } = this.dependencies;
-    const attempt = (what: string, work: () => Promise<void>): Promise<void> =>
+    const runAndReportFailure = (failureText: string, work: () => Promise<void>): Promise<void> =>
       work().catch((error: unknown) => {
         if (signal.aborted) return;
-        // Without merges and removals, the target and the agent's memory fill with segments.
+        // The failure is reported as a failed backup run, because without merges and removals, small backups pile up in the store and in the agent's memory.
         metrics().runs.failed.value += 1;
-        health.fail(what, error);
+        health.fail(failureText, error);
       });
-    await attempt("merged pieces could not be removed", () => this.#removeCovered());
-    await attempt("pieces could not be merged", async () => {
-      for (let parts = this.#plan(); parts.length > 0; parts = this.#plan()) await this.#merge(parts);
+    await runAndReportFailure("merged pieces could not be removed", () => this.#removeRedundantBackups());
+    await runAndReportFailure("pieces could not be merged", async () => {
+      for (let backupsToMerge = this.#planNextMerge(); backupsToMerge.length > 0; backupsToMerge = this.#planNextMerge()) await this.#merge(backupsToMerge);
     });
-    this.#covered = { ids: new Set([...catalog.covered].map(({ id }) => id)), at: clock.now() };
+    this.#redundantAtLastRound = { ids: new Set([...catalog.covered].map(({ id }) => id)), at: clock.now() };
   }
 
-  async #removeCovered(): Promise<void> {
+  async #removeRedundantBackups(): Promise<void> {
     const { repository, catalog, signal } = this.dependencies;
-    const due = [...catalog.covered].filter(({ id }) => this.#covered.ids.has(id));
-    await inParallel(due, async (backup) => (signal.aborted ? undefined : await catalog.remove(backup)));
+    const backupsToRemove = [...catalog.covered].filter(({ id }) => this.#redundantAtLastRound.ids.has(id));
+    await inParallel(backupsToRemove, async (backup) => (signal.aborted ? undefined : await catalog.remove(backup)));
     if (!signal.aborted) await repository.updateMarkers();
   }
 
-  async #merge(parts: ReturnType<typeof planMerge<BackupRecord>>): Promise<void> {
-    const { repository, catalog, tracer, logger, signal, randomIdSuffix: drawName } = this.dependencies;
+  async #merge(backupsToMerge: ReturnType<typeof planMerge<BackupRecord>>): Promise<void> {
+    const { repository, catalog, tracer, logger, signal, randomIdSuffix } = this.dependencies;
     const span = tracer.startRequest("backup-agent merge", undefined, undefined, { kind: "internal" });
     try {
       const merged = await inSpan(span, () =>
-        mergeBackups(repository, parts, drawName(), (chunks) => unlessAborted(chunks, signal)),
+        mergeBackups(repository, backupsToMerge, randomIdSuffix(), (chunks) => unlessAborted(chunks, signal)),
       );
       catalog.add(merged);
       logger.debug("merged pieces", { id: merged.id, pieces: merged.stream?.pieces });
     } catch (error) {
       const isAboutOneBackup = error instanceof BackupCorruptError || error instanceof BackupUnreadableError;
-      const unusable = isAboutOneBackup && parts.find(({ id }) => id === error.backup);
-      if (!unusable) throw error;
-      logger.error("backup cannot be used", { id: unusable.id, reason: error.message });
-      catalog.markUnusable(unusable, error);
+      const unusableBackup = isAboutOneBackup && backupsToMerge.find(({ id }) => id === error.backup);
+      if (!unusableBackup) throw error;
+      logger.error("backup cannot be used", { id: unusableBackup.id, reason: error.message });
+      catalog.markUnusable(unusableBackup, error);
     }
   }
 }

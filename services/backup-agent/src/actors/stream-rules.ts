@@ -1,19 +1,19 @@
-/** The decisions of a continuous backup: whether its stream may go on, and when it needs a full backup. */
+/** The rules of a continuous backup: whether its stream (the unbroken sequence of small incremental backups) may be continued, and when a new full backup is needed. */
 import { chainInStream, hasKeptEntries, type BackupRecord, type Branch } from "@quorate/backup";
 import { isSameCluster, recoveryConfirmedAt, type Lineage } from "@quorate/lineage";
 import type { ClusterView } from "../source/backup-source";
 
-/** How far a stream has got. */
+/** The position that a continuous backup has reached. `stream` is the id of its unbroken sequence of backups. */
 export interface StreamEnd extends Pick<BackupRecord, "revision" | "appliedIndex" | "endDigest" | "starts"> {
   readonly stream: string;
   readonly lineage: Lineage;
   readonly branch: Branch;
 }
 
-/** Changes of fewer bytes are restored in seconds, however small the full backup is. */
+/** Below this total size, incremental changes never trigger a new full backup. Such changes are restored in seconds, even if they are larger than the full backup. */
 const CHANGED_BYTES_MIN = 256 * 1024 * 1024;
 
-/** Says why the cluster's next changes don't continue the stream; `undefined` if they do. */
+/** Returns why the cluster's next changes can't be appended to the continuous backup that ends at `end`, or `undefined` if they can be appended. */
 export function whyStreamBreaks(
   end: StreamEnd,
   view: Pick<ClusterView, "lineage" | "revision" | "appliedIndex" | "statuses" | "startLists">,
@@ -30,32 +30,28 @@ export function whyStreamBreaks(
 }
 
 /**
- * Whether the cluster lacks writes that a backup has.
+ * Returns whether the cluster lacks writes that a backup has.
  *
- * @param view Must be taken after the backup was made.
+ * @param view The cluster's status, which must have been queried after the backup was made.
  */
 export function hasLostWrites(
-  end: Pick<BackupRecord, "revision" | "appliedIndex">,
+  backupEnd: Pick<BackupRecord, "revision" | "appliedIndex">,
   view: Pick<ClusterView, "revision" | "appliedIndex" | "statuses">,
 ): boolean {
-  // Lagging members prove nothing. But a leader has every committed entry, and a later entry never has an
-  // earlier revision.
+  // A low applied index alone proves nothing, because members may lag. Writes are lost if the leader's log is shorter than the backup, since a leader has every committed entry. Writes are also lost if the cluster has a lower revision at the same or a later index.
   const hasLostEntries =
-    view.appliedIndex < end.appliedIndex &&
+    view.appliedIndex < backupEnd.appliedIndex &&
     view.statuses.some(
-      ({ memberId, leader, lastIndex }) => leader === memberId && lastIndex < end.appliedIndex,
+      ({ memberId, leader, lastIndex }) => leader === memberId && lastIndex < backupEnd.appliedIndex,
     );
-  const hasLostRevisions = view.appliedIndex >= end.appliedIndex && view.revision < end.revision;
+  const hasLostRevisions = view.appliedIndex >= backupEnd.appliedIndex && view.revision < backupEnd.revision;
   return hasLostEntries || hasLostRevisions;
 }
 
-/**
- * The reason for a full backup after a cluster was kept in place of another. A restore ranks clusters by
- * their newest backups, so even an idle cluster must store its new rank.
- */
+/** The reason that is given for a full backup after this cluster was chosen to stay in place of a competing cluster. A restore uses the newest backups to decide which cluster wins, so even an idle cluster must record that choice in a new backup. */
 export const KEPT_IN_PLACE_REASON = "the cluster was kept in place of another one since the last backup";
 
-/** Returns the time of the last recovery or failover that a cluster comes from or has outlived; 0: none. */
+/** Returns the time of the last recovery or failover that created this cluster, or that this cluster has survived. Returns 0 if there was none. */
 export function lastRankChangeTime(lineage: Lineage | undefined): number {
   if (lineage === undefined) return 0;
   return (lineage.outlived ?? []).reduce(
@@ -64,27 +60,22 @@ export function lastRankChangeTime(lineage: Lineage | undefined): number {
   );
 }
 
-/**
- * Returns the backups that a restore of the stream's end reads; `undefined` if no full backup leads there.
- */
+/** Returns the backups that are needed to restore the latest state of a continuous backup, or `undefined` if no full backup leads to that state. */
 export function chainToStreamEnd(
   backups: readonly BackupRecord[],
   end: StreamEnd,
 ): BackupRecord[] | undefined {
-  const base = backups.findLast(({ kind, stream }) => kind === "full" && stream?.id === end.stream);
-  // In an idle cluster, the full backup may be some elections ahead of the last segment.
-  return base && chainInStream(backups, base, Math.max(end.appliedIndex, base.appliedIndex));
+  const baseFullBackup = backups.findLast(({ kind, stream }) => kind === "full" && stream?.id === end.stream);
+  // The full backup may have a higher log index than the last incremental backup, because elections add log entries even in an idle cluster.
+  return baseFullBackup && chainInStream(backups, baseFullBackup, Math.max(end.appliedIndex, baseFullBackup.appliedIndex));
 }
 
-/**
- * True if the changes of a chain are larger than its full backup. A new full backup then limits the time and
- * the disk space of a restore, and at most doubles the bytes that are stored.
- */
+/** Returns true if the incremental backups of a chain are larger than the chain's full backup. A new full backup then bounds the time and the disk space of a restore, and at most doubles the stored bytes. */
 export function hasOutgrownBase([base, ...changes]: readonly BackupRecord[]): boolean {
-  const bytes = changes.reduce((sum, { rowBytes, appliedIndex, stream }) => {
-    // A merged backup may begin long before the full one.
-    const fraction = (appliedIndex - base!.appliedIndex) / (appliedIndex - stream!.sinceIndex);
-    return sum + rowBytes * Math.min(1, fraction);
+  const changedBytes = changes.reduce((sum, { rowBytes, appliedIndex, stream }) => {
+    // A merged incremental backup may begin long before the full backup. Only the part after the full backup counts.
+    const fractionAfterBase = (appliedIndex - base!.appliedIndex) / (appliedIndex - stream!.sinceIndex);
+    return sum + rowBytes * Math.min(1, fractionAfterBase);
   }, 0);
-  return bytes > Math.max(base!.rowBytes, CHANGED_BYTES_MIN);
+  return changedBytes > Math.max(base!.rowBytes, CHANGED_BYTES_MIN);
 }

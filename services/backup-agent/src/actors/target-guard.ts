@@ -1,9 +1,7 @@
 /**
- * Refuses a target that has lost its backups, until they are back or an operator gives `--begin-anew`.
+ * Refuses to use a backup target whose backups have vanished, until the backups are back or an operator passes `--begin-anew`.
  *
- * The mount point of a share that is not mounted is an empty directory. An agent that started over there
- * would report that all is backed up, on the very disk whose loss the backups are for. So the members
- * remember what each target has had: see `known-targets.ts` of libs/backup.
+ * The mount point of an unmounted network share is an empty directory. An agent that started over there would report that everything is backed up, although the backups are on the local disk whose loss they should cover. To detect this, the members remember which full backups each target has had: see `known-targets.ts` in libs/backup.
  */
 import { isDeepStrictEqual } from "node:util";
 import {
@@ -31,74 +29,67 @@ const LOST_BACKUPS_MESSAGE =
   "the backups that it has had are gone. If it is on a share, mount that. If they are lost for good, run `quorate backup now` with `--begin-anew`";
 
 export class TargetGuard {
-  /** Says that the target has lost its backups; `undefined` if that is not known. */
+  /** The error message if the target's backups have vanished, or `undefined` if no such loss is known. */
   loss: string | undefined;
-  /**
-   * The full backups that this process has last seen, after it has compared them with what the members
-   * remember.
-   */
+  /** The ids of the full backups that this process last saw in the target. Set only after the listing was checked against the backups that the members remember. */
   #knownFullIds: readonly string[] | undefined;
-  #permits = 0;
+  #lossPermitCount = 0;
 
   constructor(
     private readonly access: TargetAccess,
     private readonly dependencies: TargetGuardDependencies,
   ) {}
 
-  /** A loss is no error until the result is disposed of. */
+  /** Tolerates the loss of the target's backups until the returned object is disposed of. */
   permitLoss(): Disposable {
-    this.#permits += 1;
-    return { [Symbol.dispose]: () => void (this.#permits -= 1) };
+    this.#lossPermitCount += 1;
+    return { [Symbol.dispose]: () => void (this.#lossPermitCount -= 1) };
   }
 
   /**
-   * Compares the catalog with what is known of the target.
+   * Checks that the target still has the full backups that it is known to have had.
    *
-   * @param view Without it, only what this process has seen counts.
+   * @param view The cluster's status, with the backups that the members remember. Without `view`, only the backups that this process has seen are checked.
    * @throws {BlobStoreError} The target has lost its backups.
    */
   check(view?: ClusterView): void {
     if (view === undefined && this.#knownFullIds === undefined) return;
     const { catalog, store } = this.dependencies;
-    const ids = this.#listedIds();
-    const isLost = this.#isLost(ids, view);
-    if (isLost && this.#permits === 0) {
+    const listedBackupIds = this.#listBackupIds();
+    const areBackupsLost = this.#areBackupsLost(listedBackupIds, view);
+    if (areBackupsLost && this.#lossPermitCount === 0) {
       const error = new BlobStoreError(store.location, LOST_BACKUPS_MESSAGE);
       this.loss = error.message;
       catalog.setRunningCluster(undefined);
       throw error;
     }
     this.loss = undefined;
-    if (!isLost) void this.#remember(ids, view);
+    if (!areBackupsLost) void this.#rememberFullBackups(listedBackupIds, view);
   }
 
   /**
-   * Checks that the target is still there, before a write that no listing precedes. A share may have been
-   * unmounted since the last listing, and the write would create the directory again. For a bucket, the
-   * request would cost more than it saves.
+   * Checks that a target directory still has its last full backup. Call this before a write that doesn't follow a listing: a network share may have been unmounted since the last listing, and the write would recreate the directory locally. An S3 bucket is not checked, because the extra request isn't worth its cost.
    *
    * @throws {BlobStoreError}
    */
   async checkMounted(): Promise<void> {
     const { catalog, repository } = this.dependencies;
     if (isRemoteTarget(this.access.target)) return;
-    const full = catalog.backups.findLast(({ kind }) => kind === "full");
-    if (full === undefined || (await repository.has(full))) return;
+    const lastFullBackup = catalog.backups.findLast(({ kind }) => kind === "full");
+    if (lastFullBackup === undefined || (await repository.has(lastFullBackup))) return;
     await catalog.refresh();
     this.check();
   }
 
-  /** Called after a backup, before it is reported. From then on, its loss is noticed. */
+  /** Makes the members remember the target's full backups, so that a later loss of these backups is detected. Called after a backup is stored and before it is reported. */
   rememberAfterBackup(view: ClusterView): Promise<void> {
-    return this.#remember(this.#listedIds(), view);
+    return this.#rememberFullBackups(this.#listBackupIds(), view);
   }
 
   /**
-   * Lets the members remember the target of a standby agent, which has no catalog. A directory is known to be
-   * a share only if the agent has seen backups in it. Otherwise it may be local to the machine, and empty
-   * when the agent becomes active.
+   * Makes the members remember the backup target of a standby agent, which loads no catalog. A directory is known to be a network share only if the standby agent has seen backups in it. Otherwise the directory may be local to the machine, and legitimately empty when the agent becomes active.
    *
-   * @returns True if there is nothing more to find out.
+   * @returns False if the directory has no full backups yet, so the caller should try again soon.
    * @throws {BlobStoreError}
    * @throws {SourceError}
    */
@@ -106,44 +97,44 @@ export class TargetGuard {
     const { repository, source } = this.dependencies;
     if (isRemoteTarget(this.access.target)) return true;
     const wantsTimestamps = (): boolean => false;
-    const isKnown = (): boolean => true; // so no manifest is read
+    const isKnown = (): boolean => true; // treats every backup as already loaded, so that no manifest is read
     const { listing } = await repository.loadAll(wantsTimestamps, isKnown);
     const ids = [...listing.keys()];
     if (fullsToRemember(ids).length === 0) return false;
     const view = await source.survey();
-    if (!this.#isLost(ids, view)) await this.#remember(ids, view);
+    if (!this.#areBackupsLost(ids, view)) await this.#rememberFullBackups(ids, view);
     return true;
   }
 
-  #isLost(ids: readonly string[], view: ClusterView | undefined): boolean {
-    if (this.#knownFullIds !== undefined) return hasLostBackups(this.#knownFullIds, ids);
+  #areBackupsLost(listedBackupIds: readonly string[], view: ClusterView | undefined): boolean {
+    if (this.#knownFullIds !== undefined) return hasLostBackups(this.#knownFullIds, listedBackupIds);
     return [...(view?.knownTargets.values() ?? [])]
       .flat()
-      .some((known) => isSameTarget(known, this.access) && hasLostBackups(known.fulls, ids));
+      .some((knownTarget) => isSameTarget(knownTarget, this.access) && hasLostBackups(knownTarget.fulls, listedBackupIds));
   }
 
-  async #remember(ids: readonly string[], view: ClusterView | undefined): Promise<void> {
-    const fulls = fullsToRemember(ids);
-    if (fulls.length === 0) return;
-    this.#knownFullIds = fulls;
+  async #rememberFullBackups(listedBackupIds: readonly string[], view: ClusterView | undefined): Promise<void> {
+    const fullBackupIds = fullsToRemember(listedBackupIds);
+    if (fullBackupIds.length === 0) return;
+    this.#knownFullIds = fullBackupIds;
     const { agent, host, target } = this.access;
     const isUpToDate = (remembered: { readonly fulls: readonly string[] } & TargetAccess): boolean =>
       isDeepStrictEqual(
         [remembered.agent, remembered.host, remembered.target, remembered.fulls],
-        [agent, host, target, fulls],
+        [agent, host, target, fullBackupIds],
       );
-    const members = [...(view?.knownTargets ?? [])].filter(([, known]) => !known.some(isUpToDate));
+    const outdatedMembers = [...(view?.knownTargets ?? [])].filter(([, knownTargets]) => !knownTargets.some(isUpToDate));
     await this.dependencies.source.remember(
-      members.map(([member]) => member),
-      { ...this.access, fulls },
+      outdatedMembers.map(([member]) => member),
+      { ...this.access, fulls: fullBackupIds },
     );
   }
 
-  /** Backups that can't be read, or have another key, show just as well that this is the known target. */
-  #listedIds(): string[] {
+  /** Returns the ids of all backups in the target. Unreadable backups and backups with another encryption key are included, because they also prove that this is the known target. */
+  #listBackupIds(): string[] {
     const { histories, problems } = this.dependencies.catalog;
     return [
-      ...new Set([...histories.flatMap(({ ownBackups: made }) => made), ...problems].map(({ id }) => id)),
+      ...new Set([...histories.flatMap(({ ownBackups }) => ownBackups), ...problems].map(({ id }) => id)),
     ];
   }
 }

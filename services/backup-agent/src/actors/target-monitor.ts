@@ -27,155 +27,140 @@ export interface TargetMonitorDependencies {
   readonly signal: AbortSignal;
 }
 
-/**
- * The time between two listings, in milliseconds. The manual states how soon a loss is noticed, which follows
- * from this and `LISTING_STALE_MS`.
- */
-const ROUND_MS = 60_000;
-const LISTING_STALE_MS = 2 * ROUND_MS;
-/** The time between rounds while the listing fails, or the cluster doesn't fit its backups. */
-const URGENT_ROUND_MS = 5000;
-/**
- * The interval for a standby agent that has seen backups. It checks again only for the sake of new members.
- */
-const STANDBY_ROUND_MS = 60 * ROUND_MS;
-const RETRY_UNREADABLE_MS = 60 * ROUND_MS;
+/** The time between two listings of the backup target, in milliseconds. The manual states how soon lost backups are noticed. That time follows from this value and `LISTING_STALE_MS`. */
+const LISTING_INTERVAL_MS = 60_000;
+const LISTING_STALE_MS = 2 * LISTING_INTERVAL_MS;
+/** The shorter time between listings that applies while the listing fails, or while the cluster doesn't match its backups. */
+const URGENT_LISTING_INTERVAL_MS = 5000;
+/** The time between listings on a standby agent that has already seen backups in its target. The agent repeats the listing only so that new members learn about the target. */
+const STANDBY_LISTING_INTERVAL_MS = 60 * LISTING_INTERVAL_MS;
+const RETRY_UNREADABLE_MS = 60 * LISTING_INTERVAL_MS;
 
-/**
- * Lists the target each minute, and compares it with the cluster. Other programs, operators and accidents may
- * change either.
- */
+/** Lists the backup target each minute, and compares the backups with the cluster. Other programs, operators and accidents may change the backups or the cluster at any time. */
 export class TargetMonitor {
-  #work: Promise<void> | undefined;
-  #roundAt = -Infinity;
-  #listedAt: number | undefined;
-  #retriedAt: number;
-  #standbyRoundAt = -Infinity;
-  #failure: { readonly reason: string; readonly reportedAt: number } | undefined;
-  /** The ids of the foreign histories that have been logged. */
+  #runningCheck: Promise<void> | undefined;
+  #lastCheckStartedAt = -Infinity;
+  #lastListedAt: number | undefined;
+  #unreadableRetriedAt: number;
+  #nextStandbyCheckAt = -Infinity;
+  #listingFailure: { readonly reason: string; readonly reportedAt: number } | undefined;
+  /** The ids of other clusters' backup histories about which a warning has been logged. */
   readonly #loggedForeignIds = new Set<string>();
-  /** The ids of the foreign histories in reaction to which a backup was made. */
+  /** The ids of other clusters' backup histories that have already triggered an extra backup (see `takeNewerForeignCluster`). */
   readonly #handledForeignIds = new Set<string>();
 
   constructor(private readonly dependencies: TargetMonitorDependencies) {
-    this.#retriedAt = dependencies.clock.now();
+    this.#unreadableRetriedAt = dependencies.clock.now();
   }
 
-  /** The round that is running. */
+  /** The check of the backup target that is running, if any. */
   get work(): Promise<void> | undefined {
-    return this.#work;
+    return this.#runningCheck;
   }
 
-  /** Why no recent listing is known; `undefined` if one is. */
+  /** Why there is no recent successful listing of the backup target, or `undefined` if there is such a listing. */
   get fault(): string | undefined {
-    const reason = this.dependencies.guard.loss ?? this.#failure?.reason;
+    const reason = this.dependencies.guard.loss ?? this.#listingFailure?.reason;
     if (reason !== undefined) return reason;
-    if (this.#listedAt === undefined) return "the target was not listed yet";
-    const ageMs = this.dependencies.clock.now() - this.#listedAt;
+    if (this.#lastListedAt === undefined) return "the target was not listed yet";
+    const ageMs = this.dependencies.clock.now() - this.#lastListedAt;
     return ageMs < LISTING_STALE_MS
       ? undefined
       : `the target was not listed for ${Math.floor(ageMs / 1000)} s`;
   }
 
-  /** The histories of other clusters that may still run. */
+  /** The backup histories in the target that belong to other clusters, which may still be running. */
   get foreign(): readonly History<BackupRecord>[] {
-    const { historiesOfAllKeys: all, running } = this.dependencies.catalog;
-    if (running === undefined) return [];
-    const own = branchesOf(all, running.lineage).findLast(
-      ({ branch }) => branch.rollbacks === running.branch.rollbacks,
+    const { historiesOfAllKeys: allHistories, running: runningCluster } = this.dependencies.catalog;
+    if (runningCluster === undefined) return [];
+    const ownHistory = branchesOf(allHistories, runningCluster.lineage).findLast(
+      ({ branch }) => branch.rollbacks === runningCluster.branch.rollbacks,
     );
-    return all.filter((history) => history !== own && !history.isReplaced);
+    return allHistories.filter((history) => history !== ownHistory && !history.isReplaced);
   }
 
-  /**
-   * Returns true once for each foreign cluster that began after this cluster's last backup. An idle cluster
-   * must then make another backup. Otherwise it looks dead, and a restore would mistake the foreign cluster
-   * for its successor.
-   */
+  /** Returns true once for each other cluster whose backups in the target began after this cluster's last backup. This cluster must then make a new backup even if it is idle. Otherwise this cluster looks dead, and a restore would assume that the other cluster has replaced it. */
   takeNewerForeignCluster(): boolean {
-    const { ownHistory: own } = this.dependencies.catalog;
-    const later = this.foreign.filter(
-      ({ id, branch }) => !this.#handledForeignIds.has(id) && branch.since >= lastBackupTime(own!),
+    const { ownHistory } = this.dependencies.catalog;
+    const newerForeignHistories = this.foreign.filter(
+      ({ id, branch }) => !this.#handledForeignIds.has(id) && branch.since >= lastBackupTime(ownHistory!),
     );
-    for (const { id } of later) this.#handledForeignIds.add(id);
-    return later.length > 0;
+    for (const { id } of newerForeignHistories) this.#handledForeignIds.add(id);
+    return newerForeignHistories.length > 0;
   }
 
   tick(isUrgent: boolean): void {
     const { clock, signal } = this.dependencies;
-    const waitMs = isUrgent || this.#failure !== undefined ? URGENT_ROUND_MS : ROUND_MS;
-    if (this.#work !== undefined || signal.aborted || clock.now() - this.#roundAt < waitMs) return;
-    this.#work = this.#round().finally(() => (this.#work = undefined));
+    const waitMs = isUrgent || this.#listingFailure !== undefined ? URGENT_LISTING_INTERVAL_MS : LISTING_INTERVAL_MS;
+    if (this.#runningCheck !== undefined || signal.aborted || clock.now() - this.#lastCheckStartedAt < waitMs) return;
+    this.#runningCheck = this.#checkTarget().finally(() => (this.#runningCheck = undefined));
   }
 
-  /**
-   * Called while another agent is responsible for the backups. What this one knows goes stale, so it is
-   * dropped.
-   */
+  /** Called while another agent is responsible for the backups. This agent's knowledge of the target would go stale, so it is dropped. */
   standBy(): void {
     const { catalog, clock } = this.dependencies;
-    this.#listedAt = this.#failure = undefined;
+    this.#lastListedAt = this.#listingFailure = undefined;
     if (catalog.running !== undefined) catalog.setRunningCluster(undefined);
-    if (clock.now() >= this.#standbyRoundAt) void this.#standbyRound();
+    if (clock.now() >= this.#nextStandbyCheckAt) void this.#checkTargetAsStandby();
   }
 
-  async #standbyRound(): Promise<void> {
+  async #checkTargetAsStandby(): Promise<void> {
     const { guard, clock } = this.dependencies;
-    this.#standbyRoundAt = Infinity;
+    this.#nextStandbyCheckAt = Infinity;
     // Errors are ignored: the active agent reports problems of the target and of the members.
     const isDone = await guard.registerStandbyTarget().catch(() => false);
-    this.#standbyRoundAt = clock.now() + (isDone ? STANDBY_ROUND_MS : URGENT_ROUND_MS);
+    this.#nextStandbyCheckAt = clock.now() + (isDone ? STANDBY_LISTING_INTERVAL_MS : URGENT_LISTING_INTERVAL_MS);
   }
 
   /**
-   * Lists the target, and finds the cluster's history if a member answers.
+   * Lists the backup target. If a member responds, also determines which backup history the cluster continues.
    *
    * @throws {BlobStoreError}
    */
   async listAndTrack(): Promise<void> {
     const { tracker, clock, logger } = this.dependencies;
-    this.#roundAt = clock.now();
+    this.#lastCheckStartedAt = clock.now();
     await this.list();
     await tracker.track().catch((error: unknown) => {
       if (!(error instanceof SourceError)) throw error;
       logger.debug("the cluster could not be compared with its backups", { reason: error.message });
     });
-    const foreign = this.foreign.map(({ id }) => id);
-    if (foreign.some((id) => !this.#loggedForeignIds.has(id)))
+    const foreignHistoryIds = this.foreign.map(({ id }) => id);
+    if (foreignHistoryIds.some((id) => !this.#loggedForeignIds.has(id)))
       logger.warn(
         "the target has backups of another cluster of this name, which this agent leaves alone. If a member has started on an emptied disk, they may be the ones to restore: see `quorate backup list`",
-        { own: this.dependencies.catalog.ownHistory?.id, foreign },
+        { own: this.dependencies.catalog.ownHistory?.id, foreign: foreignHistoryIds },
       );
-    for (const id of foreign) this.#loggedForeignIds.add(id);
+    for (const id of foreignHistoryIds) this.#loggedForeignIds.add(id);
   }
 
   /** @throws {BlobStoreError} */
   async list(): Promise<void> {
     const { catalog, guard, health, clock, logger } = this.dependencies;
     const now = clock.now();
-    const retries = now - this.#retriedAt >= RETRY_UNREADABLE_MS;
-    if (retries) this.#retriedAt = now;
-    const problems = await catalog.refresh(retries).catch((error: unknown) => {
-      this.#failure = { reason: messageOf(error), reportedAt: this.#failure?.reportedAt ?? -Infinity };
+    const shouldRetryUnreadable = now - this.#unreadableRetriedAt >= RETRY_UNREADABLE_MS;
+    if (shouldRetryUnreadable) this.#unreadableRetriedAt = now;
+    const problems = await catalog.refresh(shouldRetryUnreadable).catch((error: unknown) => {
+      this.#listingFailure = { reason: messageOf(error), reportedAt: this.#listingFailure?.reportedAt ?? -Infinity };
       throw error;
     });
     guard.check();
     for (const { id, error } of problems)
       logger.error("backup cannot be used", { id, reason: error.message });
-    // A target that refuses only writes keeps its fault.
-    if (this.#failure !== undefined) health.targetFault = undefined;
-    this.#listedAt = clock.now();
-    this.#failure = undefined;
+    // A successful listing clears the target's fault only if the previous listing had failed. A fault from a failed write stays, because the target may still refuse writes.
+    if (this.#listingFailure !== undefined) health.targetFault = undefined;
+    this.#lastListedAt = clock.now();
+    this.#listingFailure = undefined;
   }
 
-  async #round(): Promise<void> {
+  async #checkTarget(): Promise<void> {
     const { health, merger, clock, metrics, signal } = this.dependencies;
     try {
       await this.listAndTrack();
       merger.startRoundIfDue();
     } catch (error) {
-      if (signal.aborted || clock.now() - (this.#failure?.reportedAt ?? -Infinity) < ROUND_MS) return;
-      this.#failure = { reason: messageOf(error), reportedAt: clock.now() };
+      if (signal.aborted || clock.now() - (this.#listingFailure?.reportedAt ?? -Infinity) < LISTING_INTERVAL_MS) return;
+      this.#listingFailure = { reason: messageOf(error), reportedAt: clock.now() };
       metrics().runs.failed.value += 1;
       health.fail("the backups cannot be listed", error);
     }

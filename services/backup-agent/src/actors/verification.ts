@@ -1,9 +1,7 @@
 /**
- * Proves that the backups restore to what the cluster had.
+ * Verifies that the backups restore to the state that the cluster had.
  *
- * A member needs minutes to hash a large store, so only full backups and those of small stores carry its
- * hash. The other changes are checked here: the newest chain against a hash that a member computes now, and
- * each earlier chain against the full backup that follows it.
+ * A member needs minutes to hash a large store, so only full backups and backups of small stores include the member's hash. The remaining incremental backups are checked here. The newest backup chain is compared with a hash that a member computes now, and each earlier chain is compared with the full backup that follows that chain.
  */
 import {
   BackupCorruptError,
@@ -34,30 +32,28 @@ export interface VerificationDependencies {
   readonly logger: Logger;
   /** Aborted when the agent stops. */
   readonly signal: AbortSignal;
-  /** True if a full backup is urgent. The verification then ends after its current chain. */
+  /** Returns true if a full backup is urgent. The verification then stops after the backup chain that it is currently checking. */
   readonly isFullBackupUrgent: () => boolean;
-  /** Default: a restore into RocksDB. */
+  /** Restores a backup chain and returns the hash of the restored state. By default, the chain is restored into a temporary RocksDB database. */
   readonly restore?: typeof hashInScratchDirectory | undefined;
 }
 
 export interface VerificationResult {
-  /** The ids of the newest chain. */
+  /** The ids of the backups in the newest backup chain. */
   readonly backups: readonly string[];
-  /** Whether the restored state's hash was compared with that of a member. */
+  /** Whether the hash of the restored state was compared with a member's hash. */
   readonly isCompared: boolean;
-  /** The number of chains before the newest one that were restored too. */
+  /** How many earlier backup chains were restored, in addition to the newest chain. */
   readonly earlierChains: number;
-  /** False if further chains wait for the next run. */
+  /** False if some backup chains are left for the next verification run. */
   readonly isComplete: boolean;
 }
 
 type ChainToVerify = Pick<BackupChain<BackupRecord>, "chain" | "revision" | "index">;
 
-/** Backups don't record verifications. So an agent's first one goes back a day, with an hour to spare. */
-const FIRST_LOOK_BACK_MS = 25 * 60 * 60 * 1000;
-/**
- * These errors say that the backups are wrong, and not that the store or the scratch directory has failed.
- */
+/** How far back an agent's first verification reaches: one day, plus a margin of an hour. A new agent can't know what was verified before, because verifications are not recorded in the backups. */
+const FIRST_VERIFICATION_LOOKBACK_MS = 25 * 60 * 60 * 1000;
+/** The error codes that mean that the backups are corrupt, as opposed to a failure of the backup store or the scratch directory. */
 export const CORRUPTION_CODES = [
   "backup-damaged",
   "hash-mismatch",
@@ -67,54 +63,50 @@ export const CORRUPTION_CODES = [
 ];
 
 export class Verification {
-  /** Chains that ended before this time are not checked, in milliseconds since 1970. */
-  #since: number | undefined;
-  /**
-   * The full backups whose preceding chain was checked. A corrupt one is reported once, since no later run
-   * can mend it.
-   */
-  readonly #checked = new Set<string>();
+  /** Backup chains that ended before this time are not checked. In milliseconds since 1970. */
+  #oldestTimeToCheck: number | undefined;
+  /** The ids of the full backups whose preceding backup chain was checked. A corrupt chain counts as checked too, so it is reported only once, since no later run can repair it. */
+  readonly #checkedFullBackupIds = new Set<string>();
 
-  /** @param scratchDirectory Holds the temporary state. */
+  /** @param scratchDirectory The directory into which backups are temporarily restored. */
   constructor(
     private readonly scratchDirectory: string,
     private readonly dependencies: VerificationDependencies,
   ) {}
 
   /**
-   * @param newest `undefined` if there is no backup.
-   * @throws Why a chain can't be restored, or differs.
+   * Restores the backup chains, and compares their hashes with the expected hashes.
+   *
+   * @param newest The newest backup, or `undefined` if there is no backup.
+   * @throws An error that says why a chain can't be restored, or that its hash differs.
    */
-  async run(newest: BackupRecord | undefined, progress: () => void): Promise<VerificationResult> {
+  async run(newest: BackupRecord | undefined, onProgress: () => void): Promise<VerificationResult> {
     if (newest === undefined) return { backups: [], isCompared: false, earlierChains: 0, isComplete: true };
     const { catalog } = this.dependencies;
-    const point = requireChain(catalog.backups, newest.id);
-    const expected = newest.hashKv ?? (await this.#hashOfMember(newest));
-    await this.#restore(point, expected, progress).catch((error: unknown) => {
-      this.#markChainUnusable(point.chain, error);
+    const newestChain = requireChain(catalog.backups, newest.id);
+    const expectedHash = newest.hashKv ?? (await this.#fetchMemberHash(newest));
+    await this.#restore(newestChain, expectedHash, onProgress).catch((error: unknown) => {
+      this.#markChainUnusable(newestChain.chain, error);
       throw error;
     });
-    const earlier = await this.#checkEarlierChains(progress);
-    return { backups: point.chain.map(({ id }) => id), isCompared: expected !== undefined, ...earlier };
+    const earlierChainsResult = await this.#checkEarlierChains(onProgress);
+    return { backups: newestChain.chain.map(({ id }) => id), isCompared: expectedHash !== undefined, ...earlierChainsResult };
   }
 
-  /**
-   * Makes sure that nothing is built on a chain that has failed. If no single backup is to blame, its first
-   * and its last one count as corrupt.
-   */
+  /** Marks a backup chain that failed verification as unusable, so that no new backup builds on the chain. If the error names no single backup, the chain's first and last backups are marked as corrupt. */
   #markChainUnusable(chain: readonly BackupRecord[], error: unknown): void {
     const { catalog } = this.dependencies;
     if (error instanceof BackupCorruptError || error instanceof BackupUnreadableError) {
-      const named = catalog.backups.find(({ id }) => id === error.backup);
-      if (named !== undefined) return catalog.markUnusable(named, error);
+      const backupNamedInError = catalog.backups.find(({ id }) => id === error.backup);
+      if (backupNamedInError !== undefined) return catalog.markUnusable(backupNamedInError, error);
     }
     if (!hasErrorCode(error, CORRUPTION_CODES)) return;
-    for (const end of new Set([...chain.slice(0, 1), ...chain.slice(-1)])) {
-      // A segment may have been merged meanwhile.
+    for (const endBackup of new Set([...chain.slice(0, 1), ...chain.slice(-1)])) {
+      // If the backup was merged into a larger backup meanwhile, the merged backup is marked instead.
       const backup =
-        catalog.backups.find(({ id }) => id === end.id) ??
+        catalog.backups.find(({ id }) => id === endBackup.id) ??
         catalog.backups.find(
-          (candidate) => isSameStream(candidate, end) && candidate.appliedIndex >= end.appliedIndex,
+          (candidate) => isSameStream(candidate, endBackup) && candidate.appliedIndex >= endBackup.appliedIndex,
         );
       if (backup !== undefined)
         catalog.markUnusable(
@@ -124,7 +116,7 @@ export class Verification {
     }
   }
 
-  async #hashOfMember({ id, clusterId, revision }: BackupRecord): Promise<MemberHash | undefined> {
+  async #fetchMemberHash({ id, clusterId, revision }: BackupRecord): Promise<MemberHash | undefined> {
     const { source, logger } = this.dependencies;
     const hash = await source.hashAt(clusterId, revision).catch((error: unknown) => {
       if (!(error instanceof SourceError)) throw error;
@@ -139,29 +131,33 @@ export class Verification {
   }
 
   async #checkEarlierChains(
-    progress: () => void,
+    onProgress: () => void,
   ): Promise<Pick<VerificationResult, "earlierChains" | "isComplete">> {
-    const { catalog, wall, isFullBackupUrgent: mustYield } = this.dependencies;
-    const since = (this.#since ??= wall.wallNow() - FIRST_LOOK_BACK_MS);
-    const fulls = catalog.backups.filter(({ kind, createdAt }) => kind === "full" && createdAt >= since);
-    for (const id of this.#checked) if (!fulls.some((full) => full.id === id)) this.#checked.delete(id);
-    let count = 0;
-    for (const full of fulls.filter(({ id }) => !this.#checked.has(id))) {
-      if (count > 0 && mustYield()) return { earlierChains: count, isComplete: false };
+    const { catalog, wall, isFullBackupUrgent } = this.dependencies;
+    const since = (this.#oldestTimeToCheck ??= wall.wallNow() - FIRST_VERIFICATION_LOOKBACK_MS);
+    const recentFullBackups = catalog.backups.filter(({ kind, createdAt }) => kind === "full" && createdAt >= since);
+    for (const id of this.#checkedFullBackupIds) if (!recentFullBackups.some((full) => full.id === id)) this.#checkedFullBackupIds.delete(id);
+    let checkedChainCount = 0;
+    for (const full of recentFullBackups.filter(({ id }) => !this.#checkedFullBackupIds.has(id))) {
+      if (checkedChainCount > 0 && isFullBackupUrgent()) return { earlierChains: checkedChainCount, isComplete: false };
       try {
-        if (await this.#checkChainBefore(full, progress)) count += 1;
+        if (await this.#checkChainBefore(full, onProgress)) checkedChainCount += 1;
       } catch (error) {
-        if (hasErrorCode(error, CORRUPTION_CODES)) this.#checked.add(full.id);
+        if (hasErrorCode(error, CORRUPTION_CODES)) this.#checkedFullBackupIds.add(full.id);
         this.#markChainUnusable([], error);
         throw error;
       }
-      this.#checked.add(full.id);
+      this.#checkedFullBackupIds.add(full.id);
     }
-    return { earlierChains: count, isComplete: true };
+    return { earlierChains: checkedChainCount, isComplete: true };
   }
 
-  /** @returns False if there is no such chain, or if a restore of it would compare a hash by itself. */
-  async #checkChainBefore(full: BackupRecord, progress: () => void): Promise<boolean> {
+  /**
+   * Verifies the backup chain that ends just before the full backup `full`.
+   *
+   * @returns False if nothing was restored, because there is no such chain or the chain already includes a member's hash.
+   */
+  async #checkChainBefore(full: BackupRecord, onProgress: () => void): Promise<boolean> {
     const { backups } = this.dependencies.catalog;
     const { revision, appliedIndex: index, compactRevision } = full;
     const chain = chainInStream(
@@ -170,51 +166,50 @@ export class Verification {
       index,
     );
     if (chain !== undefined) {
-      if (chain.length > 1) await this.#restore({ chain, revision, index }, full.hashKv, progress);
+      if (chain.length > 1) await this.#restore({ chain, revision, index }, full.hashKv, onProgress);
       return chain.length > 1;
     }
-    const earlier = backups.slice(
+    const earlierBackups = backups.slice(
       0,
       backups.findIndex(({ id }) => id === full.id),
     );
-    const last = earlier.at(-1);
-    const links = chainLinksById(backups);
-    // Retention removes a chain from its end, so only a loss leaves segments after a gap.
-    const base = earlier.findLast((backup) => backup.kind === "full" && isSameStream(backup, full));
-    const afterGap =
-      base &&
-      earlier
-        .slice(earlier.indexOf(base))
-        .find((backup) => isSameStream(backup, full) && !links.has(backup.id));
-    if (afterGap)
+    const previousBackup = earlierBackups.at(-1);
+    const chainLinks = chainLinksById(backups);
+    // Looks for a gap in the continuous backup. Retention removes a chain's backups newest first, so incremental backups after a gap mean that a backup was lost.
+    const previousFullBackup = earlierBackups.findLast((backup) => backup.kind === "full" && isSameStream(backup, full));
+    const firstBackupAfterGap =
+      previousFullBackup &&
+      earlierBackups
+        .slice(earlierBackups.indexOf(previousFullBackup))
+        .find((backup) => isSameStream(backup, full) && !chainLinks.has(backup.id));
+    if (firstBackupAfterGap)
       throw new BackupCorruptError(
-        afterGap.id,
-        `the changes before it, up to revision ${afterGap.sinceRevision}, are missing`,
+        firstBackupAfterGap.id,
+        `the changes before it, up to revision ${firstBackupAfterGap.sinceRevision}, are missing`,
       );
-    if (last?.clusterId !== full.clusterId || last.kind === "full" || last.hashKv !== undefined) return false;
-    if (!links.has(last.id)) return false;
-    // The full backup has the history back to its compact revision, so it can tell the hash of an earlier
-    // state.
+    if (previousBackup?.clusterId !== full.clusterId || previousBackup.kind === "full" || previousBackup.hashKv !== undefined) return false;
+    if (!chainLinks.has(previousBackup.id)) return false;
+    // The full backup contains the history back to its compact revision. So restoring the full backup yields the expected hash for the earlier chain's last revision.
     const hash =
-      compactRevision <= last.revision && last.revision <= revision
-        ? await this.#restore({ chain: [full], revision: last.revision, index }, undefined, progress)
+      compactRevision <= previousBackup.revision && previousBackup.revision <= revision
+        ? await this.#restore({ chain: [full], revision: previousBackup.revision, index }, undefined, onProgress)
         : undefined;
-    const expected = hash === undefined ? undefined : { hash, revision: last.revision, compactRevision };
-    await this.#restore(requireChain(backups, last.id), expected, progress);
+    const expected = hash === undefined ? undefined : { hash, revision: previousBackup.revision, compactRevision };
+    await this.#restore(requireChain(backups, previousBackup.id), expected, onProgress);
     return true;
   }
 
-  #restore(point: ChainToVerify, expected: MemberHash | undefined, progress: () => void): Promise<number> {
+  #restore(chainToVerify: ChainToVerify, expected: MemberHash | undefined, onProgress: () => void): Promise<number> {
     const { repository, signal, restore = hashInScratchDirectory } = this.dependencies;
     return restore({
       scratchDirectory: this.scratchDirectory,
-      backups: readChain(repository, point).map(({ kind, chunks }) => ({
+      backups: readChain(repository, chainToVerify).map(({ kind, chunks }) => ({
         kind,
         chunks: unlessAborted(chunks, signal),
       })),
-      revision: point.revision,
+      revision: chainToVerify.revision,
       expected,
-      progress,
+      progress: onProgress,
     });
   }
 }

@@ -13,42 +13,39 @@ export interface ClusterView {
   readonly statuses: readonly NodeStatus[];
   /** The newest revision that a member has applied. */
   readonly revision: number;
-  /** The last log entry that a member has applied. */
+  /** The highest log index that any responding member has applied. */
   readonly appliedIndex: number;
-  /** The effect hash of the entries up to `appliedIndex`. */
+  /** The effect hash (a hash over the changes of all applied entries) at `appliedIndex`. */
   readonly effectHash: number;
   /** Whether a member that responded knows a leader. */
   readonly hasLeader: boolean;
-  /**
-   * See `AcknowledgedIndex`. `undefined`: the members that answer may be cut off from others that take
-   * writes.
-   */
+  /** An upper bound for the log index of all acknowledged writes (see `AcknowledgedIndex`). `undefined` if the responding members may be partitioned from other members that accept writes. */
   readonly acknowledgedIndex: number | undefined;
-  /** `appliedIndex` is proven to hold every write that was acknowledged before the survey. */
+  /** True if `appliedIndex` provably includes every write that was acknowledged before the members were queried. */
   readonly isCurrent: boolean;
-  /** The current start of each voter that responded, as a backup records it. */
+  /** Identifies the latest process start of each responding voter. A backup records these starts, so that a later rollback can be detected. */
   readonly starts: readonly MemberStart[];
-  /** The lists of starts, by the members' ids in hexadecimal. */
+  /** Each member's list of its process starts, by hexadecimal member id. */
   readonly startLists: ReadonlyMap<string, readonly LoggedStart[]>;
   /** The backup targets that each member remembers, for the members that report them. */
   readonly knownTargets: ReadonlyMap<MemberId, MemberBackupMemory["targets"]>;
 }
 
-/** The end of the backup that an incremental read continues. */
+/** The position at which the previous backup ends, and from which an incremental backup continues. */
 export interface PreviousBackupEnd {
   readonly revision: number;
-  /** See `BackupLineage`. Without it, the member's events are not compared. */
+  /** A hash of the events of the backup's last revision (see `BackupLineage`). Without this hash, the member's events are not compared with the backup. */
   readonly endDigest?: string | undefined;
 }
 
-/** The position and the totals of a state that was read to its end. */
+/** The log position and the total size of a member's state, known once the state has been read completely. */
 export interface StateTotal {
   readonly revision: number;
   readonly appliedIndex: number;
   readonly appliedTerm: number;
   readonly rows: number;
   readonly rowBytes: number;
-  /** Number of keys that exist at the revision, less those of the continued backup. */
+  /** The number of keys at this revision. For an incremental backup, this is the difference from the previous backup. */
   readonly keys: number;
   readonly endDigest: string;
 }
@@ -60,8 +57,11 @@ export interface MemberHash {
 }
 
 /**
- * The state can't be read. "none": no member can be read from. "busy": those that are up to date serve other
- * backups. "lost": the member stopped sending.
+ * The cluster's state can't be read for a backup. `kind` says why:
+ *
+ * - "none": no member can be read from.
+ * - "busy": the up-to-date members are serving other backups.
+ * - "lost": the member stopped sending.
  */
 export class SourceError extends Error {
   override readonly name: string = "SourceError";
@@ -76,7 +76,7 @@ export class SourceError extends Error {
   }
 }
 
-/** The member has other events than the backup that it was to continue. */
+/** An incremental backup can't continue the previous backup, because the member has different events at that backup's last revision. */
 export class DivergedError extends SourceError {
   override readonly name = "DivergedError";
 

@@ -14,31 +14,25 @@ import {
   withSourceErrors,
 } from "./backup-source";
 
-/**
- * Time after which a member may stop computing a hash, in milliseconds. The backup has stopped waiting long
- * before.
- */
+/** How long a member may work on a hash before giving up, in milliseconds. The agent stops waiting for the hash much earlier. */
 const HASH_TIMEOUT_MS = 6 * 60 * 60 * 1000;
-/** Longest wait for a hash that is needed now, in milliseconds. The hash of a large state takes minutes. */
+/** How long the agent waits for a member's hash when it needs the result, in milliseconds. Hashing a large store takes minutes. */
 const HASH_WAIT_MS = 300_000;
 const TIMELINE_TIMEOUT_MS = 1000;
-/** Reads 8 GiB, the default quota, in 17 minutes. A higher rate raises the p99 latency of writes. */
+/** The default rate limit for reading a member's state. At this rate, 8 GiB (the default quota) take 17 minutes. A higher rate raises the p99 latency of writes. */
 const BYTES_PER_SECOND_DEFAULT = 8 * 1024 * 1024;
 
-/** Reads the state of a cluster for backups. It never changes that state, and needs no quorum. */
+/** Reads a cluster's state from its members, for backups. Reading never changes that state, and needs no quorum. */
 export class MemberSource {
-  readonly #states: StateSource;
-  readonly #acknowledged = new AcknowledgedIndex();
+  readonly #stateSource: StateSource;
+  readonly #acknowledgedIndex = new AcknowledgedIndex();
 
-  /**
-   * @param bytesPerSecondMax The user's rate limit, which always applies. Without it, the default applies
-   *   unless a read requests another rate.
-   */
+  /** @param bytesPerSecondMax The rate limit that the user has configured, which applies to every read. If `undefined`, the default limit applies unless a read requests another rate. */
   constructor(
     private readonly bytesPerSecondMax: number | undefined,
     private readonly dependencies: ConstructorParameters<typeof StateSource>[1],
   ) {
-    this.#states = new StateSource(
+    this.#stateSource = new StateSource(
       { clusterId: undefined, bytesPerSecondMax: bytesPerSecondMax ?? BYTES_PER_SECOND_DEFAULT },
       dependencies,
     );
@@ -50,17 +44,17 @@ export class MemberSource {
    * @throws {SourceError} No member answered.
    */
   async survey(): Promise<ClusterView> {
-    const statuses = await withSourceErrors(this.#states.survey());
-    // A corrupt member may be ahead, but no backup is made of it.
-    const usable = statuses.filter((status) => readableMembers([status]).length > 0);
-    const counted = usable.length > 0 ? usable : statuses;
-    const newest = counted.reduce((best, other) => (best.appliedIndex >= other.appliedIndex ? best : other));
-    const { clusterId, lineage = { clusterId, ancestors: [] }, members, appliedIndex, effectHash } = newest;
-    const acknowledgedIndex = this.#acknowledged.compute(statuses);
+    const statuses = await withSourceErrors(this.#stateSource.survey());
+    // Corrupt members are ignored if possible. A corrupt member may be ahead of the others, but no backup is made from it.
+    const readableStatuses = statuses.filter((status) => readableMembers([status]).length > 0);
+    const relevantStatuses = readableStatuses.length > 0 ? readableStatuses : statuses;
+    const mostUpToDateStatus = relevantStatuses.reduce((best, other) => (best.appliedIndex >= other.appliedIndex ? best : other));
+    const { clusterId, lineage = { clusterId, ancestors: [] }, members, appliedIndex, effectHash } = mostUpToDateStatus;
+    const acknowledgedIndex = this.#acknowledgedIndex.compute(statuses);
     const voters = newestVoterSets(statuses);
-    const memories = statuses.flatMap(({ memberId, backups }) => {
-      const memory = parseMemberBackupMemory(backups);
-      return memory === undefined ? [] : [{ memberId, ...memory }];
+    const backupInfoByMember = statuses.flatMap(({ memberId, backups }) => {
+      const backupInfo = parseMemberBackupMemory(backups);
+      return backupInfo === undefined ? [] : [{ memberId, ...backupInfo }];
     });
     return {
       clusterId,
@@ -70,31 +64,31 @@ export class MemberSource {
       appliedIndex,
       effectHash,
       acknowledgedIndex,
-      revision: maxOf(counted.map(({ revision }) => revision)),
+      revision: maxOf(relevantStatuses.map(({ revision }) => revision)),
       hasLeader: statuses.some(({ leader }) => leader !== undefined),
       isCurrent: appliedIndex >= (acknowledgedIndex ?? Infinity),
-      starts: memories
+      starts: backupInfoByMember
         .filter(({ memberId }) => isVoter(voters, memberId))
         .flatMap(({ memberId, starts }) =>
           starts.slice(-1).map(({ incarnation, nonce }) => ({ member: hexId(memberId), incarnation, nonce })),
         ),
-      startLists: new Map(memories.map(({ memberId, starts }) => [hexId(memberId), starts])),
-      knownTargets: new Map(memories.map(({ memberId, targets }) => [memberId, targets])),
+      startLists: new Map(backupInfoByMember.map(({ memberId, starts }) => [hexId(memberId), starts])),
+      knownTargets: new Map(backupInfoByMember.map(({ memberId, targets }) => [memberId, targets])),
     };
   }
 
-  /** Asks members to remember a target. A member that doesn't respond is skipped. */
+  /** Asks members to record a backup target and its full backups, so that a later loss of these backups can be detected. A member that doesn't respond is skipped. */
   async remember(members: readonly MemberId[], target: KnownTarget): Promise<void> {
     const query = JSON.stringify({ remember: target } satisfies BackupMemoryQuery);
-    await Promise.all(members.map((member) => this.#states.status(member, query)));
+    await Promise.all(members.map((member) => this.#stateSource.status(member, query)));
   }
 
-  /** Adds an event to the cluster's timeline. It is lost if no member answers. */
+  /** Adds an event to the cluster's timeline (event log). The event is dropped if no member responds. */
   async addToTimeline(event: EventRecord): Promise<void> {
     const { transport, subjects } = this.dependencies;
-    const timeline = JSON.stringify({ told: [event] } satisfies TimelineQuery);
-    const request = encodeNodeQuery({ kind: "timeline", query: timeline });
-    const statuses = await this.#states.survey().catch(() => []);
+    const timelineQuery = JSON.stringify({ told: [event] } satisfies TimelineQuery);
+    const request = encodeNodeQuery({ kind: "timeline", query: timelineQuery });
+    const statuses = await this.#stateSource.survey().catch(() => []);
     await Promise.all(
       statuses.map(
         ({ memberId }) =>
@@ -111,29 +105,28 @@ export class MemberSource {
   }
 
   /**
-   * Starts to read the state of a member that is as far as `view`, if possible a follower's.
+   * Starts reading the state of a member that has applied at least the given `appliedIndex`. A follower is preferred.
    *
-   * @param after Only the changes after this backup.
-   * @param sinceIndex Only the leases that have changed after this entry.
-   * @param bytesPerSecond The rate that a user has asked for.
+   * @param previousBackup If set, only the changes after this backup are read.
+   * @param sinceIndex If set, only the leases that have changed after this log index are read.
+   * @param bytesPerSecond The read rate that a user has requested.
    * @throws {SourceError} No member can be read from.
    */
   async open(
     { statuses, appliedIndex }: ClusterView,
-    after?: PreviousBackupEnd,
+    previousBackup?: PreviousBackupEnd,
     sinceIndex?: number,
     bytesPerSecond?: number,
   ): Promise<MemberStateReader> {
-    // The backup's last revision is read again, for its digest. Revision 1 has no events, and 0 would ask for
-    // everything.
-    const filter = { since: after === undefined ? 0 : Math.max(1, after.revision - 1), sinceIndex };
+    // The previous backup's last revision is read again, so that its events can be compared with the backup's hash. `since` is at least 1, because 0 would request the whole state and revision 1 has no events.
+    const filter = { since: previousBackup === undefined ? 0 : Math.max(1, previousBackup.revision - 1), sinceIndex };
     const rate = bytesPerSecond && Math.min(bytesPerSecond, this.bytesPerSecondMax ?? Infinity);
     const { member, chunks } = await withSourceErrors(
-      this.#states.open(statuses, filter, appliedIndex, rate),
+      this.#stateSource.open(statuses, filter, appliedIndex, rate),
     );
-    const reading = await MemberStateReader.begin(chunks, member, after);
-    if (reading.appliedIndex >= appliedIndex) return reading;
-    reading[Symbol.dispose]();
+    const reader = await MemberStateReader.begin(chunks, member, previousBackup);
+    if (reader.appliedIndex >= appliedIndex) return reader;
+    reader[Symbol.dispose]();
     throw new SourceError(
       "busy",
       `Only member ${hexId(member.memberId)} can be read from, and it lags behind the others`,
@@ -141,33 +134,33 @@ export class MemberSource {
   }
 
   /**
-   * Whether the cluster has the events with which a backup ends; `undefined` if that can't be told.
+   * Returns whether the cluster has the same events as a backup at that backup's last revision, or `undefined` if the events can't be compared.
    *
    * @throws {SourceError}
    */
-  async continues(view: ClusterView, end: PreviousBackupEnd): Promise<boolean | undefined> {
-    const isCompacted = view.statuses.every(({ compactRevision }) => compactRevision > end.revision);
-    if (end.endDigest === undefined || view.revision < end.revision || isCompacted) return undefined;
-    using reading = await this.open(view, end, view.appliedIndex);
-    return await reading.continues();
+  async continues(view: ClusterView, backupEnd: PreviousBackupEnd): Promise<boolean | undefined> {
+    const isCompacted = view.statuses.every(({ compactRevision }) => compactRevision > backupEnd.revision);
+    if (backupEnd.endDigest === undefined || view.revision < backupEnd.revision || isCompacted) return undefined;
+    using reader = await this.open(view, backupEnd, view.appliedIndex);
+    return await reader.continues();
   }
 
   /** Returns a hash of the member's key-values at `revision`, or `undefined` if the member sends none. */
   hashKv(member: MemberId, revision: number): Promise<MemberHash | undefined> {
-    return this.#states.hashKv(member, revision, HASH_TIMEOUT_MS);
+    return this.#stateSource.hashKv(member, revision, HASH_TIMEOUT_MS);
   }
 
-  /** Waits up to five minutes for a hash, and then returns `undefined`. */
+  /** Waits up to five minutes for a member's hash. Returns `undefined` on timeout. */
   awaitHash(hash: Promise<MemberHash | undefined>): Promise<MemberHash | undefined> {
-    const late = new Promise<undefined>((resolve) => {
+    const timeout = new Promise<undefined>((resolve) => {
       const timer = this.dependencies.clock.setTimer(HASH_WAIT_MS, () => resolve(undefined));
       void hash.then(() => timer.cancel());
     });
-    return Promise.race([hash, late]);
+    return Promise.race([hash, timeout]);
   }
 
   /**
-   * Returns any member's hash at `revision`; `undefined` if none has that revision.
+   * Returns the HashKV at `revision` from any member, or `undefined` if no member can hash that revision.
    *
    * @throws {SourceError} No member answered.
    */
@@ -177,7 +170,7 @@ export class MemberSource {
       statuses.filter((status) => status.clusterId === clusterId && status.revision >= revision),
     );
     if (member === undefined) return undefined;
-    // The revision of a compaction can be hashed only as the newest one.
+    // A revision at or below the compact revision can be hashed only if it is still the member's newest revision.
     const isCompacted = member.compactRevision >= revision;
     if (isCompacted && member.revision > revision) return undefined;
     const hash = await this.awaitHash(this.hashKv(member.memberId, isCompacted ? 0 : revision));

@@ -27,14 +27,14 @@ export class MemberStateReader implements Disposable {
   readonly member: MemberId;
   /** The size of the member's store. */
   readonly storedBytes: number;
-  /** The size of the chunks so far. In a full backup it ends near `storedBytes`. */
+  /** The total size of the chunks read so far. At the end of a full backup, this is close to `storedBytes`. */
   bytesRead = 0;
   readonly #metadataChanges = new MetadataChanges();
   readonly #endDigest: RevisionDigest;
-  /** Set if the member sends the last revision of the continued backup again, for a comparison. */
+  /** The hash of the events at the previous backup's last revision. Set only if the member resends that revision, so that the events can be compared with the backup. */
   readonly #overlapDigest: RevisionDigest | undefined;
-  readonly #skipped = { rows: 0, bytes: 0 };
-  #keys = 0;
+  readonly #skippedOverlap = { rows: 0, bytes: 0 };
+  #keyCount = 0;
 
   private constructor(
     { memberId, storedBytes }: NodeStatus,
@@ -58,20 +58,22 @@ export class MemberStateReader implements Disposable {
   }
 
   /**
-   * @param source Is disposed of together with the reading.
+   * Reads the first chunk, and returns a reader for the whole state.
+   *
+   * @param source The member's chunks. The reader disposes of `source` when the reader itself is disposed of.
    * @throws {SourceError} The member sent no state.
    */
   static async begin(
     source: StateChunks,
     member: NodeStatus,
-    continued?: PreviousBackupEnd,
+    previousBackup?: PreviousBackupEnd,
   ): Promise<MemberStateReader> {
     try {
       const chunks = source.chunks();
-      const first = await withSourceErrors(chunks.next());
-      if (first.done === true)
+      const firstResult = await withSourceErrors(chunks.next());
+      if (firstResult.done === true)
         throw new SourceError("lost", `Member ${hexId(member.memberId)} sent no state`);
-      return new MemberStateReader(member, first.value, chunks, source, continued);
+      return new MemberStateReader(member, firstResult.value, chunks, source, previousBackup);
     } catch (error) {
       source[Symbol.dispose]();
       throw error;
@@ -79,7 +81,7 @@ export class MemberStateReader implements Disposable {
   }
 
   /**
-   * Returns the encoded rows, without those that the continued backup has.
+   * Yields the encoded rows, leaving out the rows that the previous backup already has.
    *
    * @throws {DivergedError}
    * @throws {SourceError} The member stopped sending.
@@ -90,7 +92,7 @@ export class MemberStateReader implements Disposable {
       chunk.done !== true;
       chunk = await withSourceErrors(this.remainingChunks.next())
     ) {
-      this.#count(chunk.value);
+      this.#updateCountsAndDigests(chunk.value);
       if (this.#overlapDigest?.isComplete === true) this.#checkOverlap();
       const bytes = this.#withoutOverlap(chunk.value);
       this.bytesRead += bytes.length;
@@ -100,10 +102,9 @@ export class MemberStateReader implements Disposable {
   }
 
   /**
-   * Whether the member has the same events at the previous backup's last revision. Call it instead of
-   * `chunks`: it reads only as far as the comparison needs.
+   * Returns whether the member has the same events as the previous backup at that backup's last revision. Call this method instead of `chunks`. It reads only as much as the comparison needs.
    *
-   * @returns `undefined` if the member can't tell.
+   * @returns `undefined` if the member can't provide the events of that revision.
    */
   async continues(): Promise<boolean | undefined> {
     if (this.#overlapDigest === undefined) return undefined;
@@ -116,15 +117,15 @@ export class MemberStateReader implements Disposable {
     }
   }
 
-  /** Reads all rows in place of `chunks`, and returns their `stateDigest`. */
+  /** Reads all rows, and returns their `stateDigest`. Call this method instead of `chunks`. */
   async digest(): Promise<string> {
     const digest = await stateDigest(this.chunks());
-    // The last chunk has the totals.
+    // Reads the remaining chunks too, because the last chunk carries the totals.
     while ((await withSourceErrors(this.remainingChunks.next())).done !== true);
     return digest;
   }
 
-  /** Reads all rows instead of `chunks`, and reports the changes other than those of keys. */
+  /** Reads all rows, and reports the changes that don't concern keys: a hash of the metadata, and whether leases have changed. Call this method instead of `chunks`. */
   async otherChanges(
     afterIndex: number,
   ): Promise<{ readonly metaDigest: string; readonly changesLeases: boolean }> {
@@ -132,12 +133,12 @@ export class MemberStateReader implements Disposable {
     return { metaDigest: this.metaDigest, changesLeases: this.#metadataChanges.changesLeases(afterIndex) };
   }
 
-  /** See {@link MetadataChanges}. Available after the last chunk. */
+  /** A hash of the state's metadata rows (see {@link MetadataChanges}). Available after the last chunk has been read. */
   get metaDigest(): string {
     return this.#metadataChanges.metaDigest;
   }
 
-  /** Available after the last chunk. */
+  /** The log position and the total size of the state. Available after the last chunk has been read. */
   get total(): StateTotal {
     const { summary } = this.source;
     if (summary === undefined) throw new SourceError("lost", "The state was not read to its end");
@@ -146,10 +147,10 @@ export class MemberStateReader implements Disposable {
       revision,
       appliedIndex: index,
       appliedTerm: term,
-      keys: this.#keys,
+      keys: this.#keyCount,
       endDigest: this.#endDigest.hex,
-      rows: rows - this.#skipped.rows,
-      rowBytes: bytes - this.#skipped.bytes,
+      rows: rows - this.#skippedOverlap.rows,
+      rowBytes: bytes - this.#skippedOverlap.bytes,
     };
   }
 
@@ -157,15 +158,15 @@ export class MemberStateReader implements Disposable {
     this.source[Symbol.dispose]();
   }
 
-  #count({ columns }: StateChunk): void {
+  #updateCountsAndDigests({ columns }: StateChunk): void {
     this.#metadataChanges.add(columns);
     for (const { column, keys, values } of columns) {
-      if (column === "latest" && !this.continued) this.#keys += keys.length;
+      if (column === "latest" && !this.continued) this.#keyCount += keys.length;
       if (column !== "event") continue;
       for (const [index, key] of keys.entries()) {
         this.#endDigest.add(key, values[index]!);
         this.#overlapDigest?.add(key, values[index]!);
-        if (this.continued) this.#keys += keysAddedAfter(this.continued.revision, key, values[index]!);
+        if (this.continued) this.#keyCount += keysAddedAfter(this.continued.revision, key, values[index]!);
       }
     }
   }
@@ -176,17 +177,17 @@ export class MemberStateReader implements Disposable {
   }
 
   #withoutOverlap({ columns, encoded }: StateChunk): Uint8Array {
-    const { continued } = this;
+    const { continued: previousBackup } = this;
     const events = columns.find(({ column }) => column === "event");
-    if (continued === undefined || events === undefined) return encoded;
+    if (previousBackup === undefined || events === undefined) return encoded;
     const { column, keys, values } = events;
-    const first = keys.findIndex((key, index) => hasEventAfter(continued.revision, key, values[index]!));
-    const count = first < 0 ? keys.length : first;
-    if (count === 0) return encoded;
-    this.#skipped.rows += count;
-    for (let index = 0; index < count; index += 1)
-      this.#skipped.bytes += keys[index]!.length + values[index]!.length;
-    const newRows: ColumnRows = { column, keys: keys.slice(count), values: values.slice(count) };
+    const firstNewEventIndex = keys.findIndex((key, index) => hasEventAfter(previousBackup.revision, key, values[index]!));
+    const overlapRowCount = firstNewEventIndex < 0 ? keys.length : firstNewEventIndex;
+    if (overlapRowCount === 0) return encoded;
+    this.#skippedOverlap.rows += overlapRowCount;
+    for (let index = 0; index < overlapRowCount; index += 1)
+      this.#skippedOverlap.bytes += keys[index]!.length + values[index]!.length;
+    const newRows: ColumnRows = { column, keys: keys.slice(overlapRowCount), values: values.slice(overlapRowCount) };
     return encodeSnapshotRows(columns.map((rows) => (rows === events ? newRows : rows)));
   }
 }

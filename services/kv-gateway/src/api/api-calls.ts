@@ -14,9 +14,9 @@ import type { FailureCode } from "../call/request-failure";
 import type { LargeResponseDelivery } from "./large-response-delivery";
 
 export interface ApiCallsOptions {
-  /** The longest time that a call may take, in milliseconds, even if its caller would wait longer. */
+  /** The maximum duration of a call, in milliseconds, even if the caller would wait longer. */
   readonly requestTimeoutMs: number;
-  /** The largest write, in bytes, counted with {@link PROPOSAL_OVERHEAD_BYTES}. */
+  /** The maximum size of a write request, in bytes, including {@link PROPOSAL_OVERHEAD_BYTES}. */
   readonly maxRequestBytes: number;
 }
 
@@ -29,15 +29,12 @@ export interface ApiCallsDependencies {
   readonly listener?: CallListener;
 }
 
-/**
- * etcd adds this envelope before it compares the size of a request. It is counted here too, so both refuse
- * the same requests.
- */
+/** The size of the envelope that etcd adds to a request before it checks the size limit. The gateway adds the same size, so that both reject the same requests. */
 export const PROPOSAL_OVERHEAD_BYTES = 24;
 
 const NOTHING_TO_ABANDON: Abandonable = { abandon: () => undefined };
 
-/** Turns the requests of all services into calls: checks, deadline, trace. */
+/** Turns the requests of all API services into calls that the gateway can route. Runs the common checks, and gives each call a deadline and a trace. */
 export class ApiCalls {
   constructor(
     private readonly options: ApiCallsOptions,
@@ -45,11 +42,9 @@ export class ApiCalls {
   ) {}
 
   /**
-   * Runs `start`, unless the caller requires a leader and none is known. A `DecodeError` in `start` fails the
-   * call as `malformed`.
+   * Runs `start`, unless the caller requires a leader and no leader is known. A `DecodeError` in `start` fails the call as `malformed`.
    *
-   * @param start Returns the call that it began, the code of a failure, or nothing if there is no call to
-   *   abandon.
+   * @param start Starts the work. Returns the started call so that it can be cancelled, or a failure code, or nothing if there is nothing to cancel.
    */
   runChecked(
     context: CallContext,
@@ -58,8 +53,8 @@ export class ApiCalls {
   ): Abandonable | undefined {
     if (failIfNoLeader(context, this.dependencies.tracker, done)) return undefined;
     try {
-      const started = start() ?? NOTHING_TO_ABANDON;
-      return typeof started === "string" ? fail(done, started) : started;
+      const callOrFailureCode = start() ?? NOTHING_TO_ABANDON;
+      return typeof callOrFailureCode === "string" ? fail(done, callOrFailureCode) : callOrFailureCode;
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       return fail(done, "malformed", error.message);
@@ -86,7 +81,7 @@ export class ApiCalls {
     const address = context.client?.address;
     const service = context.client?.service;
     const { listener } = this.dependencies;
-    const fields = {
+    const callFields = {
       kind,
       minRevision: context.mayLag === true ? 0 : this.dependencies.newestSeen.revision,
       isRevisionHidden: context.mayLag,
@@ -101,47 +96,44 @@ export class ApiCalls {
       listener,
       done,
     };
-    if (context.trace !== undefined) return this.#createTraced(fields, context.trace);
-    const call = new RoutedCall(fields);
+    if (context.trace !== undefined) return this.#createTraced(callFields, context.trace);
+    const call = new RoutedCall(callFields);
     call.writerTrace = sampledContext(context.traceparent);
     return call;
   }
 
   /** Begins a call that has no key, and sends it to the proposer or a reader. */
   send<K extends CallKind>(
-    to: ActorRef<RoutedCall<K>>,
+    recipient: ActorRef<RoutedCall<K>>,
     kind: K,
     bytes: Uint8Array,
     context: CallContext,
     done: ResponseCallback,
   ): Abandonable {
     const call = this.begin(kind, bytes, context, done);
-    to.tell(call);
+    recipient.tell(call);
     return call;
   }
 
-  /**
-   * Creates a traced call. It gets a span of its own if it is only one step of its request, such as a
-   * transaction of a lock.
-   */
-  #createTraced<K extends CallKind>(fields: RoutedCallFields<K>, request: CallTrace): RoutedCall<K> {
+  /** Creates a traced call. The call gets its own span if it is only one step of its request, such as one transaction of a lock request. */
+  #createTraced<K extends CallKind>(fields: RoutedCallFields<K>, requestTrace: CallTrace): RoutedCall<K> {
     const { listener, tracer } = this.dependencies;
     const name = SPAN_NAMES[fields.kind];
-    const step = name === request.name ? undefined : tracer.startSpan(name, request.context);
-    const { context } = step ?? request;
+    const stepSpan = name === requestTrace.name ? undefined : tracer.startSpan(name, requestTrace.context);
+    const { context } = stepSpan ?? requestTrace;
     const call = new RoutedCall({
       ...fields,
       traceContext: context,
       listener: {
         valuesRewritten: (write, values) => listener?.valuesRewritten?.(write, values),
-        ended: (ended, outcome) => {
-          // Members trace a batch once. The other calls of the batch get a link to that trace.
-          const batchContext = ended.attempt?.trace ?? context;
+        ended: (endedCall, outcome) => {
+          // Members record a batch of calls in only one call's trace. The traces of the other calls in the batch get a link to that trace.
+          const batchContext = endedCall.attempt?.trace ?? context;
           if (batchContext !== context)
             tracer.startSpan("shared batch", context, undefined, { links: [batchContext] })?.end();
-          if (outcome?.kind === "failed") step?.fail(outcome.failure.code);
-          step?.end();
-          listener?.ended(ended, outcome);
+          if (outcome?.kind === "failed") stepSpan?.fail(outcome.failure.code);
+          stepSpan?.end();
+          listener?.ended(endedCall, outcome);
         },
       },
     });
@@ -171,7 +163,7 @@ const SPAN_NAMES: Readonly<Record<CallKind, string>> = {
   quotas: "quota.list",
 };
 
-/** Returns whether `request` can be decoded as that type. If not, it fails the call. */
+/** Returns whether `request` can be decoded as the protobuf message `type`. If not, the call is failed through `done`. */
 export function checkDecodable(
   type: { decode(bytes: Uint8Array): unknown },
   request: Uint8Array,
@@ -186,7 +178,7 @@ export function checkDecodable(
   }
 }
 
-/** Returns whether the caller requires a leader and none is known. If so, it fails the call. */
+/** Fails the call through `done` if the caller requires a leader and no leader is known. Returns true if the call was failed. */
 export function failIfNoLeader(
   context: CallContext,
   tracker: LeaderTracker,

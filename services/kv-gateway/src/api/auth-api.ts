@@ -28,17 +28,14 @@ export interface AuthApiDependencies {
 }
 
 const BCRYPT_HASH = /^\$2[abxy]\$\d\d\$[./A-Za-z0-9]{53}$/;
-/** The permission of the role root, whether that role exists or not. */
+/** The permission that is reported for the role root: read and write access to all keys. It is reported even if the role doesn't exist. */
 const ROOT_PERMISSION: KeyPermission = {
   access: "read-write",
   key: new Uint8Array(0),
   rangeEnd: Uint8Array.of(0),
 };
 
-/**
- * The changes that can invalidate a caller's login. `Status` learns of them from its own member, so their
- * response waits until the members have applied them.
- */
+/** The auth changes that can invalidate a caller's login. The `Status` call learns of such changes from the member that it queries, so the response to the change is delayed until all members have applied the change. */
 const LOGIN_INVALIDATING_ACTIONS: ReadonlySet<AuthCommand["action"]> = new Set([
   "enable",
   "user-delete",
@@ -48,7 +45,7 @@ const LOGIN_INVALIDATING_ACTIONS: ReadonlySet<AuthCommand["action"]> = new Set([
 
 type Decoder<T> = { decode(bytes: Uint8Array): T };
 
-/** etcd's Auth service. Changes go through the log, and the members check who may make them. */
+/** Implements etcd's Auth service. Changes go through the Raft log, and the members check whether the caller may make the change. */
 export class AuthApi {
   constructor(private readonly dependencies: AuthApiDependencies) {}
 
@@ -96,29 +93,29 @@ export class AuthApi {
     }),
   );
 
-  /** The password is hashed here, so it never reaches the log. */
+  /** Adds a user. The gateway hashes the password, so the plain password never reaches the Raft log. */
   readonly userAdd: ApiMethod = (bytes, context, done) =>
     this.dependencies.calls.runChecked(context, done, () => {
       const { AuthUserAddRequest } = etcdserverpb;
       const request = decodeMessage("AuthUserAddRequest", AuthUserAddRequest, bytes);
       const { name, options } = request;
       const noPassword = options?.noPassword ?? false;
-      const add = (passwordHash: string): void =>
+      const proposeAddUser = (passwordHash: string): void =>
         this.#propose({ action: "user-add", name, passwordHash, noPassword }, context, done);
-      if (noPassword) add("");
-      else this.#resolvePasswordHash(request, context, done, add);
+      if (noPassword) proposeAddUser("");
+      else this.#resolvePasswordHash(request, context, done, proposeAddUser);
     });
 
   readonly userChangePassword: ApiMethod = (bytes, context, done) =>
     this.dependencies.calls.runChecked(context, done, () => {
-      const { AuthUserChangePasswordRequest: type } = etcdserverpb;
-      const request = decodeMessage("AuthUserChangePasswordRequest", type, bytes);
+      const { AuthUserChangePasswordRequest: requestType } = etcdserverpb;
+      const request = decodeMessage("AuthUserChangePasswordRequest", requestType, bytes);
       const { name, password, hashedPassword } = request;
-      const change = (passwordHash: string): void =>
+      const proposePasswordChange = (passwordHash: string): void =>
         this.#propose({ action: "user-change-password", name, passwordHash }, context, done);
       // As in etcd, an empty new password means that no password works any more.
-      if (password === "" && hashedPassword === "") change("");
-      else this.#resolvePasswordHash(request, context, done, change);
+      if (password === "" && hashedPassword === "") proposePasswordChange("");
+      else this.#resolvePasswordHash(request, context, done, proposePasswordChange);
     });
 
   readonly replaceTokenKey: ApiMethod = (_bytes, context, done) =>
@@ -140,8 +137,8 @@ export class AuthApi {
         const { token = "" } = context;
         const user = tokens.callerOf(state, token)?.user;
         if (user !== undefined) context.observer?.identified(user);
-        const ended = tokens.revoke?.(state, token) ?? false;
-        done({ kind: "ok", bytes: quorate.api.v1.LogOutResponse.encode({ ended }).finish() });
+        const wasTokenRevoked = tokens.revoke?.(state, token) ?? false;
+        done({ kind: "ok", bytes: quorate.api.v1.LogOutResponse.encode({ ended: wasTokenRevoked }).finish() });
       });
     });
 
@@ -153,13 +150,12 @@ export class AuthApi {
         bytes,
       );
       const { view, passwords, attempts, limitReached, clock } = this.dependencies;
-      const client = hostOf(context);
+      const clientHost = hostOf(context);
       const deadline = clock.now() + context.timeoutMs;
       let isAbandoned = false;
-      // Concurrent logins would all pass a single rate-limit check at their arrival. So the check is repeated
-      // before and after the password comparison.
+      // The rate limit for failed logins is checked on arrival, and again before and after the password comparison. With only the first check, many concurrent login attempts would all pass.
       const rejectIfRateLimited = (): boolean => {
-        const waitMs = attempts.waitMs(name, client);
+        const waitMs = attempts.waitMs(name, clientHost);
         if (waitMs === 0) return false;
         limitReached("login-attempts");
         done({ kind: "failed", failure: tooManyRequests(waitMs) });
@@ -172,31 +168,31 @@ export class AuthApi {
         return false;
       };
       if (rejectIfRateLimited()) return undefined;
-      const check = (result: AuthSnapshot | RequestFailure, isCurrent = true): void => {
+      const verifyPassword = (result: AuthSnapshot | RequestFailure, isAuthStateCurrent = true): void => {
         if ("code" in result) return done({ kind: "failed", failure: result });
         const { state } = result.access;
         if (!state.isEnabled) return fail(done, "auth-not-enabled");
         const user = state.users.get(name);
         if (user?.noPassword === true) return fail(done, "no-password-user");
         const hash = user?.passwordHash || dummyHashFor(name, state.users.values());
-        const comparison = { client, password, hash, requestBytes: bytes.length, shouldProceed };
+        const comparison = { client: clientHost, password, hash, requestBytes: bytes.length, shouldProceed };
         const isQueued = passwords.compare(comparison, (isMatch) => {
           if (rejectIfRateLimited()) return;
           if (isMatch && hash === user?.passwordHash) {
-            if (isCurrent) return this.#issueToken(result, user, context, done);
+            if (isAuthStateCurrent) return this.#issueToken(result, user, context, done);
             const response = {
               header: result.header,
               token: healthToken(state, user, this.dependencies.wallClock()),
             };
             return done({ kind: "ok", bytes: etcdserverpb.AuthenticateResponse.encode(response).finish() });
           }
-          attempts.recordFailure(name, client);
+          attempts.recordFailure(name, clientHost);
           fail(done, "authentication-failed");
         });
         if (!isQueued) this.#rejectQueueFull(done);
       };
-      if (context.token !== HEALTH_IS_ENOUGH) view.current(check);
-      else view.currentOrKnown(check);
+      if (context.token !== HEALTH_IS_ENOUGH) view.current(verifyPassword);
+      else view.currentOrKnown(verifyPassword);
       return { abandon: () => void (isAbandoned = true) };
     });
 
@@ -260,10 +256,7 @@ export class AuthApi {
       });
   }
 
-  /**
-   * Issues a token. A restored cluster has no token key, because its members must have equal states. Its
-   * first login sets one through the log.
-   */
+  /** Issues an auth token. A restored cluster has no key for signing tokens yet, because its members must start with identical states and so can't each generate a random key. The first login then sets a key through the Raft log. */
   #issueToken(
     { access, header }: AuthSnapshot,
     user: User,
@@ -272,14 +265,13 @@ export class AuthApi {
   ): void {
     const { view, tokens, randomTokenKey } = this.dependencies;
     if (access.state.tokenKey !== "") {
-      // Only the web UI logs in like this. Its token must stay invalid after a logout, even if all gateways
-      // restart.
+      // Detects a login of the web UI, which gets a session token. A session token must stay invalid after a logout, even if all gateways restart.
       const isSession = context.token === HEALTH_IS_ENOUGH && context.client?.protocol === "http";
-      const issued = tokens.issue(access.state, user, { isSession });
-      if (typeof issued === "string") return fail(done, issued);
+      const tokenOrFailureCode = tokens.issue(access.state, user, { isSession });
+      if (typeof tokenOrFailureCode === "string") return fail(done, tokenOrFailureCode);
       return done({
         kind: "ok",
-        bytes: etcdserverpb.AuthenticateResponse.encode({ header, ...issued }).finish(),
+        bytes: etcdserverpb.AuthenticateResponse.encode({ header, ...tokenOrFailureCode }).finish(),
       });
     }
     const command = { action: "set-token-key", tokenKey: randomTokenKey(), replaces: false } as const;
@@ -296,13 +288,13 @@ export class AuthApi {
     });
   }
 
-  /** Proposes a change of users or roles. It is made even if its caller has disconnected. */
+  /** Proposes a change of users or roles. The change is made even if its caller has disconnected. */
   #propose(command: AuthCommand, context: CallContext, done: ResponseCallback): void {
     const { calls, proposer, view } = this.dependencies;
     calls.send(proposer, "auth", encodeAuthCommand(command), context, (outcome) => {
       if (outcome.kind === "failed") return done(outcome);
       const bytes = new Uint8Array(outcome.bytes);
-      // Refresh the view first, so that this gateway knows the change before its caller does.
+      // Refreshes the gateway's cached auth state before responding, so that the caller's next request sees the change.
       view.current(() => {
         const respond = (): void => done({ kind: "ok", bytes });
         if (LOGIN_INVALIDATING_ACTIONS.has(command.action)) view.whenAllApplied(respond);
@@ -311,27 +303,24 @@ export class AuthApi {
     });
   }
 
-  /**
-   * Passes the hash of a request's password to `next`. As in etcd, `hashedPassword` only counts without a
-   * `password`.
-   */
+  /** Passes the bcrypt hash of a request's password to `onHash`. As in etcd, `hashedPassword` is used only if `password` is empty. */
   #resolvePasswordHash(
     { password, hashedPassword }: { readonly password: string; readonly hashedPassword: string },
     context: CallContext,
     done: ResponseCallback,
-    next: (hash: string) => void,
+    onHash: (hash: string) => void,
   ): void {
     if (password === "" && hashedPassword !== "") {
       const hash = Buffer.from(hashedPassword, "base64").toString("latin1");
       return BCRYPT_HASH.test(hash)
-        ? next(hash)
+        ? onHash(hash)
         : fail(done, "malformed", "hashedPassword is no hash of bcrypt in base64");
     }
     if (Buffer.byteLength(password) > PASSWORD_BYTES_MAX)
       return fail(done, "internal", "bcrypt: password length exceeds 72 bytes");
     const isQueued = this.dependencies.passwords.hash(hostOf(context), password, (hash) => {
       if (hash === undefined) fail(done, "internal", "the password could not be hashed");
-      else next(hash);
+      else onHash(hash);
     });
     if (!isQueued) this.#rejectQueueFull(done);
   }
@@ -342,10 +331,7 @@ export class AuthApi {
   }
 }
 
-/**
- * Returns the client's address without its port. NATS clients count as one, because they could take another
- * inbox for each attempt.
- */
+/** Returns the client's address without the port, as a key for rate limits. All NATS clients share one key, because a NATS client could use a new inbox for each login attempt. */
 function hostOf({ client }: CallContext): string {
   return client === undefined || client.protocol === "nats" ? "nats" : client.address.replace(/:\d+$/, "");
 }

@@ -5,50 +5,43 @@ import type { StreamMethod, StreamSink } from "../call/stream-method";
 const { HealthCheckRequest, HealthCheckResponse } = grpc.health.v1;
 const { ServingStatus } = HealthCheckResponse;
 
-/**
- * `grpc.health.v1.Health`. As in etcd, only the empty service name is known. It stands for this process and
- * not for the cluster: a load balancer that drops all gateways while there is no leader would also cut off
- * stale reads.
- */
+/** Implements `grpc.health.v1.Health`. As in etcd, only the empty service name is known. The status describes this process, not the cluster. Otherwise a load balancer would drop all gateways while there is no leader, which would also block serializable reads. */
 export class HealthService {
-  readonly #watchers = new Set<StreamSink>();
-  #serving = true;
+  readonly #watchStreams = new Set<StreamSink>();
+  #isServing = true;
 
-  /**
-   * Tells watchers that this process stops serving, and ends their streams. Open streams would delay the
-   * server's end.
-   */
+  /** Sends NOT_SERVING on all health watch streams, and ends the streams. Open streams would delay the server's shutdown. */
   stop(): void {
-    this.#serving = false;
-    for (const watcher of this.#watchers) {
+    this.#isServing = false;
+    for (const watcher of this.#watchStreams) {
       watcher.send(this.#currentStatus());
       watcher.end();
     }
-    this.#watchers.clear();
+    this.#watchStreams.clear();
   }
 
   readonly check: ApiMethod = (request, _context, done) => {
-    if (serviceNameOf(request) === "") done({ kind: "ok", bytes: this.#currentStatus() });
+    if (decodeServiceName(request) === "") done({ kind: "ok", bytes: this.#currentStatus() });
     else return fail(done, "unknown-service");
   };
 
   readonly watch: StreamMethod = (_context, sink) => ({
     receive: (request) => {
-      // The protocol keeps the stream open, because an unknown service may appear later. Here none will.
-      if (serviceNameOf(request) !== "") sink.send(encodeStatus(ServingStatus.SERVICE_UNKNOWN));
+      // The gRPC health protocol requires the stream to stay open for an unknown service, because the service might be registered later. In this server that never happens.
+      if (decodeServiceName(request) !== "") sink.send(encodeStatus(ServingStatus.SERVICE_UNKNOWN));
       else {
         sink.send(this.#currentStatus());
-        if (!this.#serving) return sink.end();
+        if (!this.#isServing) return sink.end();
       }
-      this.#watchers.add(sink);
+      this.#watchStreams.add(sink);
     },
     endOfRequests: () => undefined,
     drained: () => undefined,
-    cancel: () => void this.#watchers.delete(sink),
+    cancel: () => void this.#watchStreams.delete(sink),
   });
 
   #currentStatus(): Uint8Array {
-    return encodeStatus(this.#serving ? ServingStatus.SERVING : ServingStatus.NOT_SERVING);
+    return encodeStatus(this.#isServing ? ServingStatus.SERVING : ServingStatus.NOT_SERVING);
   }
 }
 
@@ -56,8 +49,8 @@ function encodeStatus(status: grpc.health.v1.HealthCheckResponse.ServingStatus):
   return HealthCheckResponse.encode({ status }).finish();
 }
 
-/** Returns `undefined` if the request can't be decoded. */
-function serviceNameOf(request: Uint8Array): string | undefined {
+/** Returns the service name in a health check request, or `undefined` if the request can't be decoded. */
+function decodeServiceName(request: Uint8Array): string | undefined {
   try {
     return HealthCheckRequest.decode(request).service;
   } catch {

@@ -11,11 +11,11 @@ import { type ApiMethod, fail } from "../../call/api-method";
 import { checkDecodable, failIfNoLeader } from "../api-calls";
 
 export interface ClusterApiOptions extends MemberListOptions {
-  /** The longest a call may take, in milliseconds. */
+  /** The maximum duration of a call, in milliseconds. */
   readonly requestTimeoutMs: number;
 }
 
-/** The list of members, as in etcd's `Cluster.MemberList`. */
+/** Implements etcd's `Cluster.MemberList`. */
 export class ClusterApi {
   constructor(
     private readonly options: ClusterApiOptions,
@@ -25,7 +25,7 @@ export class ClusterApi {
     private readonly clock: Clock,
   ) {}
 
-  /** Returns the members: confirmed by a quorum with `linearizable`, otherwise as one node knows them. */
+  /** Returns the member list. With `linearizable`, a quorum confirms the list. Otherwise the list is one member's local view. */
   readonly memberList: ApiMethod = (request, context, done) => {
     if (!checkDecodable(etcdserverpb.MemberListRequest, request, done)) return undefined;
     if (failIfNoLeader(context, this.tracker, done)) return undefined;
@@ -33,32 +33,31 @@ export class ClusterApi {
     const { requestTimeoutMs } = this.options;
     const { homeMember } = this.directory;
     const deadline = this.clock.now() + Math.min(context.timeoutMs, requestTimeoutMs);
-    // Many clients don't ask for a linearizable list. Then the leader is tried first, because it knows every
-    // change that it has acknowledged.
-    const others = (linearizable ? this.directory.voters : this.directory.leaderFirst).filter(
+    // The gateway's home member (the member whose id it reports) is asked first. For a non-linearizable list, which many clients request, the leader is asked next, because the leader knows every acknowledged change.
+    const otherMembers = (linearizable ? this.directory.voters : this.directory.leaderFirst).filter(
       (member) => member !== homeMember,
     );
-    const candidates = homeMember === undefined ? others : [homeMember, ...others];
+    const candidates = homeMember === undefined ? otherMembers : [homeMember, ...otherMembers];
     this.#queryNextCandidate({ candidates, attempt: 0, deadline, linearizable }, done);
     return undefined;
   };
 
-  #queryNextCandidate(search: MemberSearch, done: (outcome: CallOutcome) => void): void {
+  #queryNextCandidate(search: MemberListQueryState, done: (outcome: CallOutcome) => void): void {
     const remainingMs = search.deadline - this.clock.now();
     const member = search.candidates[search.attempt % Math.max(1, search.candidates.length)];
     if (remainingMs <= 0 || member === undefined) return fail(done, "timeout");
     const timeoutMs = Math.max(1, Math.min(remainingMs, NODE_TIMEOUT_MS));
-    // Pause before the next round, so that immediate refusals don't cause a busy loop.
-    const next = { ...search, attempt: search.attempt + 1 };
-    const pauseMs = next.attempt % search.candidates.length === 0 ? Math.min(200, remainingMs) : 0;
-    const tryNext = (): void => void this.clock.setTimer(pauseMs, () => this.#queryNextCandidate(next, done));
+    // After all candidates have been tried once, the next attempt is delayed, so that immediate refusals don't cause a busy loop.
+    const nextSearch = { ...search, attempt: search.attempt + 1 };
+    const pauseMs = nextSearch.attempt % search.candidates.length === 0 ? Math.min(200, remainingMs) : 0;
+    const tryNext = (): void => void this.clock.setTimer(pauseMs, () => this.#queryNextCandidate(nextSearch, done));
     const queryStatus = (): void =>
       this.queries.status(member, timeoutMs, (status) => {
-        // A member that has just started doesn't know the members yet.
+        // Tries the next member if this member didn't respond, or has just started and doesn't know the member list yet.
         if (status === undefined || status.members.length === 0) tryNext();
         else done({ kind: "ok", bytes: this.#encodeMemberList(status) });
       });
-    // The node first applies everything that was acknowledged, then returns its list.
+    // For a linearizable list, a read barrier first makes the member apply all acknowledged changes.
     if (!search.linearizable) queryStatus();
     else this.queries.readBarrier(member, timeoutMs, (confirmed) => (confirmed ? queryStatus() : tryNext()));
   }
@@ -69,7 +68,7 @@ export class ClusterApi {
   }
 }
 
-interface MemberSearch {
+interface MemberListQueryState {
   readonly candidates: readonly MemberId[];
   readonly attempt: number;
   readonly deadline: number;
@@ -86,11 +85,11 @@ function toResponseHeader({
 }
 
 export interface MemberListOptions {
-  /** Client URLs of the home member if it has none itself. */
+  /** The client URLs to report for the gateway's home member (the member whose id it reports), if that member has published no client URLs. */
   readonly advertiseClientUrls: readonly string[];
 }
 
-/** Returns the members ordered by id, as etcd does. */
+/** Converts the members to etcd's `Member` messages, sorted by id as in etcd. */
 export function memberMessages(
   members: readonly NodeMember[],
   homeMember: MemberId | undefined,

@@ -19,19 +19,19 @@ import type { MemberDirectory } from "../../routing/member-directory";
 import { memberMessages, type MemberListOptions } from "./cluster-api";
 
 export interface MembershipApiOptions extends MemberListOptions {
-  /** The most learners that a cluster may have. */
+  /** The maximum number of learners in a cluster. */
   readonly maxLearners: number;
   /**
    * If false, members can be added and removed even if the cluster would lose quorum, as in etcd. A learner
    * must always have caught up before it is promoted.
    */
   readonly strictReconfigCheck: boolean;
-  /** The longest a call may take, in milliseconds. */
+  /** The maximum duration of a call, in milliseconds. */
   readonly requestTimeoutMs: number;
 }
 
 /** The fields that all responses to membership changes have. */
-interface ChangeResponse {
+interface MembershipChangeResponse {
   readonly header: etcdserverpb.ResponseHeader.$Properties;
   readonly members: etcdserverpb.Member.$Properties[];
 }
@@ -44,21 +44,18 @@ export class MembershipApi {
     private readonly leaderRequests: LeaderRequests,
     private readonly directory: Pick<MemberDirectory, "homeMember">,
     private readonly clock: Clock,
-    /** Returns 64 random bits, never all of them 0. */
+    /** Returns a random non-zero 64-bit id. */
     private readonly randomId: () => bigint,
   ) {}
 
-  /**
-   * The new member's id is random. etcd derives it from the peer URLs and the time, which is as good as
-   * random.
-   */
+  /** Adds a member with a random id. etcd derives the id from the peer URLs and the time, which is effectively random too. */
   readonly memberAdd: ApiMethod = (bytes, context, done) =>
     this.calls.runChecked(context, done, () => {
       const { isLearner, peerURLs } = decodeMessage("MemberAddRequest", etcdserverpb.MemberAddRequest, bytes);
       const peerUrls = checkedPeerUrls(peerURLs);
       if (peerUrls === undefined) return "bad-member-urls";
       const member = { id: this.randomId() as MemberId, name: "", peerUrls, clientUrls: [] };
-      return this.#change(
+      return this.#proposeChange(
         { kind: "add", member, role: roleOfLearnerFlag(isLearner), learnersMax: this.options.maxLearners },
         context,
         done,
@@ -74,16 +71,16 @@ export class MembershipApi {
   readonly memberRemove: ApiMethod = (bytes, context, done) =>
     this.calls.runChecked(context, done, () => {
       const { ID } = decodeMessage("MemberRemoveRequest", etcdserverpb.MemberRemoveRequest, bytes);
-      return this.#change({ kind: "remove", id: toMemberId(ID) }, context, done, (response) =>
+      return this.#proposeChange({ kind: "remove", id: toMemberId(ID) }, context, done, (response) =>
         etcdserverpb.MemberRemoveResponse.encode(response).finish(),
       );
     });
 
-  /** The URLs aren't validated, as in etcd. */
+  /** Updates a member's peer URLs. As in etcd, the URLs aren't validated. */
   readonly memberUpdate: ApiMethod = (bytes, context, done) =>
     this.calls.runChecked(context, done, () => {
       const { ID, peerURLs } = decodeMessage("MemberUpdateRequest", etcdserverpb.MemberUpdateRequest, bytes);
-      return this.#change(
+      return this.#proposeChange(
         { kind: "update", id: toMemberId(ID), peerUrls: [...peerURLs] },
         context,
         done,
@@ -94,20 +91,20 @@ export class MembershipApi {
   readonly memberPromote: ApiMethod = (bytes, context, done) =>
     this.calls.runChecked(context, done, () => {
       const { ID } = decodeMessage("MemberPromoteRequest", etcdserverpb.MemberPromoteRequest, bytes);
-      return this.#change({ kind: "promote", id: toMemberId(ID) }, context, done, (response) =>
+      return this.#proposeChange({ kind: "promote", id: toMemberId(ID) }, context, done, (response) =>
         etcdserverpb.MemberPromoteResponse.encode(response).finish(),
       );
     });
 
-  /** As in etcd, a gateway that represents a member refuses the call unless that member leads. */
+  /** Transfers the leadership. As in etcd, the call must go to the leader: a gateway that represents a member refuses the call unless that member is the leader. */
   readonly moveLeader: ApiMethod = (bytes, context, done) => {
     const { homeMember } = this.directory;
     const limits = this.#requestLimits(context);
-    const homeOnlyLimits = homeMember === undefined ? limits : { ...limits, requiredLeader: homeMember };
-    return this.#moveLeader(bytes, homeOnlyLimits, context, done);
+    const limitsWithRequiredLeader = homeMember === undefined ? limits : { ...limits, requiredLeader: homeMember };
+    return this.#moveLeader(bytes, limitsWithRequiredLeader, context, done);
   };
 
-  /** Works on every gateway, for callers that can't choose one. */
+  /** Transfers the leadership like `moveLeader`, but works on every gateway. This is for callers that can't choose their gateway. */
   readonly moveLeaderFromAnywhere: ApiMethod = (bytes, context, done) =>
     this.#moveLeader(bytes, this.#requestLimits(context), context, done);
 
@@ -130,11 +127,11 @@ export class MembershipApi {
     });
   }
 
-  #change(
+  #proposeChange(
     change: MembershipChange,
     context: CallContext,
     done: ResponseCallback,
-    encode: (response: ChangeResponse) => Uint8Array,
+    encode: (response: MembershipChangeResponse) => Uint8Array,
   ): void {
     const request = { changeId: this.randomId(), change };
     const skipHealthCheck =
@@ -145,14 +142,14 @@ export class MembershipApi {
       (outcome) => {
         if (outcome.kind === "failed") return done(outcome);
         const response = this.#toChangeResponse(outcome.bytes, outcome.responder);
-        // The change took effect, but the response can't be read.
+        // The change took effect, but the leader's response can't be decoded. So the outcome is reported as unknown.
         if (response === undefined) return done({ kind: "failed", failure: unknownOutcome("timeout") });
         done({ kind: "ok", bytes: encode(response) });
       },
     );
   }
 
-  #toChangeResponse(bytes: Uint8Array, responder: MemberId): ChangeResponse | undefined {
+  #toChangeResponse(bytes: Uint8Array, responder: MemberId): MembershipChangeResponse | undefined {
     const result = tryDecode(decodeMembershipResult, bytes);
     if (result === undefined) return undefined;
     const { clusterId, raftTerm, members } = result;
@@ -172,11 +169,9 @@ function toMemberId(id: WireInt64): MemberId {
 }
 
 /**
- * Validates the peer URLs of a new member. As in etcd they are `http://HOST:PORT` or `https://HOST:PORT`
- * without a path, or a Unix socket. The address of a broker is allowed too, since members without peer URLs
- * report it. Nothing connects to these URLs.
+ * Validates the peer URLs of a new member. As in etcd, a peer URL is `http://HOST:PORT` or `https://HOST:PORT` without a path, or a Unix socket. A NATS broker's URL is allowed too, because members without peer URLs report their broker's URL instead. Nothing connects to these URLs.
  *
- * @returns The URLs sorted as in etcd, or `undefined` if one is invalid.
+ * @returns The URLs sorted as in etcd, or `undefined` if any URL is invalid.
  */
 export function checkedPeerUrls(urls: readonly string[]): string[] | undefined {
   const trimmed = urls.map((url) => url.trim());
@@ -184,11 +179,11 @@ export function checkedPeerUrls(urls: readonly string[]): string[] | undefined {
 }
 
 function isPeerUrl(url: string): boolean {
-  // `URL` is no help here: it removes default ports and adds a path.
+  // The `URL` class can't be used for this check, because it removes default ports and adds a path.
   if (/^unixs?:\/\//.test(url)) return true;
-  const host =
+  const hostAndPortMatch =
     /^(?:https?|nats|tls):\/\/(?:[^\s/?#@]*@)?(\[[0-9a-fA-F:.]*(?:%[\w.%:-]*)?(?<!\[)\]|[^\s/?#:@[\]]*):([^\s/?#:]*)(?:[?#].*)?$/.exec(
       url,
     );
-  return host !== null && /^\d*$/.test(host[2]!);
+  return hostAndPortMatch !== null && /^\d*$/.test(hostAndPortMatch[2]!);
 }

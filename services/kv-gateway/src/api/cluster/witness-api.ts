@@ -8,13 +8,10 @@ import type { ApiCalls } from "../api-calls";
 
 const { SetWitnessRequest } = quorate.api.v1;
 
-/**
- * The timeout for a change of the witness. It is longer than the leader's test of the witness store may take.
- * The usual request timeout would be too short for a distant store.
- */
+/** The timeout for changing the witness (the external tie-breaker store). The leader first tests the new store, and this timeout is longer than that test may take. The usual request timeout would be too short for a distant store. */
 const WITNESS_CHANGE_TIMEOUT_MS = 90_000;
 
-/** Passes changes of the witness to the leader. */
+/** Forwards requests to set or remove the witness (the external tie-breaker store) to the leader. */
 export class WitnessApi {
   constructor(
     private readonly calls: ApiCalls,
@@ -25,8 +22,8 @@ export class WitnessApi {
   readonly set: ApiMethod = (bytes, context, done) =>
     this.calls.runChecked(context, done, () => {
       const { address } = decodeMessage("SetWitnessRequest", SetWitnessRequest, bytes);
-      // To the leader, an empty address means a removal.
-      if (address === "") return done(refused("the address of the witness is missing"));
+      // An empty address is rejected, because the leader would interpret it as a request to remove the witness.
+      if (address === "") return done(toRefusalOutcome("the address of the witness is missing"));
       this.#sendToLeader(address, context.timeoutMs, done);
     });
 
@@ -43,13 +40,13 @@ export class WitnessApi {
         done(
           outcome.bytes.length === 0
             ? { kind: "ok", bytes: EMPTY_BYTES }
-            : refused(decodeUtf8(outcome.bytes)),
+            : toRefusalOutcome(decodeUtf8(outcome.bytes)),
         );
       },
     );
   }
 }
 
-function refused(reason: string): CallOutcome {
+function toRefusalOutcome(reason: string): CallOutcome {
   return { kind: "failed", failure: definiteFailure("witness-refused", reason) };
 }
