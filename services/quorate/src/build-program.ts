@@ -3,7 +3,7 @@ import { Command } from "commander";
 import { addExamples } from "./examples";
 import { checkTextArguments } from "./terminal/arg-bytes";
 
-/** Returns the program `quorate` with only these commands. */
+/** Builds the command-line program `quorate`, with only the given subcommands. */
 export function buildProgram(commands: readonly Command[]): Command {
   const program = new Command("quorate")
     .description("Runs Quorate, and reads, writes and administers a cluster.")

@@ -2,7 +2,7 @@ import { toQuorateArgs, type InvokedName, type EtcdTool } from "./invoked-name";
 import { normalizeEtcdctlArgs } from "./endpoints/etcdctl-args";
 import { SERVICES, type Service } from "./run-service";
 
-/** The commands for a running cluster, in the order of the help text. */
+/** The subcommands that act on a running cluster as etcdctl's do, in the order of the help text. */
 export const ETCDCTL_COMMANDS = [
   ...["put", "get", "del", "txn", "watch", "lease", "lock", "elect", "compact"],
   ...["status", "members", "member", "move-leader", "alarm", "user", "role", "auth"],
@@ -10,17 +10,14 @@ export const ETCDCTL_COMMANDS = [
 
 export type EtcdctlCommand = (typeof ETCDCTL_COMMANDS)[number];
 
-/** Which part of the program a command line needs. `any` can run every command, but loads the most code. */
+/** Which part of the program must be loaded for a command line. The kind `any` can run every command, but loads the most code. */
 export type StartMode =
   | { readonly kind: "member"; readonly flags: readonly string[] }
   | { readonly kind: "service"; readonly service: Service; readonly flags: readonly string[] }
   | { readonly kind: "etcd-tool"; readonly name: EtcdTool }
   | { readonly kind: "etcdctl" | "any" | "etcd-version" };
 
-/**
- * The commands that `etcdctl-commands.part.ts` handles. The last four exist only in etcdctl: for them,
- * Quorate prints the name of its own command.
- */
+/** The commands that `etcdctl-commands.part.ts` handles. The last four exist only in etcdctl. For these four, Quorate prints the name of its own equivalent command. */
 const ETCDCTL_PART_COMMANDS = [
   ...[...ETCDCTL_COMMANDS, "version", "--version", "-V"],
   ...["endpoint", "snapshot", "defrag", "make-mirror"],
@@ -30,7 +27,7 @@ const ETCDCTL_PART_COMMANDS = [
  * Matches arguments that the command-line parser must handle or reject itself. U+FFFD marks an argument with
  * bytes that aren't UTF-8.
  */
-const NEEDS_PARSER = /^(?:-h|--help|--version|--)$|\ufffd/;
+const ARG_NEEDING_FULL_PARSER = /^(?:-h|--help|--version|--)$|\ufffd/;
 
 /** Decides from the command line which part of the program to load. */
 export function chooseStart(argv: readonly string[], invokedAs: InvokedName = "quorate"): StartMode {
@@ -38,16 +35,16 @@ export function chooseStart(argv: readonly string[], invokedAs: InvokedName = "q
   if (invokedAs === "etcd" && argv.some((arg) => /^--?version(?:=true)?$/.test(arg)))
     return { kind: "etcd-version" };
   const args = toQuorateArgs(argv, invokedAs);
-  const [first, ...flags] = args[0] === "help" ? [...args.slice(1), "--help"] : args;
-  const service = SERVICES.find((candidate) => candidate === first);
+  const [firstArg, ...flags] = args[0] === "help" ? [...args.slice(1), "--help"] : args;
+  const service = SERVICES.find((candidate) => candidate === firstArg);
   if (service !== undefined) return { kind: "service", service, flags };
-  const [name, ...commandArgs] = normalizeEtcdctlArgs(args);
-  const [next = "run"] = commandArgs;
+  const [commandName, ...commandArgs] = normalizeEtcdctlArgs(args);
+  const [subcommandOrFlag = "run"] = commandArgs;
   if (
-    name === "member" &&
-    (next === "run" || next.startsWith("-")) &&
-    !commandArgs.some((arg) => NEEDS_PARSER.test(arg))
+    commandName === "member" &&
+    (subcommandOrFlag === "run" || subcommandOrFlag.startsWith("-")) &&
+    !commandArgs.some((arg) => ARG_NEEDING_FULL_PARSER.test(arg))
   )
-    return { kind: "member", flags: next === "run" ? commandArgs.slice(1) : commandArgs };
-  return { kind: ETCDCTL_PART_COMMANDS.some((command) => command === name) ? "etcdctl" : "any" };
+    return { kind: "member", flags: subcommandOrFlag === "run" ? commandArgs.slice(1) : commandArgs };
+  return { kind: ETCDCTL_PART_COMMANDS.some((command) => command === commandName) ? "etcdctl" : "any" };
 }

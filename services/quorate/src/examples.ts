@@ -105,9 +105,9 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Adds the examples to the help of `command` and of all commands below it. */
-export function addExamples(command: Command, names: readonly string[] = []): void {
-  const examples = EXAMPLES[names.length === 0 ? "quorate" : names.join(" ")];
+export function addExamples(command: Command, commandPath: readonly string[] = []): void {
+  const examples = EXAMPLES[commandPath.length === 0 ? "quorate" : commandPath.join(" ")];
   if (examples !== undefined)
     command.addHelpText("after", `\nExamples:\n${examples.map((example) => `  ${example}`).join("\n")}`);
-  for (const inner of command.commands) addExamples(inner, [...names, inner.name()]);
+  for (const subcommand of command.commands) addExamples(subcommand, [...commandPath, subcommand.name()]);
 }

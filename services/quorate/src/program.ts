@@ -64,7 +64,7 @@ export function quorateProgram({
   return program;
 }
 
-/** `completion` prints a script for the shell, which calls `complete` at each Tab. */
+/** Adds shell completion. The `completion` command prints a shell script, and that script runs the `complete` command each time the user presses Tab. */
 export function addCompletion(program: Command): void {
   complete(program, { completionCommandName: "completion" });
   program.commands

@@ -12,14 +12,14 @@ import { QUORATE_BUILD } from "@quorate/telemetry";
 import { signalExitCode } from "./terminal/interruption";
 import { originalArgs } from "./terminal/arg-bytes";
 
-const LINGER_MS = 500;
+const FORCED_EXIT_DELAY_MS = 500;
 
 let runningCommand: Command | undefined;
 
 type ProgramMaker = () => Command;
 
-/** How the program behaves under the name by which it was called. */
-interface Conventions {
+/** The behaviour that differs between `quorate`, `etcdctl` and `etcdutl`, depending on the name under which the program was invoked. */
+interface CliConventions {
   /** Rearranges the arguments into the order that the commands need. */
   readonly normalizeArgs: (args: readonly string[]) => readonly string[];
   readonly exitCodeAfter: (error: Error, command: Command | undefined) => number;
@@ -29,36 +29,33 @@ interface Conventions {
   readonly versionText?: string;
 }
 
-const QUORATE_CONVENTIONS: Conventions = {
+const QUORATE_CONVENTIONS: CliConventions = {
   normalizeArgs: (args) => normalizeEtcdctlArgs(toQuorateArgs(args, invokedName())),
   exitCodeAfter: (error) => (error instanceof CommandError ? error.exitCode : 1),
   printsStatusCode: true,
-  // `--version` stays the bare version, which scripts compare.
+  // `quorate version` prints the build, while `--version` prints the bare version number, which scripts compare.
   versionText: QUORATE_BUILD,
 };
 
 /** Runs the command line of this process, and reports its failure. */
-export function runProgram(makeProgram: ProgramMaker, conventions: Conventions = QUORATE_CONVENTIONS): void {
+export function runProgram(makeProgram: ProgramMaker, conventions: CliConventions = QUORATE_CONVENTIONS): void {
   process.stdout.on("error", exitOnOutputError);
   void parseAndRun(makeProgram, conventions)
     .catch((error: unknown) => reportFailure(error, conventions))
-    .then(exitIfDone);
+    .then(scheduleForcedExit);
 }
 
-/**
- * Exits soon if the command has set its exit code. A connection to a hanging member must not keep the process
- * alive.
- */
-function exitIfDone(): void {
+/** If the command has set an exit code, forces the process to exit after a short delay. Otherwise an open connection to a hanging member could keep the process alive. */
+function scheduleForcedExit(): void {
   if (process.exitCode === undefined) return;
   const flushAndExit = (): void =>
     void process.stdout.write("", () => process.stderr.write("", () => process.exit()));
-  setTimeout(flushAndExit, LINGER_MS).unref();
+  setTimeout(flushAndExit, FORCED_EXIT_DELAY_MS).unref();
 }
 
 async function parseAndRun(
   makeProgram: ProgramMaker,
-  { normalizeArgs, versionText }: Conventions,
+  { normalizeArgs, versionText }: CliConventions,
 ): Promise<void> {
   const args = normalizeArgs(originalArgs());
   // Overwrite the process title if it may show a password, because other users of the machine can see the
@@ -79,10 +76,7 @@ function mayHoldPassword(arg: string): boolean {
   return arg === "user" || /^--(?:dest-)?(?:user|password|new-user-password)\b/.test(arg);
 }
 
-/**
- * Exits when standard output fails. After `| head` has exited, other programs die quietly from SIGPIPE, but
- * Node would print a stack trace.
- */
+/** Exits when a write to standard output fails. When a reader such as `| head` has exited, other programs die quietly from SIGPIPE, but Node would print a stack trace. */
 function exitOnOutputError(error: NodeJS.ErrnoException): void {
   const isHandledByCommand = process.stdout.listenerCount("error") > 1;
   if (isHandledByCommand) return;
@@ -93,14 +87,14 @@ function exitOnOutputError(error: NodeJS.ErrnoException): void {
 
 export async function reportFailure(
   thrown: unknown,
-  { exitCodeAfter, printsStatusCode }: Conventions = QUORATE_CONVENTIONS,
+  { exitCodeAfter, printsStatusCode }: CliConventions = QUORATE_CONVENTIONS,
 ): Promise<void> {
   const error = asError(thrown);
-  console.error(await describe(error, printsStatusCode));
+  console.error(await formatError(error, printsStatusCode));
   process.exitCode = exitCodeAfter(error, runningCommand);
 }
 
-async function describe(error: Error, printsStatusCode: boolean): Promise<string> {
+async function formatError(error: Error, printsStatusCode: boolean): Promise<string> {
   if (error instanceof QuorateError) {
     const hint = error.outcome === "unknown" ? " (it may have happened all the same)" : "";
     const text = `Error: ${printsStatusCode ? `${error.code}: ` : ""}${printable(error.message)}${hint}`;

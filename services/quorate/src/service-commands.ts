@@ -11,7 +11,7 @@ interface ServiceHelp {
   readonly parse: (argv: readonly string[], env: Environment) => unknown;
 }
 
-const HELP: Readonly<Record<Service, ServiceHelp>> = {
+const SERVICE_HELP: Readonly<Record<Service, ServiceHelp>> = {
   "raft-node": { description: "run one replica of a cluster of separate services", parse: parseNodeOptions },
   "kv-gateway": {
     description: "run a gateway, which serves clients over gRPC, HTTP and NATS",
@@ -25,21 +25,19 @@ const HELP: Readonly<Record<Service, ServiceHelp>> = {
 };
 
 /**
- * Returns a command for each service. The services parse their flags themselves, and `chooseStart` usually
- * starts them without these commands.
+ * Returns a subcommand for each service. The services parse their flags themselves, and `chooseStart` usually starts a service without using these subcommands.
  *
- * @param listsFlags For completion and manual pages. Listing the flags would slow the start of every other
- *   command.
+ * @param listsFlags Whether to register each service's flags, for completion and manual pages. Registering them would slow the start of every other command.
  */
 export function serviceCommands(listsFlags: boolean): Command[] {
   return SERVICES.map((service) => {
     const command = new Command(service)
-      .description(HELP[service].description)
+      .description(SERVICE_HELP[service].description)
       .helpOption(false)
       .allowUnknownOption()
       .argument("[flags...]")
       .action((flags: readonly string[]) => runService(service, flags));
-    for (const { flag, env, isSwitch, unit, description } of listsFlags ? optionsOf(service) : [])
+    for (const { flag, env, isSwitch, unit, description } of listsFlags ? listServiceOptions(service) : [])
       command.option(
         isSwitch ? `--${flag}` : `--${flag} <${unit ?? "value"}>`,
         `${description} (env ${env})`,
@@ -48,9 +46,9 @@ export function serviceCommands(listsFlags: boolean): Command[] {
   });
 }
 
-function optionsOf(service: Service): InformationRequest["options"] {
+function listServiceOptions(service: Service): InformationRequest["options"] {
   try {
-    HELP[service].parse(["--help"], {});
+    SERVICE_HELP[service].parse(["--help"], {});
   } catch (error) {
     if (error instanceof InformationRequest) return error.options;
     throw error;

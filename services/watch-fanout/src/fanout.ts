@@ -65,47 +65,37 @@ import type { SubscriberStreamsOptions } from "./streams/subscriber-streams";
 import { RevisionReader } from "./feed/revision-reader";
 import { withoutPauses } from "./without-pauses";
 
-/**
- * The member in the fan-out's process. The feed comes from the leader, which has events sooner, but the
- * leader doesn't wait for a fan-out that was paused. The home member applies the same entries, and retains
- * their events until the watchers here have them.
- */
+/** The member that runs in the same process as the fan-out. The fan-out gets its feed of applied events from the leader, which has them sooner. But the leader doesn't keep compacted events for a fan-out that was paused. The member in this process applies the same entries, and retains their events until this fan-out's watchers have received them. */
 export interface HomeMember {
   readonly id: MemberId;
-  /** Makes the physical compaction spare the history from `revision` on. `undefined`: none is needed. */
+  /** Makes the member's physical compaction keep the history from `revision` on. Pass `undefined` if no history is needed. */
   keepHistoryFrom(revision: Revision | undefined): void;
 }
 
 export interface FanoutOptions extends Pick<SubscriberStreamsOptions, "lineageMark"> {
-  /** The cluster's name, shown by discovery. */
+  /** The cluster's name, which NATS service discovery shows. */
   readonly cluster: string;
-  /** Random 64 bits, different at each start. */
+  /** The fan-out's id: 64 random bits, different at each start. */
   readonly source: SourceId;
-  /** Bytes of recent events kept in memory. */
+  /** The maximum size of the recent events that are kept in memory. */
   readonly windowBytesMax: number;
   readonly streamsMax: number;
-  /**
-   * Bytes of events that one read of history requests, or up to twice as many if the stream's queue can take
-   * them.
-   */
+  /** How many bytes of events one history read requests from a node. A read requests up to twice as much if the watch stream's queue has room. */
   readonly historyChunkBytes: number;
-  /**
-   * The bytes of large deliveries that are sent in one turn of the actor. Default:
-   * {@link DELIVERY_TURN_BYTES}.
-   */
+  /** The maximum bytes of large deliveries to subscribers that the fan-out sends in one run through its mailbox. Default: {@link DELIVERY_TURN_BYTES}. */
   readonly deliveryTurnBytes?: number;
-  /** Whether this fan-out is a candidate for publishing event subjects. */
+  /** Whether this fan-out is a candidate in the election of the one fan-out that publishes each change as a plain NATS message (`--event-subjects`). */
   readonly eventSubjects: boolean;
-  /** Only changes below these prefixes are published, whether authentication is on or off. */
+  /** If set, only changes of keys with these prefixes are published as plain NATS messages, whether authentication is on or off. */
   readonly eventPrefixes?: readonly Uint8Array[] | undefined;
 }
 
 export interface FanoutDependencies extends Pick<FeedFollowerDependencies, "preferredLocalMember"> {
-  /** The member in this process. Default: the fan-out is a separate service. */
+  /** The member that runs in this process. Absent if the fan-out is a separate service. */
   readonly home?: HomeMember | undefined;
-  /** The connection to subscribers. */
+  /** The NATS connection to the subscribers of watches: gateways and applications. */
   readonly transport: Transport;
-  /** A separate connection to the nodes, so that slow subscribers do not delay the feed. */
+  /** A separate NATS connection to the raft-nodes, so that slow subscribers don't delay the feed of applied events. */
   readonly feedTransport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
@@ -114,89 +104,74 @@ export interface FanoutDependencies extends Pick<FeedFollowerDependencies, "pref
   readonly tracer: Tracer;
   /** Checks the tokens of applications, as gateways do. */
   readonly tokens: TokenProvider;
-  /** Reports whether the process is short of memory. Default: it never is. */
+  /** Reports whether the process is short of memory. If absent, the fan-out assumes that memory is never short. */
   readonly memory?: MemoryPressure | undefined;
   /** Limits the memory of watchers. Default: no limit. */
   readonly clientMemory?: ClientMemory | undefined;
-  /** Returns this fan-out's status report as JSON, for overviews. */
+  /** Builds this fan-out's status report as JSON. The fan-out sends the report to a member, which includes it in the cluster overview. */
   readonly buildStatusReport?: (streams: number, natsWatchers: readonly NamedWatchers[]) => string;
 }
 
 const QUEUE_GROUP = SERVICE_QUEUE.fanout;
-/**
- * The most commands in one request. It is high because a stream that is reopened sends a command for each of
- * its watchers.
- */
-const COMMANDS_MAX = BATCH_ENTRIES_FACTOR * LIST_ENTRIES_MAX;
-/** The memory of a decoded command, which may be as small as four bytes on the wire. */
-const COMMAND_COST = 48;
+/** The maximum number of watch commands in one request. The limit is high, because a subscriber that reopens a stream sends one command for each of its watchers. */
+const COMMANDS_PER_REQUEST_MAX = BATCH_ENTRIES_FACTOR * LIST_ENTRIES_MAX;
+/** The approximate memory of one decoded watch command, in bytes. On the wire, a command may take as little as four bytes. */
+const DECODED_COMMAND_BYTES = 48;
 const DELIVERIES_MAX = 256;
 const ITEM_BYTES_MAX = 256 * 1024;
-/**
- * The most recent events that are replayed at a time. That takes a few milliseconds; then new events and
- * other clients are served.
- */
+/** The maximum number of in-memory events that are replayed to watchers in one step. A step takes a few milliseconds, after which new events and other clients are served. */
 const REPLAY_EVENTS_MAX = 4096;
 const DELIVERY_TURN_BYTES = 1024 * 1024;
-/** A delivery counts as large if fewer than this many of its size fit into one turn. */
-const LARGE_DELIVERIES_MAX = 256;
-const STREAM_IDLE_MS = 6000;
+/** A delivery counts as large if it exceeds the byte budget of one actor turn divided by this number (4 KiB by default). */
+const LARGE_DELIVERIES_PER_TURN_MAX = 256;
+const STREAM_IDLE_TIMEOUT_MS = 6000;
 const TICK_MS = 1000;
-/** Limit for events on event subjects that the broker has not confirmed. */
+/** The flow-control window for changes that are published as plain NATS messages: the maximum bytes that the broker hasn't confirmed yet. */
 const EVENT_WINDOW_BYTES = 4 * 1024 * 1024;
-/**
- * The publisher's lease: how long it keeps publishing without a renewal. The leader waits for the same time
- * before it elects another one.
- */
+/** How long the fan-out that was elected to publish changes as NATS messages keeps publishing without a renewal. The Raft leader waits for the same time before it elects another fan-out. */
 const PUBLISHER_LEASE_MS = 3000;
-/**
- * The fixed cost of an application's request, in addition to its bytes. That is about the memory which it
- * takes while it waits.
- */
-const REQUEST_COST = 1024;
+/** The fixed cost that the fair scheduler charges for an application's request, in addition to the request's size. It is roughly the bytes of memory that a waiting request takes. */
+const REQUEST_OVERHEAD_BYTES = 1024;
 const APPLICATION_SCHEDULER_OPTIONS = {
-  costPerTurn: 256 * REQUEST_COST,
-  waitingCostMax: 16 * 1024 * REQUEST_COST,
+  costPerTurn: 256 * REQUEST_OVERHEAD_BYTES,
+  waitingCostMax: 16 * 1024 * REQUEST_OVERHEAD_BYTES,
 };
-/**
- * The capacity of the mailbox: far more messages than arrive in one turn. Those of applications wait in the
- * fair scheduler before they enter it.
- */
+/** The capacity of the actor's mailbox. It is far more than the messages that arrive during one turn, because requests from applications first wait in the fair scheduler. */
 const MAILBOX_CAPACITY = 1_000_000;
 const MESSAGES_PER_TURN_MAX = 1024;
 /** How long the broker may take to report that a subject has no subscribers. */
 const NO_RESPONDERS_TIMEOUT_MS = 1000;
 
-/** A fan-out without its process: the owner passes the connections to the broker and the clock. */
+/** A watch fan-out, which receives applied events from a raft-node and delivers them to the watch streams of gateways and applications. The caller provides the broker connections and the clock. */
 export class Fanout {
   readonly #actor: FanoutActor;
   readonly #mailbox: Mailbox<FanoutMessage>;
   readonly #applicationScheduler: FairScheduler;
-  readonly #follower: FeedFollower;
-  readonly #history: HistoryReader;
+  readonly #feedFollower: FeedFollower;
+  readonly #historyReader: HistoryReader;
   readonly #revisionReader: RevisionReader;
-  readonly #json: JsonRequests;
+  readonly #jsonRequests: JsonRequests;
   readonly #quotas: WatcherQuotas;
-  readonly #candidate: PublisherCandidate | undefined;
+  readonly #publisherCandidate: PublisherCandidate | undefined;
   #subscriptions: Subscription[] = [];
   #service: ServiceHandle | undefined;
   #ticker: Timer | undefined;
-  /** The revision from which the home member was last asked to retain history. */
-  #retainedFrom: Revision | undefined;
+  /** The revision from which the member in this process was last asked to retain history. */
+  #retainedFromRevision: Revision | undefined;
 
   constructor(
     private readonly options: FanoutOptions,
     private readonly dependencies: FanoutDependencies,
   ) {
     const { feedTransport, transport, subjects, clock, scheduler, logger, tracer, tokens } = dependencies;
-    const runningClock = withoutPauses(clock, TICK_MS);
+    const clockWithoutPauses = withoutPauses(clock, TICK_MS);
     const homeMember = dependencies.home?.id;
-    const held = (): Map<string, number> => this.#actor.watchersByUser();
+    const countOpenWatchers = (): Map<string, number> => this.#actor.watchersByUser();
     this.#quotas = new WatcherQuotas(options.source.toString(16), {
       transport,
       subjects,
       clock,
-      countOpenWatchers: held,
+      countOpenWatchers,
     });
     const { deliveryTurnBytes = DELIVERY_TURN_BYTES } = options;
     this.#actor = new FanoutActor(
@@ -206,12 +181,12 @@ export class Fanout {
         itemBytesMax: ITEM_BYTES_MAX,
         replayEventsMax: REPLAY_EVENTS_MAX,
         deliveryTurnBytes,
-        smallDeliveryBytesMax: deliveryTurnBytes / LARGE_DELIVERIES_MAX,
-        streamIdleMs: STREAM_IDLE_MS,
+        smallDeliveryBytesMax: deliveryTurnBytes / LARGE_DELIVERIES_PER_TURN_MAX,
+        streamIdleMs: STREAM_IDLE_TIMEOUT_MS,
         eventWindowBytes: EVENT_WINDOW_BYTES,
       },
       {
-        clock: runningClock,
+        clock: clockWithoutPauses,
         logger,
         tracer,
         tokens,
@@ -229,9 +204,9 @@ export class Fanout {
         sendHeartbeat: (heartbeat) => this.#sendHeartbeat(heartbeat),
         tell: (message) => this.#mailbox.tell(message),
         turnDone: () => {
-          this.#follower.setDemand(this.#actor.hasWatchers, this.#actor.wantsPrevious);
+          this.#feedFollower.setDemand(this.#actor.hasWatchers, this.#actor.wantsPrevious);
           this.#keepHistoryFrom(this.#actor.retainFromRevision());
-          this.#history.readNext();
+          this.#historyReader.readNext();
           this.#revisionReader.readNext();
         },
       },
@@ -241,10 +216,10 @@ export class Fanout {
       { actor: this.#actor, scheduler },
     );
     this.#applicationScheduler = new FairScheduler(APPLICATION_SCHEDULER_OPTIONS, scheduler);
-    this.#follower = new FeedFollower({
+    this.#feedFollower = new FeedFollower({
       transport: feedTransport,
       subjects,
-      clock: runningClock,
+      clock: clockWithoutPauses,
       logger,
       fanout: this.#mailbox,
       homeMember,
@@ -259,11 +234,11 @@ export class Fanout {
             },
         ),
     });
-    this.#history = new HistoryReader(options.historyChunkBytes, {
+    this.#historyReader = new HistoryReader(options.historyChunkBytes, {
       transport: feedTransport,
       subjects,
       clock,
-      follower: this.#follower,
+      follower: this.#feedFollower,
       homeMember,
       fanout: this.#mailbox,
       nextQuery: () => this.#actor.nextHistoryQuery(),
@@ -273,21 +248,21 @@ export class Fanout {
       transport: feedTransport,
       subjects,
       clock,
-      leader: () => this.#follower.leader,
-      followed: () => this.#follower.followed,
+      leader: () => this.#feedFollower.leader,
+      followed: () => this.#feedFollower.followed,
       fanout: this.#mailbox,
       nextQuery: () => this.#actor.nextRevisionQuery,
     });
-    this.#json = new JsonRequests(transport, this.#enqueueFairly, () => ({
+    this.#jsonRequests = new JsonRequests(transport, this.#enqueueFairly, () => ({
       subjects,
       published: this.#actor.eventsPublished,
       areForbidden: this.#actor.areEventsForbidden,
       prefixes: options.eventPrefixes,
     }));
-    this.#candidate = options.eventSubjects ? this.#createCandidate() : undefined;
+    this.#publisherCandidate = options.eventSubjects ? this.#createPublisherCandidate() : undefined;
   }
 
-  /** 0 until a node was followed. */
+  /** The id of the cluster. It is 0 until the fan-out has received a response from a raft-node. */
   get clusterId(): bigint {
     return this.#actor.clusterId;
   }
@@ -296,40 +271,36 @@ export class Fanout {
     return this.#actor.streamCount;
   }
 
-  /** Whether events of the cluster arrive here. */
+  /** Whether the fan-out currently receives the cluster's applied events from a raft-node. */
   get isReceivingFeed(): boolean {
-    return this.#follower.isReceivingFeed;
+    return this.#feedFollower.isReceivingFeed;
   }
 
-  /**
-   * Whether its members have known no leader for some seconds. The cluster may then have events that don't
-   * arrive here.
-   */
+  /** Whether the raft-nodes that this fan-out can reach have known no leader for some seconds. The cluster may then have newer events that this fan-out doesn't receive. */
   get isCutOff(): boolean {
     return this.#actor.isCutOffWithoutLeader;
   }
 
-  /** Resolves once applications can discover it. It serves gateways at once. */
+  /** Starts serving. Gateways are served immediately. The promise resolves once applications can find the fan-out through NATS service discovery. */
   async start(): Promise<void> {
     const { transport, subjects, clock } = this.dependencies;
     const { source } = this.options;
     this.#subscriptions = [
-      transport.subscribe(subjects.watchOpen, (message) => this.#open(message, false), {
+      transport.subscribe(subjects.watchOpen, (message) => this.#handleOpenRequest(message, false), {
         queue: QUEUE_GROUP,
         instance: this.#instanceOptions(subjects.watchOpen),
       }),
-      transport.subscribe(subjects.watchOpenAt(source), (message) => this.#open(message, false)),
-      transport.subscribe(subjects.watchControl(source), (message) => this.#control(message, false)),
+      transport.subscribe(subjects.watchOpenAt(source), (message) => this.#handleOpenRequest(message, false)),
+      transport.subscribe(subjects.watchControl(source), (message) => this.#handleControlRequest(message, false)),
       transport.subscribe(
         subjects.watchStream(source),
-        this.#catchingErrors((message) => this.#control(message, true)),
+        this.#catchingErrors((message) => this.#handleControlRequest(message, true)),
       ),
     ];
-    // Fan-outs that publish no event subjects don't answer here. The permissions for watches contain the
-    // subject.
+    // Only a fan-out that may publish changes as NATS messages answers status requests about them. The status subject is covered by the broker permissions for watches.
     if (this.options.eventSubjects)
       this.#subscriptions.push(
-        transport.subscribe(subjects.api("watch", "stream.events"), this.#json.respondWithStatus),
+        transport.subscribe(subjects.api("watch", "stream.events"), this.#jsonRequests.respondWithStatus),
       );
     this.#quotas.start();
     this.#ticker = setAlignedInterval(clock, TICK_MS, () => this.#mailbox.tell({ kind: "tick" }));
@@ -345,7 +316,7 @@ export class Fanout {
           name: "create",
           subject: subjects.api("watch", "create"),
           instance: this.#instanceOptions(subjects.api("watch", "create")),
-          handler: this.#catchingErrors((message) => this.#open(message, true)),
+          handler: this.#catchingErrors((message) => this.#handleOpenRequest(message, true)),
         },
       ],
     });
@@ -355,20 +326,17 @@ export class Fanout {
     for (const subscription of this.#subscriptions) subscription.unsubscribe();
     this.#ticker?.cancel();
     this.#quotas.close();
-    this.#follower.close();
-    this.#history.close();
+    this.#feedFollower.close();
+    this.#historyReader.close();
     this.#revisionReader.close();
-    this.#candidate?.close();
+    this.#publisherCandidate?.close();
     this.#actor.stop();
     this.#mailbox.close();
     this.#keepHistoryFrom(undefined);
     await this.#service?.stop();
   }
 
-  /**
-   * Returns what service discovery announces for a subject. Each stream stays with its fan-out, so a client
-   * opens the next one elsewhere.
-   */
+  /** Returns what this fan-out announces in service discovery for a subject. A watch stream stays with the fan-out that opened it, so the state "spread" tells clients to open their next stream at another fan-out. */
   #instanceOptions(subject: string): InstanceOptions {
     return {
       subjects: [subject],
@@ -377,12 +345,12 @@ export class Fanout {
   }
 
   #keepHistoryFrom(revision: Revision | undefined): void {
-    if (revision === this.#retainedFrom) return;
-    this.#retainedFrom = revision;
+    if (revision === this.#retainedFromRevision) return;
+    this.#retainedFromRevision = revision;
     this.dependencies.home?.keepHistoryFrom(revision);
   }
 
-  #createCandidate(): PublisherCandidate {
+  #createPublisherCandidate(): PublisherCandidate {
     const { feedTransport, subjects, clock } = this.dependencies;
     return new PublisherCandidate(
       { source: this.options.source, renewMs: 1000, responseTimeoutMs: 1000, leaseMs: PUBLISHER_LEASE_MS },
@@ -390,8 +358,8 @@ export class Fanout {
         transport: feedTransport,
         subjects,
         clock,
-        leader: () => this.#follower.leader,
-        findLeader: () => this.#follower.findLeader(),
+        leader: () => this.#feedFollower.leader,
+        findLeader: () => this.#feedFollower.findLeader(),
         published: () => this.#actor.eventsPublished,
         fanout: this.#mailbox,
       },
@@ -411,20 +379,16 @@ export class Fanout {
   }
 
   /**
-   * Sends a message to a client that can't join parts.
+   * Publishes a payload as one NATS message, for a client that can't reassemble a message that was split into parts.
    *
-   * @returns False if it is larger than the broker allows. A message that is lost for another reason counts
-   *   as sent.
+   * @returns False if the payload is larger than the broker allows. A message that is lost for another reason counts as sent.
    */
   #publishUnsplit(subject: string, payload: Uint8Array, headers: Headers = {}): boolean {
     const { transport } = this.dependencies;
     return transport.publish(subject, payload, { whole: true, headers }) || transport.status !== "connected";
   }
 
-  /**
-   * Sends a heartbeat as a request, so that the broker reports if nobody subscribes to the inbox, or if it
-   * denies the inbox. Subscribers need not respond.
-   */
+  /** Sends a heartbeat to a JSON watch's inbox as a NATS request, so that the broker reports if nobody subscribes to the inbox or if publishing to it is denied. Subscribers need not respond. */
   #sendHeartbeat({ inbox, payload, stream, encoding }: JsonHeartbeat): void {
     const options = { timeoutMs: NO_RESPONDERS_TIMEOUT_MS, headers: { "Content-Type": encoding } };
     const { transport } = this.dependencies;
@@ -456,79 +420,73 @@ export class Fanout {
     };
   }
 
-  #open(message: InboundMessage, isPublic: boolean): void {
+  #handleOpenRequest(message: InboundMessage, isFromApplication: boolean): void {
     const { payload, reply } = message;
     if (reply === undefined) return;
-    const application = isPublic ? applicationOf(message) : undefined;
-    if (application !== undefined && this.#json.open(message, reply, application)) return;
-    if (isPublic && hasTooManyCommands(payload))
-      return this.#refuse(reply, `a request may have ${COMMANDS_MAX} commands`);
-    const open = decodeCopy(payload, decodeWatchOpen);
-    if (open === undefined) return this.#refuse(reply, "the request is not a WatchOpen");
-    if (isPublic && !this.#isInboxOf(reply, open.deliver))
+    const application = isFromApplication ? readApplicationHeaders(message) : undefined;
+    if (application !== undefined && this.#jsonRequests.open(message, reply, application)) return;
+    if (isFromApplication && hasTooManyCommands(payload))
+      return this.#refuse(reply, `a request may have ${COMMANDS_PER_REQUEST_MAX} commands`);
+    const openRequest = decodeCopy(payload, decodeWatchOpen);
+    if (openRequest === undefined) return this.#refuse(reply, "the request is not a WatchOpen");
+    if (isFromApplication && !this.#isInboxOf(reply, openRequest.deliver))
       return this.#refuse(
         reply,
         "deliver must be an inbox of the sender, with the prefix of its reply subject",
       );
-    if (!isSendable(open.deliver) || hasWildcard(open.deliver))
+    if (!isSendable(openRequest.deliver) || hasWildcard(openRequest.deliver))
       return this.#refuse(reply, "deliver must be a subject");
     const needsSingleMessage = !takesParts(message);
     const request = {
       kind: "open",
-      open,
+      open: openRequest,
       application,
       needsSingleMessage,
       reply,
       trace: this.#traceOf(message),
     } as const;
-    if (isPublic) this.#enqueueFairly(request, message);
+    if (isFromApplication) this.#enqueueFairly(request, message);
     else this.#mailbox.tell(request);
   }
 
-  /**
-   * Whether `deliver` is an inbox of the sender. A stream must not deliver to the subject of a service. A
-   * connection may have a prefix of its own, outside those of Quorate.
-   */
-  #isInboxOf(reply: string, deliver: string): boolean {
+  /** Returns true if the subject that a watch should deliver to is an inbox of the request's sender. This keeps a stream from delivering to the subject of a service. A connection may use its own inbox prefix, outside Quorate's subjects. */
+  #isInboxOf(reply: string, deliverSubject: string): boolean {
     const [replyPrefix] = reply.split(".", 1);
-    const inboxes = [`${ANONYMOUS_INBOX}.`, this.dependencies.subjects.inbox("")];
-    if (replyPrefix !== "q" && replyPrefix !== "quorate") inboxes.push(`${replyPrefix}.`);
-    return !isServiceInbox(deliver) && inboxes.some((prefix) => deliver.startsWith(prefix));
+    const allowedInboxPrefixes = [`${ANONYMOUS_INBOX}.`, this.dependencies.subjects.inbox("")];
+    if (replyPrefix !== "q" && replyPrefix !== "quorate") allowedInboxPrefixes.push(`${replyPrefix}.`);
+    return !isServiceInbox(deliverSubject) && allowedInboxPrefixes.some((prefix) => deliverSubject.startsWith(prefix));
   }
 
-  #control(message: InboundMessage, isPublic: boolean): void {
+  #handleControlRequest(message: InboundMessage, isFromApplication: boolean): void {
     const { payload, reply } = message;
-    if (isPublic && hasTooManyCommands(payload)) return;
+    if (isFromApplication && hasTooManyCommands(payload)) return;
     const control = WATCH_CONTROLS.unpack(message) ?? decodeCopy(payload, decodeWatchControl);
     if (control === undefined) return;
-    const application = isPublic ? applicationOf(message) : undefined;
+    const application = isFromApplication ? readApplicationHeaders(message) : undefined;
     const request = { kind: "control", control, application, reply, trace: this.#traceOf(message) } as const;
-    if (isPublic) this.#enqueueFairly(request, message);
+    if (isFromApplication) this.#enqueueFairly(request, message);
     else this.#mailbox.tell(request);
   }
 
   /**
-   * Queues the request of an application for the actor. The broker delivers requests faster than the actor
-   * handles them, so they are queued fairly by connection.
+   * Queues an application's request for the actor. The broker delivers requests faster than the actor handles them, so the requests are queued fairly by connection.
    *
-   * @param refuse Called if too many requests wait. Default: the request counts as lost, which the protocol
-   *   of streams allows.
+   * @param refuse Called if too many requests are waiting. By default the request is dropped, which the watch protocol tolerates.
    */
   readonly #enqueueFairly = (
     request: FanoutMessage,
     { payload, reply }: InboundMessage,
     refuse = (): void => undefined,
   ): void => {
-    // Messages without a reply subject don't reveal their sender. A flood of closed streams must not delay
-    // the acknowledgements.
+    // A message without a reply subject doesn't reveal its sender. Such messages get two shared queues, so that a flood of stream closes doesn't delay the acknowledgements.
     const isClose = request.kind === "control" && request.control.close;
     const anonymousFlow = isClose ? "closes" : "acknowledgements";
-    const address = reply === undefined ? anonymousFlow : callerFromReplySubject(reply);
+    const senderAddress = reply === undefined ? anonymousFlow : callerFromReplySubject(reply);
     let commandCount = 0;
     if (request.kind === "open") commandCount = request.open.commands.length;
     else if (request.kind === "control") commandCount = request.control.commands.length;
-    this.#applicationScheduler.add(flowOfSender({ address }), {
-      cost: REQUEST_COST + Math.max(payload.length, COMMAND_COST * commandCount),
+    this.#applicationScheduler.add(flowOfSender({ address: senderAddress }), {
+      cost: REQUEST_OVERHEAD_BYTES + Math.max(payload.length, DECODED_COMMAND_BYTES * commandCount),
       run: () => this.#mailbox.tell(request),
       refuse,
     });
@@ -545,17 +503,17 @@ export class Fanout {
 }
 
 function hasTooManyCommands(request: Uint8Array): boolean {
-  return hasMoreEntries(request, WATCH_COMMAND_LISTS, COMMANDS_MAX);
+  return hasMoreEntries(request, WATCH_COMMAND_LISTS, COMMANDS_PER_REQUEST_MAX);
 }
 
-function applicationOf({ headers }: InboundMessage): Application {
+function readApplicationHeaders({ headers }: InboundMessage): Application {
   return {
     token: parseAuthorization(headerOf(headers, "authorization")),
     service: parseServiceHeader(headerOf(headers, "quorate-service")),
   };
 }
 
-/** Decodes a copy, because the result is kept and the receive buffer is reused. */
+/** Decodes a copy of the payload, because the decoded message outlives the receive buffer, which is reused. */
 function decodeCopy<T>(payload: Uint8Array, decode: (bytes: Uint8Array) => T): T | undefined {
   return tryDecode(decode, new Uint8Array(payload));
 }

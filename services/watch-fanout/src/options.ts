@@ -15,7 +15,7 @@ import { EVENT_PREFIX, EVENT_PREFIX_FORM } from "@quorate/protocol";
 import { QUORATE_VERSION } from "@quorate/telemetry";
 import { checkTokenSettings, TOKEN_SETTINGS } from "@quorate/tokens";
 
-/** The options that `quorate member` has under the same names. */
+/** The fan-out's options that `quorate member` accepts too, under the same names. */
 export const FANOUT_SETTINGS = {
   ...MEMORY_SETTINGS,
   ...TOKEN_SETTINGS,
@@ -43,7 +43,7 @@ export const FANOUT_SETTINGS = {
   },
 } as const;
 
-/** The options of `main.ts`: flags, or `QUORATE_…` in the environment. */
+/** Parses the options of the standalone watch-fanout process, from flags or from `QUORATE_…` environment variables. */
 export const parseFanoutOptions = defineOptions({
   name: "quorate watch-fanout",
   description: "Delivers the changes of a Quorate cluster to those who watch them.",

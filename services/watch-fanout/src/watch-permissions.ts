@@ -20,28 +20,28 @@ import {
   type AuthStamp,
 } from "@quorate/protocol";
 
-/** The sender of a watch that no gateway has checked. */
+/** An application that requests a watch directly over NATS. No gateway has checked its permissions, so the fan-out does. */
 export interface Application {
-  /** The token of its last message. */
+  /** The authentication token in the application's most recent message. */
   readonly token: string | undefined;
-  /** The name that it gives itself. */
+  /** The service name that the application reports for itself. */
   readonly service?: string | undefined;
 }
 
 /** A node's response to a query for the users and roles. */
 export interface UsersResponse {
   readonly users: Uint8Array;
-  /** True if the node had applied everything that the cluster had acknowledged. */
+  /** True if the responding node had applied every write that the cluster had acknowledged, so the users and roles are up to date. */
   readonly isCurrent: boolean;
 }
 
 /** The error that an application gets for a refused watch. */
 export interface Refusal {
-  /** A code of gRPC. */
+  /** The gRPC status code. */
   readonly code: number;
   readonly text: string;
   readonly name: FailureName;
-  /** The fields of the failure as JSON, if it has any. */
+  /** Structured details of the failure as JSON, if there are any. */
   readonly details?: string;
 }
 
@@ -51,35 +51,32 @@ export const TOO_MANY_STREAMS: Refusal = {
   text: "too many watches: ask again in a moment",
 };
 
-const UNKNOWN_USERS: Refusal = {
+const USERS_UNKNOWN_REFUSAL: Refusal = {
   code: GrpcCode.UNAVAILABLE,
   name: "no-fanout",
   text: "authentication is on, and the leader does not tell the users: ask again, or watch over gRPC or HTTP",
 };
 
-/**
- * The users and roles as a fan-out knows them. It begins with those of a new cluster, and nodes report when
- * they have newer ones.
- */
+/** The fan-out's copy of the cluster's users and roles, used to check watches. The copy starts out empty, as in a new cluster. Raft-nodes report their version of the users and roles, so the fan-out notices when the copy is outdated. */
 export class WatchPermissions {
-  readonly #rights = new WeakMap<Application, WatchRights>();
-  #encodedState: Uint8Array | undefined;
+  readonly #rightsByApplication = new WeakMap<Application, WatchRights>();
+  #encodedAuthState: Uint8Array | undefined;
   #access = new AccessControl(NO_AUTH);
-  #isEnabledAtNode = false;
-  /** The version in the last message of the followed node. */
-  #versionAtNode = 0;
+  #isAuthEnabledAtNode = false;
+  /** The version of the users and roles in the latest message from the raft-node that sends the events. */
+  #authVersionAtNode = 0;
   #needsConfirmation = false;
 
   constructor(private readonly tokens: TokenProvider) {}
 
-  /** Whether applications need a token. The followed node may lag behind the leader, so both count. */
+  /** Whether applications need a token. The raft-node that sends the events may lag behind the leader, so a token is required if either of them reports that authentication is on. */
   get isAuthRequired(): boolean {
-    return this.#isEnabledAtNode || this.#access.state.isEnabled;
+    return this.#isAuthEnabledAtNode || this.#access.state.isEnabled;
   }
 
-  /** True if the followed node has newer users and roles. Its events must wait for them. */
+  /** True if the raft-node that sends the events has newer users and roles than the fan-out. The node's events must then wait until the fan-out has fetched the new version. */
   get areOutdated(): boolean {
-    return this.#versionAtNode > authVersionOf(this.#access.state);
+    return this.#authVersionAtNode > authVersionOf(this.#access.state);
   }
 
   /** True if a linearizable read should confirm that the known users and roles are still right. */
@@ -96,43 +93,43 @@ export class WatchPermissions {
     return { authVersion: authVersionOf(this.#access.state) };
   }
 
-  /** Called with each message of the followed node that may have events. */
+  /** Records a raft-node's version of the users and roles. Called for each message from the node that may contain events. */
   recordNodeVersion({ authVersion }: AuthStamp): void {
-    this.#versionAtNode = authVersion;
+    this.#authVersionAtNode = authVersion;
   }
 
-  /** Called with each position of the followed node. */
+  /** Records the authentication state from each periodic position report of the raft-node that sends the events. */
   onPosition({ isAuthEnabled, authVersion }: FeedPosition): void {
-    this.#isEnabledAtNode = isAuthEnabled;
-    this.#versionAtNode = authVersion;
-    // A node with an older version lags, or was restored from a backup.
+    this.#isAuthEnabledAtNode = isAuthEnabled;
+    this.#authVersionAtNode = authVersion;
+    // A node that reports an older version either lags or was restored from a backup. A linearizable read settles which.
     this.#needsConfirmation = authVersion < authVersionOf(this.#access.state);
   }
 
   /** Updates the users and roles from a node's response, and returns whether they have changed. */
   update({ users, isCurrent }: UsersResponse): boolean {
     this.#needsConfirmation = false;
-    if (this.#encodedState !== undefined && equalBytes(users, this.#encodedState)) return false;
+    if (this.#encodedAuthState !== undefined && equalBytes(users, this.#encodedAuthState)) return false;
     const state = decodeAuth(users);
     if (!isCurrent && authVersionOf(state) < authVersionOf(this.#access.state)) return false;
-    this.#encodedState = users;
+    this.#encodedAuthState = users;
     this.#access = new AccessControl(state);
     return true;
   }
 
-  /** Returns why the application may not begin to watch all of these ranges. */
+  /** Returns the reason why the application may not start watching these ranges, or `undefined` if it may watch them all. */
   checkNewWatch(application: Application, ranges: readonly KeyRange[]): Refusal | undefined {
-    if (this.#isEnabledAtNode && this.#encodedState === undefined) return UNKNOWN_USERS;
+    if (this.#isAuthEnabledAtNode && this.#encodedAuthState === undefined) return USERS_UNKNOWN_REFUSAL;
     return toRefusal(this.#rightsOf(application).checkNewWatch(this.#access, ranges));
   }
 
-  /** Returns why the application may no longer watch all of these ranges. */
+  /** Returns the reason why the application may no longer watch these ranges, or `undefined` if it may still watch them all. */
   checkOpenWatch(application: Application, ranges: readonly KeyRange[]): Refusal | undefined {
     return toRefusal(this.#rightsOf(application).checkOpenWatch(this.#access, ranges));
   }
 
   /**
-   * Returns the fair-queue flow of an application.
+   * Returns the flow (the share of the fair queue) to which an application's watch streams belong.
    *
    * @param reply The reply subject of the application's request.
    */
@@ -153,7 +150,7 @@ export class WatchPermissions {
 
   #rightsOf(application: Application): WatchRights {
     const { token } = application;
-    return this.#rights.getOrInsertComputed(
+    return this.#rightsByApplication.getOrInsertComputed(
       application,
       () => new WatchRights((access) => authenticateCaller({ access, tokens: this.tokens }, token)),
     );

@@ -25,19 +25,13 @@ import type { FanoutProcessOptions } from "./options";
 export interface FanoutEnvironment extends Pick<FanoutDependencies, "preferredLocalMember" | "home"> {
   readonly logger: Logger;
   readonly tracer: Tracer;
-  /** The direct link, which carries some of the messages without the broker. */
+  /** Provides direct connections, which carry some messages between processes without going through the broker. */
   readonly directLink?: DirectLinkProvider | undefined;
   /** The cluster of the member that runs in this process. */
   readonly clusterIdentity?: ClusterIdentity | undefined;
-  /**
-   * The binding to one cluster. A fan-out that runs as a separate service has it in place of
-   * `clusterIdentity`.
-   */
+  /** Ties a standalone fan-out to one cluster. A fan-out that runs as a separate service has this instead of `clusterIdentity`. */
   readonly binding?: ClusterBinding | undefined;
-  /**
-   * Called when the broker forbids something that the fan-out needs. The process must end. May be called
-   * several times.
-   */
+  /** Called when the broker denies a permission that the fan-out needs. The process must then exit. The callback may be called several times. */
   readonly failed: (error: BrokerDeniedError) => void;
 }
 
@@ -48,11 +42,8 @@ export interface RunningFanout {
   stop(): Promise<void>;
 }
 
-const CONNECTION = { service: "watch-fanout", role: "fanout" } as const;
-/**
- * The size of one read of history. A node needs a few milliseconds to read this much, and applies nothing
- * meanwhile.
- */
+const CONNECTION_IDENTITY = { service: "watch-fanout", role: "fanout" } as const;
+/** The size of one history read. A raft-node needs a few milliseconds to read this much, and applies no entries during that time. */
 const HISTORY_CHUNK_BYTES = 256 * 1024;
 
 /**
@@ -70,32 +61,32 @@ export async function startFanout(
 ): Promise<RunningFanout> {
   const { logger, tracer, clusterIdentity, binding } = environment;
   await using stack = new AsyncDisposableStack();
-  const stopNotice = new ShutdownState();
-  const started: { fanout?: Fanout; transport?: Transport } = {};
+  const shutdownState = new ShutdownState();
+  const startedComponents: { fanout?: Fanout; transport?: Transport } = {};
   // The health endpoints start first, so that a supervisor sees that the process is starting.
   stack.use(
     await ProbeServer.listen(probeServerOptions(options), {
       logger,
       ready: [
-        brokerCheck(() => started.transport?.status ?? "disconnected"),
+        brokerCheck(() => startedComponents.transport?.status ?? "disconnected"),
         synchronousCheck("feed", () =>
-          started.fanout?.isReceivingFeed === true ? undefined : "no node sends its feed",
+          startedComponents.fanout?.isReceivingFeed === true ? undefined : "no node sends its feed",
         ),
         synchronousCheck("leader", () =>
-          started.fanout?.isCutOff === true ? "it reaches no member that knows a leader" : undefined,
+          startedComponents.fanout?.isCutOff === true ? "it reaches no member that knows a leader" : undefined,
         ),
-        stopNotice.check,
+        shutdownState.check,
       ],
     }),
   );
-  const connection = { ...CONNECTION, scope: binding ?? { clusterIdentity } };
+  const connection = { ...CONNECTION_IDENTITY, scope: binding ?? { clusterIdentity } };
   const clientConnection = { ...connection, endsDeniedRequests: true };
   const transport = stack.use(await connectService(options, clientConnection, environment));
-  started.transport = transport;
+  startedComponents.transport = transport;
   const feedTransport = stack.use(
     await connectService(options, { ...connection, purpose: "feed" }, environment),
   );
-  const source = randomBytes(8).readBigUInt64BE() as SourceId;
+  const fanoutId = randomBytes(8).readBigUInt64BE() as SourceId;
   const subjects = new Subjects(parseClusterName(options.cluster));
   stack.use(await binding?.watch(transport, subjects));
   const tokens = newTokenProvider(options, {
@@ -108,7 +99,7 @@ export async function startFanout(
   const fanout: Fanout = new Fanout(
     {
       ...options,
-      source,
+      source: fanoutId,
       lineageMark: () => connection.scope.clusterIdentity?.mark,
       windowBytesMax: options.windowBytesMax ?? memoryBudget(options.memoryLimit).eventWindowBytes,
       historyChunkBytes: HISTORY_CHUNK_BYTES,
@@ -140,19 +131,19 @@ export async function startFanout(
   );
   stack.defer(() => fanout.stop());
   await fanout.start();
-  started.fanout = fanout;
+  startedComponents.fanout = fanout;
   if (binding !== undefined) {
     stack.use(await watchCredentials(options));
     stack.use(
       reportPresence({ kind: "fan-out", name: options.name }, { transport, subjects, clock: systemClock }),
     );
   }
-  const owned = stack.move();
+  const ownedResources = stack.move();
   return {
-    source,
+    source: fanoutId,
     stop: () => {
-      stopNotice.beginShutdown();
-      return owned.disposeAsync();
+      shutdownState.beginShutdown();
+      return ownedResources.disposeAsync();
     },
   };
 }

@@ -1,6 +1,2 @@
-/**
- * Which rules a command follows. Under the name `etcdctl` it behaves like etcd's tool, because scripts rely
- * on that. Under its own name it rejects input that is most likely a mistake, such as a range from an unset
- * variable.
- */
+/** Which rules a command follows. When the program is invoked as `etcdctl`, it behaves like etcd's tool, because scripts rely on that. When it is invoked as `quorate`, it rejects input that is most likely a mistake, such as an empty key from an unset shell variable. */
 export type Dialect = "quorate" | "etcdctl";

@@ -16,7 +16,7 @@ interface ElectFlags extends OutputFlags {
   readonly ttl: string;
 }
 
-/** `quorate elect`. It can take part in the same elections as `etcdctl elect`. */
+/** Builds `quorate elect`, which can take part in the same elections as `etcdctl elect`. */
 export function electCommand(): Command {
   return clusterCommand("elect")
     .description("campaign until elected and lead until Ctrl-C, or print each leader")
@@ -35,7 +35,7 @@ export function electCommand(): Command {
         (client) =>
           interruptible((signal) =>
             value === undefined
-              ? listen(client, name, format, signal)
+              ? printLeaders(client, name, format, signal)
               : campaign(client, client.election(name, { ttlSeconds }), value, format, signal),
           ),
       );
@@ -55,14 +55,14 @@ async function campaign(
   return 0;
 }
 
-async function listen(
+async function printLeaders(
   client: QuorateClient,
-  name: Uint8Array,
+  electionName: Uint8Array,
   format: OutputFormat,
   signal: AbortSignal,
 ): Promise<number> {
   await requireReachable(client);
-  for await (const leader of client.election(name).observe({ signal })) {
+  for await (const leader of client.election(electionName).observe({ signal })) {
     const header = { clusterId: 0n, memberId: 0n, revision: leader.modRevision, term: 0 };
     const result = { header, revision: leader.modRevision, keyValues: [leader], count: 0, more: false };
     printKeys(result, format);

@@ -39,23 +39,22 @@ export function historyCommand(): Command {
       const limit = flags.limit === undefined ? undefined : wholeNumber("--limit", flags.limit);
       if (limit === 0) throw usageError("--limit must be at least 1.");
       const history = await withClient(flags, (client) => client.history(key, { times: true, limit }));
-      // Scripts parse the simple format, so its lines must stay stable when the output isn't a terminal.
+      // Scripts parse the simple format, so its lines must keep a stable form when standard output isn't a terminal.
       const isForScript = format === "simple" && !process.stdout.isTTY;
       const views = versionViews(history.versions, { ...flags, isHumanReadable: !isForScript });
-      const wantsBytes = format === "simple" && wantsHex(flags);
+      const showsRawBytes = format === "simple" && wantsHex(flags);
       const versions = views
-        .map((view) => (wantsBytes && view.isHidden !== true ? { ...view, lines: undefined } : view))
+        .map((view) => (showsRawBytes && view.isHidden !== true ? { ...view, lines: undefined } : view))
         .map(resultEscaper(flags, format));
-      const shown = isForScript ? versions.map(({ time: _, ...version }) => version) : versions;
-      process.stdout.write(renderHistory({ ...history, versions: shown }, format));
+      const printedVersions = isForScript ? versions.map(({ time: _, ...version }) => version) : versions;
+      process.stdout.write(renderHistory({ ...history, versions: printedVersions }, format));
       const period = isForScript ? periodText(history.versions) : undefined;
       if (period !== undefined)
         process.stderr.write(`Written ${period}. -w table and -w json have the time of each version.\n`);
       if (views.some(({ isHidden }) => isHidden))
         process.stderr.write("The data of Secrets is hidden. --show-secrets shows it.\n");
       const truncationHint = historyEndHint(history);
-      // The hint goes to standard error, because scripts read standard output. The other formats have fields
-      // for it.
+      // The hint goes to standard error, because scripts read standard output. The `json` and `fields` formats need no hint, because they have fields with the same information.
       if ((format === "simple" || format === "table") && truncationHint !== undefined)
         process.stderr.write(`${truncationHint}\n`);
     });
@@ -104,10 +103,7 @@ export function renderHistory(
   }
 }
 
-/**
- * Returns a hint that says why the listed history ends where it does, if older versions may exist or have
- * existed.
- */
+/** Returns a hint that explains why older versions of the key aren't listed: `--limit` was reached, the history was compacted, or the key never existed. Returns `undefined` if the list is complete. */
 export function historyEndHint({ versions, compactRevision, more }: KeyHistory): string | undefined {
   if (more) return "There are older versions. Raise --limit to see them.";
   if (compactRevision > 0)
@@ -116,8 +112,8 @@ export function historyEndHint({ versions, compactRevision, more }: KeyHistory):
 }
 
 function versionLines({ type, revision, keyValue, time, writer, lines }: VersionView): Uint8Array[] {
-  const when = time === undefined ? "" : `, ${timeCell(time)}`;
-  if (type === "delete") return [textLine(`DELETE at revision ${revision}${when}`)];
-  const head = textLine(`PUT at revision ${revision}${when}${writer === undefined ? "" : `, by ${writer}`}`);
-  return [head, lines === undefined ? keyValue.value : Buffer.from(lines.join("\n")), Buffer.from("\n")];
+  const timeSuffix = time === undefined ? "" : `, ${timeCell(time)}`;
+  if (type === "delete") return [textLine(`DELETE at revision ${revision}${timeSuffix}`)];
+  const headerLine = textLine(`PUT at revision ${revision}${timeSuffix}${writer === undefined ? "" : `, by ${writer}`}`);
+  return [headerLine, lines === undefined ? keyValue.value : Buffer.from(lines.join("\n")), Buffer.from("\n")];
 }

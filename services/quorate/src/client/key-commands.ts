@@ -38,10 +38,7 @@ interface TxnFlags extends KvFlags {
   readonly elseOnly?: boolean;
 }
 
-/**
- * The exit code of a transaction whose conditions don't hold. With exit code 1, a script couldn't know which
- * branch has run.
- */
+/** The exit code of a transaction whose conditions are false. It differs from the exit code of an error (1), so that a script can tell that the failure branch has run. */
 const EXIT_CONDITIONS_FAILED = 3;
 
 export function putCommand(dialect: Dialect): Command {
@@ -58,12 +55,12 @@ export function putCommand(dialect: Dialect): Command {
     .option("--ignore-lease", "keep the lease of the key; only its value changes")
     .action(async (key: Uint8Array, value: Uint8Array | undefined, flags: PutFlags & KvFlags) => {
       const options = putOptions(flags, value);
-      const content = flags.ignoreValue === true ? "" : (value ?? (await readValue()));
+      const valueToWrite = flags.ignoreValue === true ? "" : (value ?? (await readValue()));
       await printCall(
         flags,
-        (client, call) =>
+        (client, callOptions) =>
           writeKeepingLeases(client, keepsLeaseByDefault(flags, dialect) ? [key] : [], (keepsLease) =>
-            client.put(key, content, { ...options, ...(keepsLease(key) && { ignoreLease: true }), ...call }),
+            client.put(key, valueToWrite, { ...options, ...(keepsLease(key) && { ignoreLease: true }), ...callOptions }),
           ),
         (result, format) => renderPut(resultEscaper(flags, format)(result), format),
       );
@@ -96,16 +93,15 @@ export function getCommand(dialect: Dialect): Command {
       const options = rangeOptions(flags, dialect);
       await printCall(
         flags,
-        async (client, call) => {
-          const result = await client.range(range, { ...options, ...call });
-          // Complain about a key that looks like a prefix only if it doesn't exist. If it exists, it is most
-          // likely the one that was meant.
+        async (client, callOptions) => {
+          const result = await client.range(range, { ...options, ...callOptions });
+          // Complain about a key that looks like a prefix only if no such key exists. If the key exists, the user most likely meant exactly that key.
           if (dialect === "quorate" && result.count === 0) refusePrefixAsKey(range, flags);
           return result;
         },
         (result, format) => {
-          const shown = resultEscaper(flags, format)(result);
-          return onlyValues ? valueLines(shown) : renderRange(shown, format, options.countOnly === true);
+          const escapedResult = resultEscaper(flags, format)(result);
+          return onlyValues ? valueLines(escapedResult) : renderRange(escapedResult, format, options.countOnly === true);
         },
       );
     });
@@ -127,7 +123,7 @@ export function delCommand(dialect: Dialect): Command {
         const range = deletedRange(key, flags, end, dialect);
         await printCall(
           flags,
-          (client, call) => client.deleteRange(range, { previous: flags.prevKv ?? false, ...call }),
+          (client, callOptions) => client.deleteRange(range, { previous: flags.prevKv ?? false, ...callOptions }),
           (result, format) => renderDelete(resultEscaper(flags, format)(result), format),
         );
       },
@@ -149,20 +145,20 @@ export function txnCommand(dialect: Dialect, render: typeof renderTransaction = 
     .action(async (flags: TxnFlags) => {
       const text = await readTransaction(flags.interactive ?? false);
       const rules = { dialect, elseOnly: flags.elseOnly ?? false };
-      // The first pass checks the text, and collects the keys whose leases are to be kept.
-      const keys: Uint8Array[] = [];
-      parseTransaction(text, { ...rules, keepsLease: (key) => keys.push(key) > 0 });
+      // The transaction is parsed twice. This first pass validates the text, and collects the keys whose leases must be kept.
+      const keysKeepingLease: Uint8Array[] = [];
+      parseTransaction(text, { ...rules, keepsLease: (key) => keysKeepingLease.push(key) > 0 });
       await printCall(
         flags,
-        async (client, call) => {
-          const result = await writeKeepingLeases(client, keys, (keepsLease) => {
+        async (client, callOptions) => {
+          const result = await writeKeepingLeases(client, keysKeepingLease, (keepsLease) => {
             const { conditions, then, otherwise } = parseTransaction(text, { ...rules, keepsLease });
             return client
               .txn()
               .if(...conditions)
               .then(...then)
               .else(...otherwise)
-              .commit(call);
+              .commit(callOptions);
           });
           if (!result.succeeded && dialect === "quorate") process.exitCode = EXIT_CONDITIONS_FAILED;
           return result;
@@ -178,8 +174,8 @@ export function compactCommand(): Command {
     .description("delete the history before a revision")
     .argument("<revision>")
     .option("--physical", "wait until a member has also freed the space")
-    .action(async (text: string, flags: OutputFlags & { readonly physical?: boolean }) => {
-      const revision = wholeNumber("revision", text);
+    .action(async (revisionText: string, flags: OutputFlags & { readonly physical?: boolean }) => {
+      const revision = wholeNumber("revision", revisionText);
       await withClient(flags, (client) => client.compact(revision, { physical: flags.physical ?? false }));
       process.stdout.write(`compacted revision ${revision}\n`);
     });

@@ -63,17 +63,17 @@ function keepAliveCommand(dialect: Dialect): Command {
       await withClient(
         { ...flags, followsQuorum: true, changesSharedLeases: dialect === "etcdctl" },
         async (client) => {
-          // Like etcdctl, keep retrying through an outage for as long as the lease may still be alive.
+          // Like etcdctl, keep retrying during an outage for as long as the lease may still be alive.
           let aliveUntil = -Infinity;
           for (;;) {
-            const { result: renewed, header } = await retryUntilDeadline(aliveUntil, () =>
+            const { result: renewal, header } = await retryUntilDeadline(aliveUntil, () =>
               withHeader((options) => client.keepAliveOnce(id, options)),
             );
-            if (renewed.ttlSeconds <= 0) break;
-            aliveUntil = performance.now() + renewed.ttlSeconds * 1000;
-            process.stdout.write(renderRenewal(renewed, format, header));
+            if (renewal.ttlSeconds <= 0) break;
+            aliveUntil = performance.now() + renewal.ttlSeconds * 1000;
+            process.stdout.write(renderRenewal(renewal, format, header));
             if (flags.once === true) return;
-            await pause((renewed.ttlSeconds * 1000) / 3);
+            await pause((renewal.ttlSeconds * 1000) / 3);
           }
           if (flags.once === true) throw new RelayedError("etcdserver: requested lease not found");
           const isMachineReadable = format === "json" || format === "fields";
@@ -92,11 +92,11 @@ function timeToLiveCommand(): Command {
     .option("--keys", "also show the keys attached to the lease")
     .action(async (lease: string, flags: OutputFlags & { readonly keys?: boolean }) => {
       const id = parseLeaseId("lease", lease);
-      const keys = flags.keys ?? false;
+      const includesKeys = flags.keys ?? false;
       await printCall(
         flags,
-        (client, options) => client.timeToLive(id, { ...options, keys }),
-        (timeToLive, format, header) => renderTimeToLive(id, timeToLive, keys, format, header),
+        (client, options) => client.timeToLive(id, { ...options, keys: includesKeys }),
+        (timeToLive, format, header) => renderTimeToLive(id, timeToLive, includesKeys, format, header),
       );
     });
 }

@@ -18,7 +18,7 @@ interface LockFlags extends OutputFlags {
   readonly ttl: string;
 }
 
-/** `quorate lock`. It uses the same locks as `etcdctl lock`. */
+/** Builds `quorate lock`, which uses the same lock keys as `etcdctl lock`, so that the two commands exclude each other. */
 export function lockCommand(dialect: Dialect): Command {
   return clusterCommand("lock")
     .description("wait for a lock, then run a command, or hold the lock until Ctrl-C")
@@ -44,7 +44,7 @@ export function lockCommand(dialect: Dialect): Command {
     });
 }
 
-/** Prints the key of a lock or a leadership, and waits until it is lost or `signal` is aborted. */
+/** Prints the key of a held lock or an election's leadership. Then waits until the lock or leadership is lost, or until `signal` is aborted. */
 export async function holdUntilLost(
   client: QuorateClient,
   { key, lost }: Pick<HeldLock, "key" | "lost">,
@@ -52,18 +52,15 @@ export async function holdUntilLost(
   signal: AbortSignal,
 ): Promise<void> {
   printKeys(await client.range(exactly(key), { signal }), format);
-  const end = AbortSignal.any([signal, lost]);
-  if (!end.aborted) await once(end, "abort");
+  const stopSignal = AbortSignal.any([signal, lost]);
+  if (!stopSignal.aborted) await once(stopSignal, "abort");
 }
 
 export function printKeys(result: RangeResult, format: OutputFormat): void {
   process.stdout.write(renderRange(resultEscaper({ hex: false }, format)(result), format));
 }
 
-/**
- * Runs a command while the lock is held, with etcdctl's variables. It also gets a fencing token, which it can
- * pass on to protect other systems.
- */
+/** Runs a command while the lock is held. The command gets the same environment variables as under `etcdctl lock`. It also gets a fencing token, which it can pass to other systems so that they reject a stale lock holder. */
 function runUnderLock(
   lock: HeldLock,
   command: readonly [string, ...string[]],

@@ -1,10 +1,7 @@
 /**
- * Finds every process that a command has started, so that all of them can be stopped.
+ * Finds every process that the command of `quorate lock` has started, so that all of them can be stopped.
  *
- * A separate process group would be simpler. But Node creates one only together with a new session, which has
- * no terminal: password prompts and Ctrl-Z would fail. And `timeout`, `sudo` and shells with job control
- * leave such a group. So the command stays in this process's group, and its processes are found through their
- * parents. On Linux this process is a subreaper: it adopts their orphans, so that none is missed.
+ * A separate process group would be simpler. But Node creates a process group only together with a new session, which has no terminal, so password prompts and Ctrl-Z would fail. Also, `timeout`, `sudo` and shells with job control would leave such a group. So the command stays in this process's group, and its processes are found through their parent pids. On Linux, this process is a subreaper: it adopts orphaned descendants, so that none is missed.
  */
 import { execFileSync, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -24,62 +21,55 @@ export interface ProcessEntry {
 const PR_SET_CHILD_SUBREAPER = 36;
 const WNOHANG = 1;
 
-/**
- * A shell script that waits for a line. If its input ends first, it kills the processes that have the
- * environment variable `$0`, and those that they start meanwhile.
- */
+/** The watchdog's shell script. The script waits for a line on standard input. If the input ends without a line, `quorate lock` has been killed. The script then kills all processes that have the environment variable given in `$0`. It does so three times, to catch processes that were started meanwhile. */
 const WATCHDOG_SCRIPT = `read -r line || for round in 1 2 3; do
   kill -KILL $(grep -lzxF "$0" /proc/[0-9]*/environ | cut -d/ -f3)
 done`;
 
-/** The processes that this one starts from now on, with all their descendants. */
+/** Tracks the child processes that the current process starts from now on, with all their descendants. */
 export class ProcessTree implements Disposable {
-  /**
-   * Variables to add to the command's environment. The watchdog finds the command's processes by them,
-   * because they have no common parent once this process is killed.
-   */
+  /** Variables to add to the command's environment. The watchdog finds the command's processes by these variables, because the processes have no common parent once this process has been killed. */
   readonly environment: Readonly<Record<string, string>>;
   readonly #cleanUp = new DisposableStack();
-  /** Children that aren't the command's: the watchdog, and the `tee` of a shell's `> >(tee log)`. */
-  readonly #unrelatedChildren: ReadonlySet<number>;
-  /** The last result of `running`. It is needed on systems other than Linux, where `init` adopts orphans. */
+  /** The pids of child processes that don't belong to the command: the watchdog, and for example the `tee` of a shell's `> >(tee log)`. */
+  readonly #unrelatedChildPids: ReadonlySet<number>;
+  /** The processes that the previous scan found. On systems other than Linux, `init` adopts orphans, so they can be found only through this list. */
   #lastScan: readonly ProcessEntry[] = [];
-  #self: ProcessEntry | undefined;
-  #reap: ((pid: number) => void) | undefined;
+  #ownProcess: ProcessEntry | undefined;
+  #reapZombie: ((pid: number) => void) | undefined;
 
   constructor() {
     const markerVariable = `_QUORATE_LOCK_${randomBytes(8).toString("hex")}`;
     this.environment = { [markerVariable]: "1" };
-    if (hasOwnProc()) {
+    if (isProcFsOfOwnNamespace()) {
       this.#adoptOrphans();
       this.#startWatchdog(`${markerVariable}=1`);
     }
     const children = listProcesses().filter(({ parent }) => parent === process.pid);
-    this.#unrelatedChildren = new Set(children.map(({ pid }) => pid));
+    this.#unrelatedChildPids = new Set(children.map(({ pid }) => pid));
   }
 
-  /** This process, as of the last call of `running`. */
+  /** The entry of the current process in the most recent scan of the process list. */
   get self(): ProcessEntry | undefined {
-    return this.#self;
+    return this.#ownProcess;
   }
 
   /**
-   * Returns the processes that are still running, parents before their children, and reaps the orphans that
-   * have exited.
+   * Scans the process list, and returns the tracked processes that are still running, parents before their children. Also reaps adopted orphans that have exited.
    *
-   * @param command The pid of the child that Node reaps itself.
+   * @param commandPid The pid of the command's own process, which Node reaps itself.
    */
-  running(command: number | undefined): readonly ProcessEntry[] {
-    const all = listProcesses();
-    this.#self = all.find(({ pid }) => pid === process.pid);
-    const childrenOf = Map.groupBy(all, ({ parent }) => parent);
-    const children = (childrenOf.get(process.pid) ?? []).filter(
-      ({ pid }) => !this.#unrelatedChildren.has(pid),
+  running(commandPid: number | undefined): readonly ProcessEntry[] {
+    const allProcesses = listProcesses();
+    this.#ownProcess = allProcesses.find(({ pid }) => pid === process.pid);
+    const childrenByParentPid = Map.groupBy(allProcesses, ({ parent }) => parent);
+    const children = (childrenByParentPid.get(process.pid) ?? []).filter(
+      ({ pid }) => !this.#unrelatedChildPids.has(pid),
     );
-    const remembered = new Set(this.#reap === undefined ? this.#lastScan.map(({ pid }) => pid) : []);
-    const descendants = new Set([...children, ...all.filter(({ pid }) => remembered.has(pid))]);
-    for (const { pid } of descendants) for (const child of childrenOf.get(pid) ?? []) descendants.add(child);
-    for (const { pid, isZombie } of children) if (isZombie && pid !== command) this.#reap?.(pid);
+    const previouslySeenPids = new Set(this.#reapZombie === undefined ? this.#lastScan.map(({ pid }) => pid) : []);
+    const descendants = new Set([...children, ...allProcesses.filter(({ pid }) => previouslySeenPids.has(pid))]);
+    for (const { pid } of descendants) for (const child of childrenByParentPid.get(pid) ?? []) descendants.add(child);
+    for (const { pid, isZombie } of children) if (isZombie && pid !== commandPid) this.#reapZombie?.(pid);
     this.#lastScan = [...descendants].filter(({ isZombie }) => !isZombie);
     return this.#lastScan;
   }
@@ -94,30 +84,24 @@ export class ProcessTree implements Disposable {
     const waitpid = libc.func("int waitpid(int, void *, int)");
     const prctl = libc.func("int prctl(int, unsigned long, unsigned long, unsigned long, unsigned long)");
     if (prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) === 0)
-      this.#reap = (pid) => void waitpid(pid, null, WNOHANG);
+      this.#reapZombie = (pid) => void waitpid(pid, null, WNOHANG);
   }
 
-  /**
-   * Starts a watchdog that kills the command if this process is killed. This process can't react to SIGKILL,
-   * and its lock would expire while the command keeps running.
-   */
-  #startWatchdog(variable: string): void {
-    const watchdog = spawn("/bin/sh", ["-c", WATCHDOG_SCRIPT, variable], {
+  /** Starts a watchdog process that kills the command if this process is killed. This process can't react to SIGKILL, so without the watchdog the lock would expire while the command keeps running. */
+  #startWatchdog(markerAssignment: string): void {
+    const watchdog = spawn("/bin/sh", ["-c", WATCHDOG_SCRIPT, markerAssignment], {
       detached: true,
       stdio: ["pipe", "ignore", "ignore"],
       env: { PATH: `/usr/bin:/bin:${process.env.PATH ?? ""}` },
     });
-    // An image without a shell has no watchdog. There, the command stops when the container does.
-    for (const source of [watchdog, watchdog.stdin]) source.on("error", () => undefined);
+    // In a container image without a shell, the watchdog can't start. That error is ignored, because the command stops when the container stops.
+    for (const emitter of [watchdog, watchdog.stdin]) emitter.on("error", () => undefined);
     this.#cleanUp.defer(() => void watchdog.stdin.end("\n"));
   }
 }
 
-/**
- * Returns true if /proc exists and belongs to this PID namespace. In that of another namespace, the pids mean
- * other processes.
- */
-function hasOwnProc(): boolean {
+/** Returns true if /proc exists and belongs to this process's PID namespace. If /proc belongs to another namespace, its pids refer to different processes. */
+function isProcFsOfOwnNamespace(): boolean {
   try {
     return readlinkSync("/proc/self") === `${process.pid}`;
   } catch {
@@ -126,7 +110,7 @@ function hasOwnProc(): boolean {
 }
 
 function listProcesses(): ProcessEntry[] {
-  if (hasOwnProc())
+  if (isProcFsOfOwnNamespace())
     return readdirSync("/proc").flatMap((name) => (/^\d+$/.test(name) ? readProcStat(name) : []));
   if (process.platform === "linux") return [];
   return execFileSync("ps", ["-A", "-o", "pid=,ppid=,stat=,ucomm="], { encoding: "utf8" })
@@ -149,16 +133,16 @@ function readProcStat(pid: string): ProcessEntry | [] {
   } catch {
     return []; // the process has just exited
   }
-  // The program's name comes before these fields, and may hold any character.
+  // In /proc/PID/stat, the program's name in parentheses comes before these fields. The name may contain any character, so search for the last ")".
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const [state, parent, group, session, , foregroundGroup] = fields;
-  const threads = Number(fields[17]);
+  const threadCount = Number(fields[17]);
   return {
     pid: Number(pid),
     parent: Number(parent),
     session: Number(session),
-    // The state is that of the first thread, which may end before the others.
-    isZombie: state === "Z" && threads <= 1,
+    // `state` describes only the main thread, which may exit before the other threads.
+    isZombie: state === "Z" && threadCount <= 1,
     isInForeground: group === foregroundGroup,
   };
 }

@@ -76,8 +76,7 @@ export function keyRange(key: Bytes, flags: KeyFlags, end?: Bytes): KeyRange {
   if (flags.prefix === true) return key.length === 0 ? everyKey() : prefix(key);
   if (flags.fromKey === true) return key.length === 0 ? everyKey() : startingAt(key);
   if (key.length === 0) throw usageError("The key is empty. Use --prefix for all keys.", ToolExit.FAILED);
-  // As in etcdctl, an empty end selects only the key. Sent to the cluster, it would mean all keys from this
-  // one on.
+  // As in etcdctl, an empty range end selects only the key itself. If the empty range end were sent to the cluster, it would select this key and all following keys.
   return rangeEnd?.length ? between(key, rangeEnd) : exactly(key);
 }
 
@@ -151,7 +150,7 @@ export function rangeOptions(flags: GetFlags, dialect: Dialect = "quorate"): Ran
   const order = parseSortOrder(flags.order);
   return {
     revision: parseNonZeroFlag("--rev", flags.rev),
-    // To etcdctl a limit of 0 means none.
+    // In etcdctl, `--limit 0` means no limit, so that dialect accepts 0.
     limit: parseNonZeroFlag("--limit", flags.limit, dialect === "etcdctl" ? 0 : 1),
     keysOnly: flags.keysOnly ?? false,
     countOnly: flags.countOnly ?? false,
@@ -166,9 +165,9 @@ export function rangeOptions(flags: GetFlags, dialect: Dialect = "quorate"): Ran
 }
 
 /**
- * Parses a numeric flag. Returns `undefined` if it is missing or 0.
+ * Parses a numeric flag. Returns `undefined` if the flag is missing or 0.
  *
- * @throws {CommandError} It isn't a whole number of at least `min`.
+ * @throws {CommandError} The value isn't an integer of at least `min`.
  */
 export function parseNonZeroFlag(flag: string, text: string | undefined, min = 0): number | undefined {
   return text === undefined ? undefined : wholeNumber(flag, text, { min }) || undefined;
@@ -184,7 +183,7 @@ function parseSortOrder(text: string | undefined): RangeOptions["order"] {
 /**
  * Parses `--consistency`, and returns true for a serializable read.
  *
- * @throws {CommandError} It is neither l nor s.
+ * @throws {CommandError} The value is neither `l` nor `s`.
  */
 export function isSerializable(consistency = "l"): boolean {
   if (consistency !== "l" && consistency !== "s") {

@@ -8,15 +8,15 @@ import { signalExitCode } from "../terminal/interruption";
 import { ProcessTree } from "./process-tree";
 
 const FORWARDED_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
-const CHECK_EVERY_MS = 50;
-const BACKGROUND_SCAN_MS = 200;
+const LOCK_CHECK_INTERVAL_MS = 50;
+const BACKGROUND_SCAN_INTERVAL_MS = 200;
 /**
  * Time between SIGTERM and SIGKILL for the processes that an interrupted command leaves behind. The lock is
  * held meanwhile.
  */
-const LEFTOVER_GRACE_MS = 5000;
-/** Longest time between SIGTERM and SIGKILL if the lock is lost, or about to expire. */
-const LOST_GRACE_MS_MAX = 1000;
+const LEFTOVER_PROCESS_GRACE_MS = 5000;
+/** The maximum time between SIGTERM and SIGKILL when the lock has been lost or is about to expire. */
+const LOCK_LOSS_GRACE_MS_MAX = 1000;
 
 type Lock = Pick<HeldLock, "keyText" | "lost" | "remainingMs">;
 
@@ -30,12 +30,10 @@ export interface RunOptions {
 }
 
 /**
- * Runs the command of `quorate lock` in this terminal, and returns when the lock may be released. Signals are
- * forwarded to all processes of the command. If the lock is lost, or can't be renewed in time, they are
- * terminated.
+ * Runs the command of `quorate lock` in this terminal, and returns when the lock may be released. Signals are forwarded to all processes of the command. If the lock is lost, or can't be renewed in time, these processes are terminated.
  *
  * @returns The exit code, or 128 plus the number of the signal that killed the command.
- * @throws {CommandError} The command can't be started, or was terminated because of the lock.
+ * @throws {CommandError} The command can't be started, or was terminated because the lock was lost.
  */
 export async function runCommand(
   [program, ...args]: readonly [string, ...string[]],
@@ -54,7 +52,7 @@ export async function runCommand(
     throw new CommandError(`Cannot run ${program}: ${reason}.`, 1, { cause });
   }
   const signal = await command.waitForDescendants(awaitsBackground);
-  // A command whose background work was interrupted hasn't succeeded.
+  // If a signal has interrupted the command's background processes, report a failure even though the command itself exited with 0.
   if (child.exitCode === 0 && signal !== undefined) return signalExitCode(signal);
   return child.exitCode ?? signalExitCode(child.signalCode ?? "SIGKILL");
 }
@@ -65,115 +63,111 @@ export async function runCommand(
  */
 class RunningCommand implements Disposable {
   readonly #cleanUp = new DisposableStack();
-  readonly #lostGraceMs: number;
+  readonly #lockLossGraceMs: number;
   /** The last signal that this process got. */
-  #signal: NodeJS.Signals | undefined;
-  #hasSentTerm = false;
-  /** The monotonic time from which every process gets SIGKILL. */
-  #killAt = Infinity;
-  /** Why the command was terminated, if that was because of the lock. */
-  #failure: string | undefined;
+  #receivedSignal: NodeJS.Signals | undefined;
+  #hasSentSigterm = false;
+  /** The deadline, in `performance.now()` time, after which all processes of the command get SIGKILL. */
+  #sigkillDeadline = Infinity;
+  /** The error message to report, if the command was terminated because the lock was lost or about to expire. */
+  #lockLossMessage: string | undefined;
 
   constructor(
     private readonly child: ChildProcess,
     private readonly tree: ProcessTree,
     private readonly lock: Lock,
   ) {
-    // A lease is renewed with two thirds of its TTL left. Most of that time remains for a failover.
-    this.#lostGraceMs = Math.min(LOST_GRACE_MS_MAX, lock.remainingMs / 6);
-    for (const signal of FORWARDED_SIGNALS) this.#listen(signal, () => this.#forward(signal));
-    this.#listen("SIGCHLD", () => void tree.running(child.pid));
-    this.#cleanUp.use(setInterval(() => this.#check(), CHECK_EVERY_MS));
+    // The lock's lease is renewed when two thirds of its TTL are left. The grace period takes at most a sixth of the TTL, so that most of the remaining time is available for retries during a leader failover.
+    this.#lockLossGraceMs = Math.min(LOCK_LOSS_GRACE_MS_MAX, lock.remainingMs / 6);
+    for (const signal of FORWARDED_SIGNALS) this.#onSignal(signal, () => this.#forwardSignal(signal));
+    this.#onSignal("SIGCHLD", () => void tree.running(child.pid));
+    this.#cleanUp.use(setInterval(() => this.#checkLock(), LOCK_CHECK_INTERVAL_MS));
   }
 
   /**
    * Waits for the processes that outlive the command.
    *
-   * @returns The signal that has interrupted this wait, unless one had come before.
-   * @throws {CommandError} The command was terminated because of the lock.
+   * @returns The signal that interrupted this wait. `undefined` if there was none, or if a signal had already arrived before the wait.
+   * @throws {CommandError} The command was terminated because the lock was lost or about to expire.
    */
   async waitForDescendants(awaitsBackground: boolean): Promise<NodeJS.Signals | undefined> {
-    const wasInterrupted = this.#signal !== undefined;
-    // A process that forks and exits during a scan can hide its child from that scan, so two in a row must be
-    // empty.
-    for (let emptyScans = 0, pauses = 0; emptyScans < 2;) {
-      if (this.#signal !== undefined || this.child.signalCode !== null) this.#stop(LEFTOVER_GRACE_MS);
-      const isStopping = this.#killAt < Infinity;
-      const remaining = this.tree
+    const wasInterrupted = this.#receivedSignal !== undefined;
+    // A process that forks and exits during a scan of the process list can hide its child from that scan. So wait for two empty scans in a row.
+    for (let emptyScans = 0, pauseCount = 0; emptyScans < 2;) {
+      if (this.#receivedSignal !== undefined || this.child.signalCode !== null) this.#terminateWithin(LEFTOVER_PROCESS_GRACE_MS);
+      const isStopping = this.#sigkillDeadline < Infinity;
+      const remainingProcesses = this.tree
         .running(this.child.pid)
         .filter(({ session }) => isStopping || (awaitsBackground && session === this.tree.self?.session));
-      emptyScans = remaining.length === 0 ? emptyScans + 1 : 0;
-      if (remaining.length === 0) continue;
-      if (pauses === 1 && !isStopping) {
-        const pids = remaining.map(({ pid }) => pid).join(", ");
+      emptyScans = remainingProcesses.length === 0 ? emptyScans + 1 : 0;
+      if (remainingProcesses.length === 0) continue;
+      if (pauseCount === 1 && !isStopping) {
+        const pids = remainingProcesses.map(({ pid }) => pid).join(", ");
         process.stderr.write(
           `The lock is held until the command's background processes have ended: ${pids}.\n`,
         );
       }
-      await pause(isStopping ? CHECK_EVERY_MS : BACKGROUND_SCAN_MS);
-      pauses += 1;
+      await pause(isStopping ? LOCK_CHECK_INTERVAL_MS : BACKGROUND_SCAN_INTERVAL_MS);
+      pauseCount += 1;
     }
-    if (this.#failure === undefined) return wasInterrupted ? undefined : this.#signal;
-    // Releasing a lock that isn't lost yet would fail without a cluster, and that error would hide this one.
-    while (!this.lock.lost.aborted && this.lock.remainingMs < this.#lostGraceMs) await pause(CHECK_EVERY_MS);
-    throw new CommandError(this.#failure);
+    if (this.#lockLossMessage === undefined) return wasInterrupted ? undefined : this.#receivedSignal;
+    // If the lock is about to expire, wait until it is lost or renewed. Otherwise the caller would try to release the lock while the cluster is unreachable, and the resulting error would hide the error thrown below.
+    while (!this.lock.lost.aborted && this.lock.remainingMs < this.#lockLossGraceMs) await pause(LOCK_CHECK_INTERVAL_MS);
+    throw new CommandError(this.#lockLossMessage);
   }
 
   [Symbol.dispose](): void {
     this.#cleanUp.dispose();
   }
 
-  #listen(signal: NodeJS.Signals, listener: () => void): void {
+  #onSignal(signal: NodeJS.Signals, listener: () => void): void {
     process.on(signal, listener);
     this.#cleanUp.defer(() => void process.off(signal, listener));
   }
 
-  /**
-   * Forwards a signal to the command. It sets no deadline: the command may take long to clean up, or keep
-   * running, as a shell does after Ctrl-C. The lock is held meanwhile.
-   */
-  #forward(signal: NodeJS.Signals): void {
-    this.#signal = signal;
+  /** Forwards a signal to the command, without a deadline for SIGKILL. The command may take long to clean up, or may keep running, as a shell does after Ctrl-C. The lock is held meanwhile. */
+  #forwardSignal(signal: NodeJS.Signals): void {
+    this.#receivedSignal = signal;
     this.tree.running(this.child.pid);
-    // A terminal has sent Ctrl-C to the command too.
+    // On Ctrl-C, the terminal has already sent SIGINT to the command, so don't send it twice.
     const isFromTerminal =
       signal === "SIGINT" && process.stdin.isTTY && this.tree.self?.isInForeground !== false;
-    if (!isFromTerminal) this.#send(signal);
+    if (!isFromTerminal) this.#signalAllProcesses(signal);
   }
 
-  #check(): void {
+  #checkLock(): void {
     const { lost, remainingMs, keyText } = this.lock;
     if (lost.aborted) {
-      this.#failure ??= messageOf(lost.reason);
-      this.#stop(this.#lostGraceMs);
-    } else if (remainingMs < this.#lostGraceMs) {
+      this.#lockLossMessage ??= messageOf(lost.reason);
+      this.#terminateWithin(this.#lockLossGraceMs);
+    } else if (remainingMs < this.#lockLossGraceMs) {
       // The next holder may start as soon as the lease has expired, so the command must have exited by then.
-      this.#failure ??= `Lost ${keyText}: its lease was not renewed in time`;
-      this.#stop(remainingMs - 2 * CHECK_EVERY_MS);
+      this.#lockLossMessage ??= `Lost ${keyText}: its lease was not renewed in time`;
+      this.#terminateWithin(remainingMs - 2 * LOCK_CHECK_INTERVAL_MS);
     }
-    if (performance.now() >= this.#killAt) this.#send("SIGKILL");
+    if (performance.now() >= this.#sigkillDeadline) this.#signalAllProcesses("SIGKILL");
   }
 
-  #stop(graceMs: number): void {
-    this.#killAt = Math.min(this.#killAt, performance.now() + graceMs);
-    // Many programs give up their clean-up at a second SIGTERM.
-    if (!this.#hasSentTerm) this.#send("SIGTERM");
+  #terminateWithin(graceMs: number): void {
+    this.#sigkillDeadline = Math.min(this.#sigkillDeadline, performance.now() + graceMs);
+    // Send SIGTERM only once, because many programs abort their clean-up when they get a second SIGTERM.
+    if (!this.#hasSentSigterm) this.#signalAllProcesses("SIGTERM");
   }
 
   /**
    * Sends a signal to all processes of the command. Parents get it first, so that a script doesn't continue
    * with its next step when a child exits.
    */
-  #send(signal: NodeJS.Signals): void {
-    this.#hasSentTerm ||= signal === "SIGTERM";
-    const others = this.tree.running(this.child.pid).filter(({ pid }) => pid !== this.child.pid);
-    // `child.kill` would report a missing permission as the command's failure to start.
+  #signalAllProcesses(signal: NodeJS.Signals): void {
+    this.#hasSentSigterm ||= signal === "SIGTERM";
+    const descendants = this.tree.running(this.child.pid).filter(({ pid }) => pid !== this.child.pid);
+    // Use `process.kill`, because `child.kill` would emit a permission error as an `error` event, which is reported as a failure to start the command.
     const isAlive = this.child.exitCode === null && this.child.signalCode === null;
-    for (const { pid } of isAlive ? [this.child, ...others] : others) {
+    for (const { pid } of isAlive ? [this.child, ...descendants] : descendants) {
       try {
         if (pid !== undefined) process.kill(pid, signal);
       } catch {
-        // The process has just exited, or belongs to another user. In that case it is waited for.
+        // The process has just exited, or belongs to another user. A process of another user can't be signalled, so the lock is held until it exits.
       }
     }
   }

@@ -4,13 +4,13 @@ import { bytesToArg } from "../terminal/arg-bytes";
 import { transactionText } from "./txn-text";
 import { trimGoSpace } from "./txn-args";
 
-/** etcdctl's titles of the three blocks. */
-const TITLES = ["compares:", "success requests (get, put, del):", "failure requests (get, put, del):"];
+/** The prompts that `etcdctl txn --interactive` prints before the three blocks of a transaction. */
+const TXN_BLOCK_TITLES = ["compares:", "success requests (get, put, del):", "failure requests (get, put, del):"];
 /** The largest value that a member's `--max-request-bytes` can allow. */
 const VALUE_BYTES_MAX = 16 * 2 ** 20;
-/** The maximum size of a transaction's text, which may escape a byte with four characters. */
+/** The maximum size of a transaction's text. It is four times the maximum value, because an escaped byte (`\xNN`) takes four characters. */
 const TEXT_BYTES_MAX = 4 * VALUE_BYTES_MAX;
-/** About the memory that a line takes besides its text, in bytes. */
+/** The approximate memory overhead of one stored line, in addition to its text. */
 const LINE_OVERHEAD_BYTES = 64;
 
 /**
@@ -20,7 +20,7 @@ const LINE_OVERHEAD_BYTES = 64;
  *   and would erase the value.
  */
 export async function readValue(): Promise<Uint8Array> {
-  const value = await readSmallStream(process.stdin, VALUE_BYTES_MAX).catch(refuseInput);
+  const value = await readSmallStream(process.stdin, VALUE_BYTES_MAX).catch(rethrowInputError);
   if (value.length > 0) return value;
   throw usageError(
     'There is no value, and standard input is empty. For an empty value, give "" after the key.',
@@ -28,29 +28,29 @@ export async function readValue(): Promise<Uint8Array> {
 }
 
 /**
- * Reads a transaction: all of the input, or in a terminal until the empty line that ends the third block.
+ * Reads the text of a transaction from standard input. From a pipe or file, reads all input. From a terminal or in interactive mode, stops at the empty line that ends the third block.
  *
  * @param isInteractive Prints the title of each block before it is read.
  */
 export async function readTransaction(isInteractive: boolean): Promise<string> {
   if (!isInteractive && !process.stdin.isTTY)
-    return transactionText(await readSmallStream(process.stdin, TEXT_BYTES_MAX).catch(refuseInput));
+    return transactionText(await readSmallStream(process.stdin, TEXT_BYTES_MAX).catch(rethrowInputError));
   const lines: string[] = [];
-  const titles = isInteractive ? [...TITLES] : [];
+  const titles = isInteractive ? [...TXN_BLOCK_TITLES] : [];
   const printTitle = (): void => {
     const title = titles.shift();
     if (title !== undefined) process.stdout.write(`${title}\n`);
   };
-  let blocks = 0;
-  let length = 0;
+  let finishedBlockCount = 0;
+  let totalBytes = 0;
   printTitle();
   for await (const line of inputLines()) {
-    length += line.length + LINE_OVERHEAD_BYTES;
-    if (length > TEXT_BYTES_MAX) refuseInput(new FileTooLargeError(TEXT_BYTES_MAX, "it"));
+    totalBytes += line.length + LINE_OVERHEAD_BYTES;
+    if (totalBytes > TEXT_BYTES_MAX) rethrowInputError(new FileTooLargeError(TEXT_BYTES_MAX, "it"));
     lines.push(line);
     if (trimGoSpace(line) !== "") continue;
-    blocks += 1;
-    if (blocks === TITLES.length) break;
+    finishedBlockCount += 1;
+    if (finishedBlockCount === TXN_BLOCK_TITLES.length) break;
     printTitle();
   }
   return lines.join("\n");
@@ -66,11 +66,11 @@ export async function* inputLines(bytesMax: number = TEXT_BYTES_MAX): AsyncGener
   try {
     for await (const line of readSmallLines(process.stdin, bytesMax)) yield bytesToArg(line);
   } catch (error) {
-    refuseInput(error);
+    rethrowInputError(error);
   }
 }
 
-function refuseInput(error: unknown): never {
+function rethrowInputError(error: unknown): never {
   throw error instanceof FileTooLargeError
     ? usageError(`Standard input is too large: ${error.message}.`)
     : error;

@@ -28,16 +28,13 @@ import { wholeNumber } from "../terminal/whole-number";
 
 export interface TransactionRules {
   readonly dialect: Dialect;
-  /** Allows writes in the third block although the second is empty. */
+  /** Allows writes in the transaction's failure branch (the third block) even if the success branch (the second block) is empty. */
   readonly elseOnly?: boolean;
-  /** Called for each put that keeps the lease of its key by default. */
+  /** Called for each put that has no flag about its lease. Returns true if the put must keep the key's current lease. */
   readonly keepsLease?: KeepsLease;
 }
 
-/**
- * Decodes a file as editors save it. Unless it is UTF-16, its bytes are kept, and so is a CR in a file whose
- * lines end with LF.
- */
+/** Decodes the bytes of a transaction file as an editor may have saved it. UTF-16 is converted. Otherwise all bytes are preserved, except that CR is treated as the line ending if the file contains no LF. */
 export function transactionText(bytes: Buffer): string {
   if (detectTextEncoding(bytes) !== "utf-8") return decodeTextFile(bytes);
   const text = bytesToArg(bytes);
@@ -71,10 +68,10 @@ export function parseTransaction(
     else blocks.push([]);
   }
   const [conditions = [], then = [], otherwise = [], ...extraBlocks] = blocks;
-  const surplus = extraBlocks.flat()[0];
-  if (surplus !== undefined) {
+  const firstExtraLine = extraBlocks.flat()[0];
+  if (firstExtraLine !== undefined) {
     throw usageError(
-      `txn: "${surplus}" comes after the third block. An empty line ends a block.`,
+      `txn: "${firstExtraLine}" comes after the third block. An empty line ends a block.`,
       ToolExit.INVALID_INPUT,
     );
   }
@@ -83,10 +80,10 @@ export function parseTransaction(
     then: parseLines(then, (line) => parseOperation(line, rules)),
     otherwise: parseLines(otherwise, (line) => parseOperation(line, rules)),
   };
-  const write = then.length === 0 ? otherwise.find((line) => splitLine(line)[0] !== "get") : undefined;
-  if (write !== undefined && rules.dialect === "quorate" && rules.elseOnly !== true)
+  const elseOnlyWriteLine = then.length === 0 ? otherwise.find((line) => splitLine(line)[0] !== "get") : undefined;
+  if (elseOnlyWriteLine !== undefined && rules.dialect === "quorate" && rules.elseOnly !== true)
     throw usageError(
-      `txn: "${write}" follows two empty lines, so it would run only if a condition fails. Remove one of them, or add --else-only.`,
+      `txn: "${elseOnlyWriteLine}" follows two empty lines, so it would run only if a condition fails. Remove one of them, or add --else-only.`,
     );
   return plan;
 }
@@ -103,20 +100,17 @@ function parseLines<T>(lines: readonly string[], parse: (line: string) => T): T[
   });
 }
 
-/**
- * Matches a condition such as `mod("key") = "0"`. The value may not begin like an operator, so that `>=`
- * isn't read as `>`.
- */
-const CONDITION =
+/** Matches a condition such as `mod("key") = "0"`. The compared value must not begin with an operator character, so that `>=` isn't read as `>` followed by a value. */
+const CONDITION_PATTERN =
   /^(\w+)\s*\(\s*("[^"\\]*(?:\\.[^"\\]*)*"|'[^']*'|`[^`]*`|[^"()\s]+)\s*\)\s*(=|!=|<|>)\s*([^\s=<>].*)$/s;
 
 function parseCondition(line: string): Condition {
-  const [, target, quotedKey = "", sign, quotedValue = ""] = CONDITION.exec(line) ?? [];
+  const [, target, quotedKey = "", operatorText, quotedValue = ""] = CONDITION_PATTERN.exec(line) ?? [];
   if (target === undefined)
     throw usageError('This is not a condition like mod("key") = "0", with =, !=, < or >.');
-  const key = argToBytes(operand(quotedKey));
-  const operator = sign as CompareOperator;
-  const value = operand(quotedValue);
+  const key = argToBytes(unquoteOperand(quotedKey));
+  const operator = operatorText as CompareOperator;
+  const value = unquoteOperand(quotedValue);
   switch (target.toLowerCase()) {
     case "ver":
     case "version":
@@ -141,13 +135,11 @@ function parseCondition(line: string): Condition {
  * Unquotes the key or value of a condition. etcdctl accepts Go's backquotes in conditions, but not in
  * operations.
  */
-function operand(text: string): string {
+function unquoteOperand(text: string): string {
   return /^`([^`]*)`$/.exec(text)?.[1] ?? unquote(text);
 }
 
-/**
- * Flags with a value: `--limit=5` or `--limit 5`. The others are switches: `--prefix` or `--prefix=false`.
- */
+/** The flags of a transaction's operations that take a value, as in `--limit=5` or `--limit 5`. All other flags are booleans, as in `--prefix` or `--prefix=false`. */
 const VALUE_FLAGS = new Set(["lease", "limit", "rev", "sort-by", "order", "consistency", ...REVISION_BOUNDS]);
 const OPERATION_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
   ["put", ["lease", "prev-kv", "ignore-value", "ignore-lease"]],
@@ -178,27 +170,27 @@ function parseOperation(line: string, { dialect, keepsLease }: TransactionRules)
   const [verb = "", ...args] = splitLine(line);
   const etcdctlFlags = OPERATION_FLAGS.get(verb);
   if (etcdctlFlags === undefined) throw usageError("It does not begin with put, get or del.");
-  const allowed = [...etcdctlFlags, ...((dialect === "quorate" && QUORATE_ONLY_FLAGS.get(verb)) || [])];
-  const { flags, positional, flagLikeArg } = splitArgs(args, allowed);
-  const [key, second, ...surplus] = positional.map(argToBytes);
-  if (surplus.length > 0) throw usageError("It has too many words. Put text with spaces in quotes.");
-  // A misspelt flag must not become the start of a range.
-  if (verb !== "put" && second !== undefined && flagLikeArg !== undefined)
+  const allowedFlags = [...etcdctlFlags, ...((dialect === "quorate" && QUORATE_ONLY_FLAGS.get(verb)) || [])];
+  const { flags, positional, flagLikeArg } = splitArgs(args, allowedFlags);
+  const [key, valueOrRangeEnd, ...extraArgs] = positional.map(argToBytes);
+  if (extraArgs.length > 0) throw usageError("It has too many words. Put text with spaces in quotes.");
+  // Reject a misspelt flag such as `-prefix`, which would otherwise be taken as a bound of a key range.
+  if (verb !== "put" && valueOrRangeEnd !== undefined && flagLikeArg !== undefined)
     throw usageError(`${flagLikeArg} is not a flag. If it is a key, write -- before it.`);
   if (verb === "del")
-    return operation.deleteRange(deletedRange(key, flags, second, dialect), {
+    return operation.deleteRange(deletedRange(key, flags, valueOrRangeEnd, dialect), {
       previous: flags.prevKv ?? false,
     });
   if (key === undefined) throw usageError("It names no key.");
   if (verb === "put") {
-    if (second === undefined && flags.ignoreValue !== true) throw usageError("It names no value.");
+    if (valueOrRangeEnd === undefined && flags.ignoreValue !== true) throw usageError("It names no value.");
     const keepsCurrentLease = keepsLeaseByDefault(flags, dialect) && keepsLease?.(key) === true;
-    return operation.put(key, second ?? "", {
-      ...putOptions(flags, second),
+    return operation.put(key, valueOrRangeEnd ?? "", {
+      ...putOptions(flags, valueOrRangeEnd),
       ...(keepsCurrentLease && { ignoreLease: true }),
     });
   }
-  const range = keyRange(key, flags, second);
+  const range = keyRange(key, flags, valueOrRangeEnd);
   if (dialect === "quorate") refusePrefixAsKey(range, flags);
   return operation.range(range, rangeOptions(flags, dialect));
 }
@@ -210,7 +202,7 @@ interface SplitArgs {
   readonly flagLikeArg: string | undefined;
 }
 
-function splitArgs(args: readonly string[], allowed: readonly string[]): SplitArgs {
+function splitArgs(args: readonly string[], allowedFlags: readonly string[]): SplitArgs {
   const flags: Record<string, string | boolean> = {};
   const positional: string[] = [];
   let index = 0;
@@ -220,11 +212,11 @@ function splitArgs(args: readonly string[], allowed: readonly string[]): SplitAr
       positional.push(args[index]!);
       continue;
     }
-    if (!allowed.includes(name)) throw usageError(`--${name} is not one of --${allowed.join(", --")}.`);
-    const takesNext = value === undefined && VALUE_FLAGS.has(name);
-    if (takesNext) index += 1;
+    if (!allowedFlags.includes(name)) throw usageError(`--${name} is not one of --${allowedFlags.join(", --")}.`);
+    const isValueInNextArg = value === undefined && VALUE_FLAGS.has(name);
+    if (isValueInNextArg) index += 1;
     const field = name.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase());
-    flags[field] = flagValue(name, takesNext ? (args[index] ?? "") : value);
+    flags[field] = flagValue(name, isValueInNextArg ? (args[index] ?? "") : value);
   }
   const flagLikeArg = positional.find((arg) => /^-./s.test(arg));
   return { flags, positional: [...positional, ...args.slice(index + 1)], flagLikeArg };

@@ -12,19 +12,19 @@ import {
 import type { DifferenceFlags } from "../output/differences";
 
 export interface VersionView extends KeyVersion {
-  /** The comparison with the previous version, if both are puts. */
+  /** The comparison with the previous version of the key, if both versions were written by puts. */
   readonly comparison?: Comparison | undefined;
   readonly writer?: string | undefined;
   /** The readable lines that are shown instead of the value's bytes. */
   readonly lines?: readonly string[] | undefined;
-  /** True if the value has a Secret's data. `keyValue` then lacks it. */
+  /** True if the value contains the data of a Kubernetes Secret. The value is then removed from `keyValue`. */
   readonly isHidden?: boolean;
 }
 
 export interface ViewOptions extends DifferenceFlags {
   /** Shows full values instead of differences. */
   readonly full?: boolean;
-  /** False if a script may read the output. Then only Kubernetes objects are reformatted. */
+  /** False if a script may read the output. In that case only Kubernetes objects are reformatted, and other values are printed raw. */
   readonly isHumanReadable: boolean;
 }
 
@@ -35,49 +35,49 @@ export interface ViewOptions extends DifferenceFlags {
  */
 export function versionViews(versions: readonly KeyVersion[], options: ViewOptions): VersionView[] {
   return versions.map((version, index) => {
-    const older = versions[index + 1];
+    const previousVersion = versions[index + 1];
     return version.type === "put"
-      ? putView(version, older?.type === "put" ? older : undefined, options)
+      ? putView(version, previousVersion?.type === "put" ? previousVersion : undefined, options)
       : version;
   });
 }
 
-function putView(version: KeyVersion, older: KeyVersion | undefined, options: ViewOptions): VersionView {
+function putView(version: KeyVersion, previousVersion: KeyVersion | undefined, options: ViewOptions): VersionView {
   const { keyValue, revision, isNew, time } = version;
   const { keyText: key, value } = keyValue;
   const compareOptions = { ...options, earliest: time?.earliest };
-  const comparison = older && compareValues(key, older.keyValue.value, value, compareOptions);
-  const creation = isNew
+  const comparison = previousVersion && compareValues(key, previousVersion.keyValue.value, value, compareOptions);
+  const creationChange = isNew
     ? describeChange({ key, before: undefined, after: value }, compareOptions)
     : undefined;
   const object = describeObject(key, value, { ...options, revision });
   const isHidden = object?.hasHidden === true;
-  // An application may keep a manifest as JSON under a key of its own.
+  // An application may store a Kubernetes manifest as JSON under its own key. Such a value isn't treated as a Kubernetes object, unless it contains a Secret.
   const isKubernetes =
     object !== undefined &&
     (isHidden || parseRegistryKey(key) !== undefined || decodeValue(value).format !== "json");
-  const isDocument =
+  const isStructuredValue =
     comparison?.differences.some(({ path, lines }) => path !== "" || lines !== undefined) === true;
   const showsDifferences =
-    options.full !== true && (isKubernetes ? object.text !== "" : isDocument && options.isHumanReadable);
+    options.full !== true && (isKubernetes ? object.text !== "" : isStructuredValue && options.isHumanReadable);
   const fullLines = isKubernetes ? (object.text.trimEnd() || `(${object.title})`).split("\n") : undefined;
   return {
     ...version,
     keyValue: isHidden ? withoutValue(keyValue) : keyValue,
     comparison,
-    writer: isKubernetes ? (comparison ?? creation)?.writer : undefined,
+    writer: isKubernetes ? (comparison ?? creationChange)?.writer : undefined,
     lines: showsDifferences && comparison !== undefined ? comparisonLines(comparison) : fullLines,
     isHidden,
   };
 }
 
 function comparisonLines({ differences, note, noiseCount }: Comparison): string[] {
-  const fields = noiseCount === 1 ? "1 field" : `${noiseCount} fields`;
+  const fieldCountText = noiseCount === 1 ? "1 field" : `${noiseCount} fields`;
   return [
     ...(note === undefined ? [] : [`(${note})`]),
     ...differences.flatMap(differenceLines),
     ...(noiseCount > 0 && differences.length === 0
-      ? [`(only ${fields} of status or bookkeeping; see --show-noise)`]
+      ? [`(only ${fieldCountText} of status or bookkeeping; see --show-noise)`]
       : []),
   ].map((line) => `    ${line}`);
 }

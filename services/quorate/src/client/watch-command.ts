@@ -69,16 +69,13 @@ export function warnOfInterruption(): void {
   process.stderr.write("Nobody serves this watch: trying on. `quorate doctor` tells why.\n");
 }
 
-/**
- * Writes an event like etcdctl: its type, the previous key and value if requested, and the new ones. In JSON
- * and fields, each event is a WatchResponse of its own, with only a revision in the header.
- */
+/** Renders a watch event as etcdctl does: the event's type, the previous key and value if requested, and the new key and value. In the `json` and `fields` formats, each event is a separate WatchResponse, with only a revision in the header. */
 export function renderEvent(event: WatchEvent, format: OutputFormat): Uint8Array {
   const { type, revision, keyValue, previous } = event;
   switch (format) {
     case "simple": {
-      const before = previous === undefined ? [] : keyValueLines(previous);
-      return Buffer.concat([textLine(type.toUpperCase()), ...before, ...keyValueLines(keyValue)]);
+      const previousLines = previous === undefined ? [] : keyValueLines(previous);
+      return Buffer.concat([textLine(type.toUpperCase()), ...previousLines, ...keyValueLines(keyValue)]);
     }
     case "json":
       return jsonLine({
@@ -99,11 +96,11 @@ export function renderEvent(event: WatchEvent, format: OutputFormat): Uint8Array
 }
 
 export function eventFieldLines({ type, keyValue, previous }: WatchEvent): Uint8Array {
-  const before = previous === undefined ? [] : keyValueFields(previous, "Prev");
+  const previousFields = previous === undefined ? [] : keyValueFields(previous, "Prev");
   // etcdctl writes the type without quotes.
   return Buffer.concat([
     textLine(`"Type" : ${type.toUpperCase()}`),
-    fieldLines([...before, ...keyValueFields(keyValue)]),
+    fieldLines([...previousFields, ...keyValueFields(keyValue)]),
   ]);
 }
 

@@ -12,32 +12,23 @@ export interface ConnectionFlags extends EndpointFlags {
   /** A name, or `NAME:PASSWORD`. */
   readonly user?: string;
   readonly password?: string;
-  /** Set by commands that must be able to log in even while there is no leader. */
+  /** Set by commands that must work while the cluster has no leader. The client may then log in without a leader, but such a login is valid only for the status and the cluster overview. */
   readonly healthIsEnough?: boolean;
-  /**
-   * Set by long-running commands, which switch to another broker if its member has no quorum. Other commands
-   * stay, so that they show what that member sees.
-   */
+  /** Set by long-running commands. Such a command switches to another broker if the current broker's member loses quorum. Other commands stay connected, so that they show what that member sees. */
   readonly followsQuorum?: boolean;
-  /** The command may renew or revoke a lease that the client library shares between keys with a TTL. */
+  /** True if the command may renew or revoke a shared lease, that is, a lease that the client library uses for several keys with a TTL. */
   readonly changesSharedLeases?: boolean;
-  /**
-   * Set by commands that use the overview only for advice. They continue if the broker denies it to this
-   * user.
-   */
+  /** Set by commands that request the cluster overview only to give advice. Such a command continues if the broker denies this user access to the overview. */
   readonly isOverviewOptional?: boolean;
 }
 
 export interface ClusterAddress {
-  /** Addresses of the brokers, with commas. */
+  /** The brokers' addresses, separated by commas. */
   readonly servers: string;
   readonly cluster: string;
   readonly timeoutMs: number;
   readonly isDevelopment: boolean;
   readonly flags: ConnectionFlags;
-  /**
-   * True if the credentials in `flags` were discovered on this machine, and not given by the user. They may
-   * be those of an earlier member.
-   */
+  /** True if the broker credentials in `flags` were found on this machine, and not given by the user. Such credentials may be stale, left by a member that ran here earlier. */
   readonly isLoginDiscovered: boolean;
 }

@@ -15,17 +15,14 @@ import { countIndependentBrokers } from "@quorate/transport-nats";
 import type { ConnectionInfo } from "./connection";
 
 const BROKER_TIMEOUT_MS = 1000;
-/** The timeout of an overview request. It is long, because a gateway first waits for unresponsive members. */
+/** The timeout for fetching the cluster overview. It is long, because the gateway waits for unresponsive members before it responds. */
 const OVERVIEW_TIMEOUT_MS = 3000;
-/**
- * The timeout of the overview that `status` uses to compare versions. It is short, so that a member which is
- * down doesn't slow `status`. The versions are then not compared.
- */
+/** The timeout for fetching the cluster overview when `quorate status` compares the members' versions. The timeout is short, so that a member that is down doesn't slow the command. If it expires, the comparison is skipped. */
 const VERSION_CHECK_TIMEOUT_MS = 500;
-const WITHOUT_LEADER =
+const LEADERLESS_LIMITS_TEXT =
   "Without a leader, this member answers only `get --consistency s`, and that only to clients that need no password.";
 
-/** Returns why a member sees no leader, as far as the overview shows. etcd has no overview. */
+/** Explains why a member sees no leader, based on the cluster overview. If there is no overview, as with an etcd server, the advice is generic. */
 export async function leaderlessAdvice(client: Pick<QuorateClient, "inspection">): Promise<Advice> {
   const overview = await client.inspection
     .overview({ timeoutMs: OVERVIEW_TIMEOUT_MS })
@@ -33,15 +30,12 @@ export async function leaderlessAdvice(client: Pick<QuorateClient, "inspection">
   if (overview !== undefined && getRemedyContext(overview).hasLeader)
     return partitionProblem(overview.members.filter(({ role }) => role === "leader"));
   const { text, remedy } =
-    (overview && (blockedQuorumProblem(overview) ?? lostClaimProblem(overview))) ??
+    (overview && (blockedQuorumProblem(overview) ?? witnessErrorProblem(overview))) ??
     noLeaderProblem(overview?.members);
-  return { text, remedy: `${remedy} ${WITHOUT_LEADER}` };
+  return { text, remedy: `${remedy} ${LEADERLESS_LIMITS_TEXT}` };
 }
 
-/**
- * Returns the hints and the sites for the status of a cluster. The list of members is only known while there
- * is a leader.
- */
+/** Returns the advice and the list of sites that `quorate status` prints. Without a leader the members can't be listed, so the result is then only advice about the missing leader. */
 export async function statusRemarks(
   client: Pick<QuorateClient, "members" | "inspection">,
   status: Pick<MemberStatus, "leaderId" | "witness">,
@@ -52,33 +46,30 @@ export async function statusRemarks(
     client.members(),
     client.inspection.overview({ timeoutMs: VERSION_CHECK_TIMEOUT_MS }).catch(() => undefined),
   ]);
-  const versions = overview && versionProblem(overview.members);
-  const witness = overview && witnessProblem(overview.members);
+  const versionAdvice = overview && versionProblem(overview.members);
+  const witnessAdvice = overview && witnessProblem(overview.members);
   const advice = [
     ...(await clusterAdvice(members, connection, status)),
-    ...[versions, witness].filter((problem) => problem !== undefined),
+    ...[versionAdvice, witnessAdvice].filter((problem) => problem !== undefined),
   ];
   return { advice, sites: groupBySite(overview?.members ?? []) };
 }
 
-/**
- * Returns hints about the numbers of voters and brokers of a running cluster. The brokers of a development
- * cluster are not counted, because it always has a single one.
- */
+/** Returns advice about the number of voters and the number of brokers in a running cluster. A development cluster always has one broker, so it gets no advice about brokers. */
 export async function clusterAdvice(
   members: readonly Pick<Member, "isLearner">[],
   { servers, isDevelopment, tls }: ConnectionInfo,
   { witness }: Pick<MemberStatus, "witness"> = {},
 ): Promise<Advice[]> {
-  const voters = members.filter(({ isLearner }) => !isLearner).length;
-  const brokers = isDevelopment ? undefined : await countIndependentBrokers(servers, BROKER_TIMEOUT_MS, tls);
+  const voterCount = members.filter(({ isLearner }) => !isLearner).length;
+  const brokerCount = isDevelopment ? undefined : await countIndependentBrokers(servers, BROKER_TIMEOUT_MS, tls);
   return [
-    voterCountAdvice(voters, witness !== undefined),
-    brokers === undefined ? undefined : brokerCountAdvice(voters, brokers),
+    voterCountAdvice(voterCount, witness !== undefined),
+    brokerCount === undefined ? undefined : brokerCountAdvice(voterCount, brokerCount),
   ].filter((advice) => advice !== undefined);
 }
 
-function lostClaimProblem({ members }: Overview): Advice | undefined {
+function witnessErrorProblem({ members }: Overview): Advice | undefined {
   const problem = witnessProblem(members);
   return problem?.state === "error"
     ? { ...problem, text: `the witness stops this member: ${problem.text}` }

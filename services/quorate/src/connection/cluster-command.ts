@@ -9,7 +9,7 @@ export interface OutputFlags extends ConnectionFlags {
   readonly writeOut?: string;
 }
 
-/** Makes a command for a running cluster, with the flags that all such commands have. */
+/** Creates a subcommand that connects to a running cluster, and adds the connection and login flags that all such commands have. */
 export function clusterCommand(name: string): Command {
   return brokerOptions(endpointOptions(new Command(name)))
     .option(
@@ -56,15 +56,15 @@ export function exactOption(): Option {
 
 /** Adds the flags that select a range of keys. */
 export function keyOptions(command: Command): Command {
-  return rangeSwitches(command).option("--range-end <key>", "up to, but without, this key", argToBytes);
+  return addPrefixAndFromKeyFlags(command).option("--range-end <key>", "up to, but without, this key", argToBytes);
 }
 
 /** Adds the arguments `<key>` and `[range-end]`, and the flags that can replace the range end. */
-export function rangeArguments(command: Command, withFlags = rangeSwitches): Command {
-  return withFlags(command.argument("<key>", "", argToBytes).argument("[range-end]", "", argToBytes));
+export function rangeArguments(command: Command, addRangeFlags = addPrefixAndFromKeyFlags): Command {
+  return addRangeFlags(command.argument("<key>", "", argToBytes).argument("[range-end]", "", argToBytes));
 }
 
-function rangeSwitches(command: Command): Command {
+function addPrefixAndFromKeyFlags(command: Command): Command {
   return command
     .option("--prefix", "all keys that begin with <key>")
     .option("--from-key", "<key> and all keys after it");
@@ -74,7 +74,7 @@ function rangeSwitches(command: Command): Command {
  * Parses a lease id.
  *
  * @param label The name of the argument, for the error message.
- * @throws {CommandError} It isn't hexadecimal.
+ * @throws {CommandError} The text isn't a hexadecimal number.
  */
 export function parseLeaseId(label: string, text: string): bigint {
   try {

@@ -6,21 +6,18 @@ import * as z from "zod";
 /** Default data directory of a development cluster. */
 export const DATA_DIR_DEFAULT = ".quorate/dev";
 
-/** The name of the cluster of `quorate dev`, which commands also use if no cluster is named. */
+/** The default name of the cluster that `quorate dev` starts. Other commands also use this name if the user names no cluster. */
 export const CLUSTER_DEFAULT = "dev";
 
 const SERVICES = ["nats-server", "raft-node", "watch-fanout", "kv-gateway", "backup-agent"] as const;
 export type ServiceName = (typeof SERVICES)[number];
 
-/**
- * The processes of a development cluster. `cluster.json` in the data directory has them for other commands,
- * scripts and tests.
- */
+/** The contents of `cluster.json` in the data directory of a development cluster. The file lists the cluster's processes for other commands, scripts and tests. */
 export interface ClusterFile {
   readonly cluster: string;
   readonly natsUrl: string;
   readonly processes: readonly ClusterProcess[];
-  /** Absent after the cluster was stopped. */
+  /** The supervisor's pid and the path of its control socket. Absent after the cluster was stopped. */
   readonly supervisor?: { readonly pid: number; readonly control: string };
 }
 
@@ -33,11 +30,11 @@ export interface ClusterProcess {
   readonly clientUrl?: string;
   readonly url?: string;
   readonly status: ProcessStatus;
-  /** The command line. It identifies a process that is still running after its supervisor was killed. */
+  /** The process's command line. It is used to recognize the process if it is still running after its supervisor was killed. */
   readonly command: readonly string[];
 }
 
-const CLUSTER_JSON: JsonFormat<ClusterFile> = {
+const CLUSTER_FILE_FORMAT: JsonFormat<ClusterFile> = {
   format: 1,
   schema: z.object({
     cluster: z.string(),
@@ -56,12 +53,12 @@ const CLUSTER_JSON: JsonFormat<ClusterFile> = {
 };
 
 export function writeClusterFile(dataDir: string, file: ClusterFile): void {
-  writeJsonFile(clusterFilePath(dataDir), CLUSTER_JSON, file, 0o644);
+  writeJsonFile(clusterFilePath(dataDir), CLUSTER_FILE_FORMAT, file, 0o644);
 }
 
-/** Returns `undefined` if the file is missing or corrupt. */
+/** Reads the `cluster.json` of a development cluster. Returns `undefined` if the file is missing or corrupt. */
 export function readClusterFile(dataDir: string): ClusterFile | undefined {
-  return tryReadJsonFile(clusterFilePath(dataDir), CLUSTER_JSON);
+  return tryReadJsonFile(clusterFilePath(dataDir), CLUSTER_FILE_FORMAT);
 }
 
 export function brokerConfigPath(dataDir: string): string {

@@ -1,15 +1,15 @@
 /**
- * Decides which cluster a command connects to, and how it logs in. The first of these that is present wins:
+ * Decides which cluster a command connects to, and how the command logs in. The first of these sources that is present wins:
  *
  * 1. `--endpoints`
- * 2. the flags for a broker, or `--data-dir`
- * 3. the variables `QUORATE_*` for a broker
- * 4. a development cluster that runs here
- * 5. `admin/env.sh` of `quorate init`, or `ETCDCTL_ENDPOINTS` alone
+ * 2. the broker flags, such as `--nats-url`, or `--data-dir`
+ * 3. the broker variables, such as `QUORATE_NATS_URL`
+ * 4. a development cluster that runs in the current directory
+ * 5. the variables from the `admin/env.sh` that `quorate init` wrote, or `ETCDCTL_ENDPOINTS` alone
  * 6. the member that `quorate init` has set up on this machine
  * 7. a stopped development cluster, and then any broker on this machine
  *
- * Some commands need a broker. They ignore client addresses that come from a variable.
+ * Commands that work only through a broker ignore gRPC endpoints that come from an environment variable.
  */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
@@ -25,9 +25,7 @@ import { clusterAt, isListening, localCluster, type DiscoveredCluster } from "./
 const DEFAULT_TIMEOUT_SECONDS = 5;
 
 /**
- * Returns the flags for a client address, completed by etcdctl's variables, or `undefined` if the cluster is
- * reached through a broker. `ETCDCTL_ENDPOINTS` has low precedence, because people set it for a whole shell
- * session, often to a more important cluster.
+ * Returns the flags for connecting to etcd-style gRPC endpoints, with missing flags filled in from etcdctl's environment variables. Returns `undefined` if the command connects through a NATS broker instead. `ETCDCTL_ENDPOINTS` has low precedence, because people set it for a whole shell session, often to a more important cluster.
  *
  * @throws {CommandError} A flag that needs `--endpoints` is given without it.
  */
@@ -38,10 +36,10 @@ export function resolveEndpointFlags(
 ): (ConnectionFlags & { readonly endpoints: string }) | undefined {
   const flags = { ...givenFlags, ...withEtcdctlVariables(givenFlags, env) };
   const { endpoints } = flags;
-  const namesBroker = [...BROKER_FLAGS, "dataDir" as const].some((flag) => givenFlags[flag] !== undefined);
+  const hasBrokerFlag = [...BROKER_FLAGS, "dataDir" as const].some((flag) => givenFlags[flag] !== undefined);
   const usesEndpoints =
     givenFlags.endpoints !== undefined ||
-    !(namesBroker || Object.keys(brokerFlagsFromEnv(env)).length > 0 || isDevelopmentRunning());
+    !(hasBrokerFlag || Object.keys(brokerFlagsFromEnv(env)).length > 0 || isDevelopmentRunning());
   if (endpoints !== undefined && usesEndpoints) return { ...flags, endpoints };
   const strayTlsFlag = (["cacert", "cert", "key", "insecureSkipTlsVerify"] as const).find(
     (flag) => givenFlags[flag] !== undefined,
@@ -51,7 +49,7 @@ export function resolveEndpointFlags(
 }
 
 /**
- * Returns what `quorate init` has set up for the cluster that the flags select.
+ * Returns the files that `quorate init` has set up for the cluster that the flags select: the administrator's directory, or this machine's member.
  *
  * @throws {CommandError} `admin/` is missing or corrupt.
  */
@@ -65,10 +63,10 @@ export function findInstallation(
     return member?.dataDir === resolve(flags.dataDir) ? member : undefined;
   }
   const { natsUrl, cluster } = { ...brokerFlagsFromEnv(env), ...flags };
-  const development = runsDevelopmentCluster() ? readClusterFile(resolve(DATA_DIR_DEFAULT)) : undefined;
+  const runningDevCluster = runsDevelopmentCluster() ? readClusterFile(resolve(DATA_DIR_DEFAULT)) : undefined;
   if (
     natsUrl !== undefined ||
-    (development !== undefined && (cluster ?? development.cluster) === development.cluster)
+    (runningDevCluster !== undefined && (cluster ?? runningDevCluster.cluster) === runningDevCluster.cluster)
   )
     return undefined;
   return [adminDirectory(env), readableMember()].find(
@@ -79,9 +77,8 @@ export function findInstallation(
 /**
  * Returns the address of the cluster's brokers. With `--data-dir`, environment variables are ignored.
  *
- * @param user Whose secret is taken from a member's data directory.
- * @throws {CommandError} `--data-dir` has no development cluster, `--timeout` is invalid, or `--endpoints` is
- *   given.
+ * @param user The broker user whose secret is read from a member's data directory.
+ * @throws {CommandError} `--data-dir` has no development cluster, `--timeout` is invalid, or `--endpoints` is given.
  */
 export async function resolveClusterAddress(
   givenFlags: ConnectionFlags,
@@ -107,17 +104,17 @@ export async function resolveClusterAddress(
       `No development cluster has run in ${dataDir}. Give another --data-dir, or --nats-url.`,
     );
   }
-  const discovered = await discoverCluster(flags, devCluster);
+  const discoveredCluster = await discoverCluster(flags, devCluster);
   const isDevelopment = flags.natsUrl === undefined && devCluster !== undefined;
   const discoverCredentials = (): string | undefined => {
-    const ofDevCluster =
-      discovered.servers === devCluster?.natsUrl ? developmentCredentials(dataDir, user) : undefined;
-    if (ofDevCluster !== undefined || isDevelopment) return ofDevCluster;
-    return localCredentials({ natsUrl: discovered.servers, cluster: discovered.cluster }, user);
+    const devClusterCredentials =
+      discoveredCluster.servers === devCluster?.natsUrl ? developmentCredentials(dataDir, user) : undefined;
+    if (devClusterCredentials !== undefined || isDevelopment) return devClusterCredentials;
+    return localCredentials({ natsUrl: discoveredCluster.servers, cluster: discoveredCluster.cluster }, user);
   };
   const brokerCredentials = flags.brokerCredentials === undefined ? discoverCredentials() : undefined;
   return {
-    ...discovered,
+    ...discoveredCluster,
     timeoutMs,
     isDevelopment,
     flags: { ...flags, ...(brokerCredentials !== undefined && { brokerCredentials }) },
@@ -125,10 +122,7 @@ export async function resolveClusterAddress(
   };
 }
 
-/**
- * Returns true if the user has chosen a cluster's brokers in some way. Otherwise a command would try any
- * broker on this machine.
- */
+/** Returns true if flags, variables, an installation or a running development cluster determine which brokers to use. Otherwise a command would try any broker on this machine. */
 export function choosesCluster(flags: ConnectionFlags): boolean {
   const { natsUrl, dataDir } = { ...brokerFlagsFromEnv(process.env), ...flags };
   return (natsUrl ?? dataDir ?? findInstallation(flags)) !== undefined || runsDevelopmentCluster();
@@ -138,10 +132,7 @@ function runsDevelopmentCluster(): boolean {
   return readClusterFile(resolve(DATA_DIR_DEFAULT))?.supervisor !== undefined;
 }
 
-/**
- * Returns the broker login of an installation. That of an installed member is used only while its broker
- * listens, because another cluster may run on the machine while it is stopped.
- */
+/** Returns the broker login that `quorate init` has set up. The login of an installed member is used only while that member's broker is listening, because another cluster may run on this machine while the member is stopped. */
 async function installationLogin(
   installation: AdminDirectory | InstalledMember | undefined,
   user: MemberUser,
@@ -151,10 +142,7 @@ async function installationLogin(
   return login && (await isListening(login.natsUrl)) ? login : undefined;
 }
 
-/**
- * Returns the secret for a development cluster's broker, which requires one only for reading the state of
- * members.
- */
+/** Returns the path of the secret for a development cluster's broker. Only the backup user needs a secret there, to read the members' state. */
 function developmentCredentials(dataDir: string, user: MemberUser): string | undefined {
   const path = serviceCredentialsPath(dataDir);
   return user === "backup" && existsSync(path) ? path : undefined;
@@ -169,15 +157,12 @@ async function discoverCluster(
   return { servers, cluster: cluster ?? (await clusterAt(servers, flags)) };
 }
 
-/**
- * Completes the flags with the login in a member's data directory or, without `--data-dir`, with the
- * environment variables.
- */
+/** Adds the broker login to the flags. With `--data-dir`, the login comes from that member's data directory. Otherwise it comes from environment variables. */
 function withBrokerLogin(flags: ConnectionFlags, env: NodeJS.ProcessEnv, user: MemberUser): ConnectionFlags {
-  const { dataDir, ...others } = flags;
+  const { dataDir, ...otherFlags } = flags;
   if (dataDir === undefined) return { ...brokerFlagsFromEnv(env), ...flags };
-  const member = memberLogin(resolve(dataDir), user);
-  return member === undefined ? flags : { ...member, ...others };
+  const memberLoginFlags = memberLogin(resolve(dataDir), user);
+  return memberLoginFlags === undefined ? flags : { ...memberLoginFlags, ...otherFlags };
 }
 
 const BROKER_VARIABLES = {
@@ -190,7 +175,7 @@ const BROKER_VARIABLES = {
 } as const satisfies Partial<Record<keyof ConnectionFlags, string>>;
 const BROKER_FLAGS = Object.keys(BROKER_VARIABLES) as (keyof typeof BROKER_VARIABLES)[];
 
-/** Reads the variables for the connection to a broker. The services use the same ones. */
+/** Reads the broker connection flags from environment variables. Quorate's services use the same variables. */
 function brokerFlagsFromEnv(env: NodeJS.ProcessEnv): ConnectionFlags {
   return Object.fromEntries(
     Object.entries(BROKER_VARIABLES).flatMap(([flag, variable]) =>

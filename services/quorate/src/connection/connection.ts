@@ -11,14 +11,14 @@ import { brokerError } from "./unreachable-broker";
 
 /** How a command is connected to its cluster. */
 export interface ConnectionInfo {
-  /** The brokers' addresses. None if the cluster was reached at a client address. */
+  /** The brokers' addresses. Empty if the command connected to gRPC endpoints (`--endpoints`). */
   readonly servers: readonly string[];
   readonly tls?: BrokerTlsSettings;
-  /** Whether it is the cluster of `quorate dev`. */
+  /** True for a development cluster, which `quorate dev` runs. */
   readonly isDevelopment: boolean;
-  /** The cluster's name. It is unknown when connected to a client address. */
+  /** The cluster's name. It is unknown if the command connected to gRPC endpoints (`--endpoints`). */
   readonly cluster?: string;
-  /** The gRPC transport. Set only when connected to a client address. */
+  /** The gRPC transport. Set only if the command connected with `--endpoints`. */
   readonly transport?: EndpointTransport;
 }
 
@@ -32,19 +32,19 @@ export async function withClient<T>(
   flags: ConnectionFlags,
   action: (client: QuorateClient, connection: ConnectionInfo) => Promise<T>,
 ): Promise<T> {
-  const endpoints = resolveEndpointFlags(flags, process.env);
-  if (endpoints !== undefined) return await withEndpoints(endpoints, action);
-  const credentials = await loginOf(flags);
+  const endpointFlags = resolveEndpointFlags(flags, process.env);
+  if (endpointFlags !== undefined) return await withEndpoints(endpointFlags, action);
+  const credentials = await resolveLogin(flags);
   const address = await resolveClusterAddress(flags);
   const { servers, cluster, isDevelopment } = address;
-  const denied = new DeniedRequest();
-  await using client = await connect(address, { denied, credentials });
-  return await denied.guard(
+  const denialGuard = new DeniedRequest();
+  await using client = await connect(address, { denied: denialGuard, credentials });
+  return await denialGuard.guard(
     action(client, { servers: servers.split(","), tls: address.flags, isDevelopment, cluster }),
   );
 }
 
-async function loginOf(
+async function resolveLogin(
   flags: ConnectionFlags,
   env: NodeJS.ProcessEnv = process.env,
 ): Promise<Credentials | undefined> {
@@ -55,9 +55,9 @@ async function loginOf(
 }
 
 /**
- * Runs `action` with a client of the cluster at `--endpoints`.
+ * Runs `action` with a client that is connected to the gRPC addresses in `--endpoints`.
  *
- * @param env May have the user and the password.
+ * @param env The environment variables, which may provide the user and the password.
  */
 export async function withEndpoints<T>(
   flags: ConnectionFlags & { readonly endpoints: string },
@@ -66,10 +66,10 @@ export async function withEndpoints<T>(
 ): Promise<T> {
   using pool = new EndpointPool(endpointSettings(flags));
   const timeoutMs = parseRequestTimeoutMs(flags);
-  const credentials = await loginOf(flags, env);
+  const credentials = await resolveLogin(flags, env);
   await pool.connection();
   const transport = new EndpointTransport(pool);
-  // Requests to a client address have no use for the cluster's name.
+  // gRPC requests don't contain the cluster's name, so a placeholder is enough.
   await using client = new QuorateClient(
     { cluster: "endpoints", timeoutMs, credentials },
     { transport, changesSharedLeases: flags.changesSharedLeases === true },
@@ -77,10 +77,7 @@ export async function withEndpoints<T>(
   return await action(client, { servers: [], isDevelopment: false, transport });
 }
 
-/**
- * Connects with the login that was discovered on this machine. If the broker rejects it, connects without a
- * login.
- */
+/** Calls `connect`. If the broker rejects credentials that were found on this machine (and not given by the user), connects again without credentials. */
 export async function withDiscoveredLogin<T>(
   address: ClusterAddress,
   connect: (address: ClusterAddress) => Promise<T>,
@@ -106,7 +103,7 @@ async function connect(
         {
           servers: servers.split(","),
           cluster,
-          checkCluster: false, // a command that gets no response looks for the reason itself
+          checkCluster: false, // if a request gets no response, the command diagnoses the reason itself
           name: "quorate-cli",
           timeoutMs,
           credentials,

@@ -4,11 +4,8 @@ import { withTerminal } from "../terminal/prompt";
 import type { ConnectionFlags } from "./cluster-address";
 import { shellQuote } from "../terminal/command-name";
 
-/**
- * The environment variables for the login, in order of precedence. Those of etcdctl apply to every cluster,
- * even one that is reached through a broker.
- */
-const VARIABLES = {
+/** The environment variables for the user and the password, in order of precedence. The `ETCDCTL_*` variables apply even if the command connects through a broker. */
+const LOGIN_VARIABLES = {
   user: ["QUORATE_USER", "ETCDCTL_USER"],
   password: ["QUORATE_PASSWORD", "ETCDCTL_PASSWORD"],
 } as const;
@@ -20,8 +17,7 @@ const VARIABLES = {
 const promptedPasswords = new Map<string, Promise<string>>();
 
 /**
- * Returns the login from `--user` or its variable. As in etcdctl, the password follows a colon in `--user`
- * unless it is given separately. If there is none, the user is prompted.
+ * Returns the credentials from `--user` or from the environment. As in etcdctl, `--user` may be `NAME:PASSWORD`, unless the password is given separately. If there is no password, prompts for it.
  *
  * @throws {CommandError} The password is missing, and there is no terminal.
  */
@@ -30,21 +26,21 @@ export async function resolveCredentials(
   env: NodeJS.ProcessEnv,
   prompt: (user: string) => Promise<string> = promptPassword,
 ): Promise<Credentials | undefined> {
-  const text = flags.user ?? firstSetVariable(env, VARIABLES.user);
-  if (!text) {
+  const userText = flags.user ?? firstSetVariable(env, LOGIN_VARIABLES.user);
+  if (!userText) {
     if (flags.password !== undefined) throw usageError("--password needs --user.");
     return undefined;
   }
   // A password in `--user NAME:PASSWORD` takes precedence over the variable.
   const separatePassword =
-    flags.password ?? (flags.user?.includes(":") ? undefined : firstSetVariable(env, VARIABLES.password));
-  if (separatePassword) return { user: text, password: separatePassword };
-  const colon = text.indexOf(":");
-  if (colon === 0) throw usageError("--user has no name before the colon.");
-  if (colon > 0) return { user: text.slice(0, colon), password: text.slice(colon + 1) };
-  const password = promptedPasswords.get(text) ?? prompt(text);
-  promptedPasswords.set(text, password);
-  return { user: text, password: await password };
+    flags.password ?? (flags.user?.includes(":") ? undefined : firstSetVariable(env, LOGIN_VARIABLES.password));
+  if (separatePassword) return { user: userText, password: separatePassword };
+  const colonIndex = userText.indexOf(":");
+  if (colonIndex === 0) throw usageError("--user has no name before the colon.");
+  if (colonIndex > 0) return { user: userText.slice(0, colonIndex), password: userText.slice(colonIndex + 1) };
+  const password = promptedPasswords.get(userText) ?? prompt(userText);
+  promptedPasswords.set(userText, password);
+  return { user: userText, password: await password };
 }
 
 function firstSetVariable(env: NodeJS.ProcessEnv, names: readonly string[]): string | undefined {

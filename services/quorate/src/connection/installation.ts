@@ -29,19 +29,19 @@ export interface BackupAccess extends Pick<KnownBackups, "target" | "encryptionK
 
 /** The member that `quorate init` and its `install.sh` have set up on this machine. */
 export interface InstalledMember {
-  /** The directory of its settings. */
+  /** The directory that contains the member's configuration files. */
   readonly configDir: string;
-  /** The name of its systemd unit. */
+  /** The name of the member's systemd unit. */
   readonly unit: string;
   readonly cluster: string;
   readonly name: string;
   readonly dataDir: string;
-  /** The OS user that its systemd units run as. */
+  /** The OS user that the member's systemd units run as. */
   readonly owner: { readonly uid: number; readonly gid: number };
-  /** All machines in the form of `--initial-cluster`. `undefined` if its settings name none. */
+  /** All members of the cluster, in the format of `--initial-cluster`. `undefined` if the configuration doesn't list them. */
   readonly members: string | undefined;
   readonly backups: BackupAccess | undefined;
-  /** The settings with which it opens a witness in S3. */
+  /** The S3 settings with which the member accesses the witness, if the witness is stored in S3. */
   readonly witnessFiles: S3Files;
 }
 
@@ -52,22 +52,22 @@ export interface AdminDirectory {
 }
 
 /**
- * Returns the member that `install.sh` has set up here, with the settings that systemd gives to its units.
+ * Returns the member that `install.sh` has set up on this machine, with the settings from its systemd environment files.
  *
- * @param root The root of the file system. Tests pass another one.
+ * @param root The root of the file system. Tests pass a different directory.
  * @throws {CommandError} There is such a member, but this user may not read its settings.
  */
 export function installedMember(root = "/"): InstalledMember | undefined {
   const unit = MEMBER_UNITS.findLast((candidate) => existsSync(join(root, dropInPath(candidate))));
-  const [generated, ...overrides] = unit === undefined ? [] : settingsFilesOf(root, unit);
-  if (unit === undefined || generated === undefined) return undefined;
-  const member = readEnvironmentFiles([generated, ...overrides]);
-  const { ETCD_NAME: name, ETCD_INITIAL_CLUSTER_TOKEN: cluster } = member;
+  const [generatedFile, ...overrideFiles] = unit === undefined ? [] : listEnvironmentFiles(root, unit);
+  if (unit === undefined || generatedFile === undefined) return undefined;
+  const memberVariables = readEnvironmentFiles([generatedFile, ...overrideFiles]);
+  const { ETCD_NAME: name, ETCD_INITIAL_CLUSTER_TOKEN: cluster } = memberVariables;
   if (name === undefined || cluster === undefined) return undefined;
-  const agent = readEnvironmentFiles(settingsFilesOf(root, `backup-agent@${name}`));
-  const { QUORATE_TARGET: target, QUORATE_ENCRYPTION_KEY_FILE: key } = agent;
-  const configDir = dirname(generated);
-  const { uid, gid } = statSync(generated);
+  const backupAgentVariables = readEnvironmentFiles(listEnvironmentFiles(root, `backup-agent@${name}`));
+  const { QUORATE_TARGET: target, QUORATE_ENCRYPTION_KEY_FILE: encryptionKeyPath } = backupAgentVariables;
+  const configDir = dirname(generatedFile);
+  const { uid, gid } = statSync(generatedFile);
   return {
     configDir,
     unit,
@@ -76,33 +76,32 @@ export function installedMember(root = "/"): InstalledMember | undefined {
     owner: { uid, gid },
     dataDir: join(root, DATA_DIRECTORY),
     members:
-      readEnvironmentFiles([join(configDir, RESTORE_SETTINGS)])["MEMBERS"] ?? membersWithoutList(member),
+      readEnvironmentFiles([join(configDir, RESTORE_SETTINGS)])["MEMBERS"] ?? membersWithoutList(memberVariables),
     backups: target
-      ? { target, encryptionKeyFile: key || undefined, s3Files: s3SettingsIn(agent) }
+      ? { target, encryptionKeyFile: encryptionKeyPath || undefined, s3Files: toS3Settings(backupAgentVariables) }
       : undefined,
-    witnessFiles: s3SettingsIn(member),
+    witnessFiles: toS3Settings(memberVariables),
   };
 }
 
 let cachedMember: InstalledMember | undefined;
-let cachedAdmin: ReturnType<typeof readAdminDirectory> | undefined;
+let cachedAdminDirectory: ReturnType<typeof readAdminDirectory> | undefined;
 
 /**
- * Reads and caches the settings for {@link readableMember} and {@link adminDirectory}. Call this before
- * dropping root, because only root may be able to read some of them.
+ * Reads and caches the settings for {@link readableMember} and {@link adminDirectory}. Call this before dropping root privileges, because some of the files may be readable only by root.
  *
- * @returns What {@link adminDirectory} returns from now on. The caller may replace its paths.
+ * @returns The object that {@link adminDirectory} returns from now on. The caller may replace the paths in it.
  */
 export function cacheInstallation(): AdminDirectory | undefined {
   cachedMember = readableMember();
   const path = process.env["QUORATE_ADMIN_DIR"];
   try {
-    cachedAdmin = path ? readAdminDirectory(path) : undefined;
+    cachedAdminDirectory = path ? readAdminDirectory(path) : undefined;
   } catch (error) {
     // A CommandError is reported later, by the code that needs the directory.
     if (!(error instanceof CommandError)) throw error;
   }
-  return cachedAdmin?.directory;
+  return cachedAdminDirectory?.directory;
 }
 
 /** Like {@link installedMember}, but returns `undefined` if this user may not read the settings. */
@@ -116,8 +115,7 @@ export function readableMember(): InstalledMember | undefined {
 }
 
 /**
- * Returns the admin directory that `admin/env.sh` names. It is used only while the client addresses are those
- * of its cluster, because people point `ETCDCTL_ENDPOINTS` elsewhere in the same shell.
+ * Returns the administrator's directory that `QUORATE_ADMIN_DIR` names (`admin/env.sh` sets that variable). Returns `undefined` if `endpoints` contains an address of another cluster, because people point `ETCDCTL_ENDPOINTS` elsewhere in the same shell.
  *
  * @throws {CommandError} The directory is missing or corrupt.
  */
@@ -127,16 +125,12 @@ export function adminDirectory(
 ): AdminDirectory | undefined {
   const path = env["QUORATE_ADMIN_DIR"];
   if (!path) return undefined;
-  const { addresses, directory } = cachedAdmin ?? readAdminDirectory(path);
-  const isOwn = (url: string): boolean => addresses.includes(url.replace(/^(?:https:\/\/)?/, "https://"));
-  return endpoints && !endpoints.split(",").every(isOwn) ? undefined : directory;
+  const { addresses, directory } = cachedAdminDirectory ?? readAdminDirectory(path);
+  const belongsToCluster = (url: string): boolean => addresses.includes(url.replace(/^(?:https:\/\/)?/, "https://"));
+  return endpoints && !endpoints.split(",").every(belongsToCluster) ? undefined : directory;
 }
 
-/**
- * Reads an admin directory, and also returns the client addresses of its cluster.
- *
- * @returns Also the client addresses of its cluster.
- */
+/** Reads the administrator's directory that `quorate init` wrote. Also returns the client URLs of that cluster's members. */
 function readAdminDirectory(path: string): {
   readonly addresses: readonly string[];
   readonly directory: AdminDirectory;
@@ -168,17 +162,17 @@ function readAdminDirectory(path: string): {
   return { addresses, directory };
 }
 
-function s3SettingsIn(variables: Readonly<Record<string, string>>): S3Files {
+function toS3Settings(variables: Readonly<Record<string, string>>): S3Files {
   return { ...s3FilesFromEnv(variables), variables };
 }
 
-/** Returns the environment files that a unit's drop-in lists. Later ones override earlier ones. */
-function settingsFilesOf(root: string, unit: string): string[] {
+/** Returns the environment files that a systemd unit's drop-in lists. Later files override earlier files. */
+function listEnvironmentFiles(root: string, unit: string): string[] {
   const lines = readSettingsText(join(root, dropInPath(unit))).matchAll(/^EnvironmentFile=-?(\/.*)$/gm);
   return [...lines].map(([, path]) => join(root, path!));
 }
 
-/** Reads lines of `NAME=VALUE`, with the quotes that systemd and a shell have in common. */
+/** Reads environment files with lines of `NAME=VALUE`. Supports the quoting rules that systemd and shells have in common. */
 function readEnvironmentFiles(files: readonly string[]): Record<string, string> {
   const lines = files.flatMap((file) => [...readSettingsText(file).matchAll(/^[ \t]*(\w+)[ \t]*=(.*)$/gm)]);
   const unquoted = (value: string): string =>

@@ -18,21 +18,16 @@ export interface DiscoveredCluster {
 
 interface BrokerProbe {
   readonly url: string;
-  /**
-   * The name that the broker gives its cluster. The broker of a `quorate member` has the name of the member's
-   * cluster.
-   */
+  /** The NATS cluster name that the broker reports. For the broker that `quorate member` runs, this is the name of the member's Quorate cluster. */
   readonly name: string | undefined;
 }
 
 /**
- * Finds a cluster on this machine. Each member has a broker, at different ports if there are several members
- * or other brokers.
+ * Finds a cluster on this machine by probing local broker ports. Each member has its own broker, which uses a different port if other members or brokers run here too.
  *
- * @param requestedName The name of the cluster. Default: the one that runs here.
- * @param urls Where brokers may listen.
- * @returns The first port's address if no broker reports that it belongs to the cluster. Standalone brokers
- *   may have any name.
+ * @param requestedName The name of the cluster. Default: the cluster that runs here.
+ * @param urls The addresses at which brokers may listen.
+ * @returns The cluster's name and its broker's address. If no broker reports that name, the address is the first of `urls`, because a standalone broker may have any name.
  * @throws {CommandError} No broker runs here, or brokers of several clusters do.
  */
 export async function localCluster(
@@ -44,7 +39,7 @@ export async function localCluster(
   if (brokers.length === 0)
     throw new CommandError(
       `No cluster runs on this machine: no broker listens on 127.0.0.1, ports ${NATS_PORTS[0]} to ${NATS_PORTS.at(-1)}. ` +
-        `${triedText()} ` +
+        `${describeTriedSources()} ` +
         `Start one with \`${commandName()} dev\`, or name another: --endpoints HOST:2379, or --nats-url.`,
     );
   const cluster = requestedName ?? (await identifyCluster(brokers, flags));
@@ -52,19 +47,19 @@ export async function localCluster(
   return { cluster, servers: matchingBroker?.url ?? urls[0]! };
 }
 
-/** Returns a sentence that lists what `cluster-resolver.ts` has tried before this machine's ports. */
-function triedText(): string {
+/** Returns the part of the error message that lists where `cluster-resolver.ts` looked for a cluster before the local ports were probed. */
+function describeTriedSources(): string {
   const endpointsHint = process.env["ETCDCTL_ENDPOINTS"]
     ? " ETCDCTL_ENDPOINTS is set, but this command needs a broker."
     : "";
-  const tried = `No flag, QUORATE_NATS_URL, development cluster or admin/env.sh names one.${endpointsHint}`;
+  const triedSourcesText = `No flag, QUORATE_NATS_URL, development cluster or admin/env.sh names one.${endpointsHint}`;
   try {
     const member = installedMember();
     return member === undefined
-      ? `${tried} quorate init has set up no member here.`
-      : `${tried} The member ${member.name} in ${member.dataDir} is stopped, or still starts.`;
+      ? `${triedSourcesText} quorate init has set up no member here.`
+      : `${triedSourcesText} The member ${member.name} in ${member.dataDir} is stopped, or still starts.`;
   } catch (error) {
-    return `${tried} ${messageOf(error)}`;
+    return `${triedSourcesText} ${messageOf(error)}`;
   }
 }
 
@@ -72,31 +67,30 @@ export async function isListening(url: string): Promise<boolean> {
   return (await probeBrokers([url])).length > 0;
 }
 
-/** Returns the cluster of the brokers at `servers`. */
+/** Returns the name of the Quorate cluster that uses the brokers at `servers`. */
 export async function clusterAt(servers: string, flags: ConnectionFlags): Promise<string> {
   return await identifyCluster(await probeBrokers(servers.split(","), flags), flags);
 }
 
 /**
- * Returns the name of the only cluster at these brokers. A broker's cluster name isn't proof, because a
- * standalone broker may have any. So a gateway must confirm it.
+ * Returns the name of the only Quorate cluster that uses these brokers. The name that a broker reports isn't proof, because a standalone broker may have any name. So a gateway must confirm the name.
  *
  * @throws {CommandError} There are several clusters.
  */
 async function identifyCluster(brokers: readonly BrokerProbe[], flags: ConnectionFlags): Promise<string> {
   const urlByName = new Map(brokers.map(({ url, name = CLUSTER_DEFAULT }) => [name, url]));
-  const [first = CLUSTER_DEFAULT] = urlByName.keys();
-  if (first === CLUSTER_DEFAULT && urlByName.size <= 1) return first;
+  const [firstName = CLUSTER_DEFAULT] = urlByName.keys();
+  if (firstName === CLUSTER_DEFAULT && urlByName.size <= 1) return firstName;
   if (brokers.some(({ name }) => name === CLUSTER_DEFAULT)) return CLUSTER_DEFAULT;
-  const confirmed = await Promise.all(
+  const confirmedNames = await Promise.all(
     [...urlByName].map(([cluster, servers]) =>
       findRespondingClusters({ servers, cluster, flags }, cluster).catch((): string[] => []),
     ),
   );
-  const clusters = [...new Set(confirmed.flat())].sort();
+  const clusters = [...new Set(confirmedNames.flat())].sort();
   if (clusters.includes(CLUSTER_DEFAULT)) return CLUSTER_DEFAULT;
-  const [only = first, ...others] = clusters;
-  if (others.length === 0) return only;
+  const [onlyCluster = firstName, ...otherClusters] = clusters;
+  if (otherClusters.length === 0) return onlyCluster;
   throw usageError(`Several clusters run here: ${clusters.join(", ")}. Choose one with --cluster.`);
 }
 
@@ -109,28 +103,25 @@ async function probeBrokers(urls: readonly string[], tls?: BrokerTlsSettings): P
     urls.map((url) =>
       fetchBrokerInfo(url, PROBE_TIMEOUT_MS, tls).then(
         ({ cluster }) => [{ url, name: cluster && (parseBrokerName(cluster)?.cluster ?? cluster) }],
-        (error: unknown) => (isRefused((error as Error).cause) ? [] : [{ url, name: undefined }]),
+        (error: unknown) => (isConnectionRefused((error as Error).cause) ? [] : [{ url, name: undefined }]),
       ),
     ),
   );
   return probes.flat();
 }
 
-function isRefused(cause: unknown): boolean {
+function isConnectionRefused(cause: unknown): boolean {
   return (cause as NodeJS.ErrnoException | undefined)?.code === "ECONNREFUSED";
 }
 
-/**
- * Returns the addresses at which applications reach `servers` and the brokers that are connected to them,
- * separated by commas.
- */
+/** Returns a comma-separated list of the addresses at which applications can reach the brokers. The list has the given `servers`, and the other brokers that these servers advertise. */
 export async function allBrokerAddresses(
   servers: readonly string[],
   tls?: BrokerTlsSettings,
 ): Promise<string> {
-  const infos = await Promise.all(
+  const brokerInfos = await Promise.all(
     servers.map((url) => fetchBrokerInfo(url, PROBE_TIMEOUT_MS, tls).catch(() => undefined)),
   );
   const addresses = servers.map((url) => splitLogin(url).address.replace(/^[a-z]+:\/\//, ""));
-  return [...new Set([...addresses, ...infos.flatMap((info) => info?.others ?? [])])].sort().join();
+  return [...new Set([...addresses, ...brokerInfos.flatMap((info) => info?.others ?? [])])].sort().join();
 }

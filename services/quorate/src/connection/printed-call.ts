@@ -14,16 +14,13 @@ export async function withHeader<T>(
   call: (options: CallOptions) => Promise<T>,
 ): Promise<{ readonly result: T; readonly header: ResponseHeader }> {
   let header = NO_HEADER;
-  const result = await call({ onHeader: (received) => void (header = received) });
+  const result = await call({ onHeader: (receivedHeader) => void (header = receivedHeader) });
   return { result, header };
 }
 
 type Call<T> = (client: QuorateClient, options: CallOptions, connection: ConnectionInfo) => Promise<T>;
 
-/**
- * Calls the cluster, and prints the result in the format of `-w`. `call` must pass the options to the request
- * whose response header is to be printed.
- */
+/** Calls the cluster, and prints the result in the format that `-w` selects. `call` must pass its `options` on to the request whose response header should be printed. */
 export async function printCall<T>(flags: OutputFlags, call: Call<T>, render: Renderer<T>): Promise<void> {
   if (flags.writeOut === "protobuf")
     return void process.stdout.write(await fetchEncodedResponse(flags, call));
@@ -34,7 +31,7 @@ export async function printCall<T>(flags: OutputFlags, call: Call<T>, render: Re
   process.stdout.write(render(result, format, header));
 }
 
-/** Returns the response as the server has encoded it. */
+/** Makes the call, and returns the raw protobuf bytes of the server's response. */
 function fetchEncodedResponse<T>(flags: OutputFlags, call: Call<T>): Promise<Uint8Array> {
   return withClient(flags, async (client, connection) => {
     const { transport } = connection;
@@ -45,11 +42,8 @@ function fetchEncodedResponse<T>(flags: OutputFlags, call: Call<T>): Promise<Uin
   });
 }
 
-/**
- * Replaces an unsupported value of `-w` by "simple". It is for the commands that accept any value, and print
- * their plain message for a format that they lack.
- */
+/** Replaces an unsupported value of `-w` with "simple". This is for commands that accept any value of `-w`, and print their plain message if they don't support the format. */
 export function withKnownFormat(flags: OutputFlags): OutputFlags {
-  const supported = ["json", "fields", ...(flags.endpoints === undefined ? [] : ["protobuf"])];
-  return { ...flags, writeOut: supported.find((format) => format === flags.writeOut) ?? "simple" };
+  const supportedFormats = ["json", "fields", ...(flags.endpoints === undefined ? [] : ["protobuf"])];
+  return { ...flags, writeOut: supportedFormats.find((format) => format === flags.writeOut) ?? "simple" };
 }

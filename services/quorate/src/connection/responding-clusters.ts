@@ -5,12 +5,12 @@ import { brokerAccess, NatsTransport } from "@quorate/transport-nats";
 import { brokerUserOptions } from "@quorate/wire";
 import type { ClusterAddress } from "./cluster-address";
 
-const LISTEN_MS = 500;
+const RESPONSE_WAIT_MS = 500;
 
 /**
- * Connects to the broker, and returns the sorted names of the clusters whose gateways respond through it.
+ * Connects to the broker, and returns the sorted names of the clusters whose gateways respond through that broker.
  *
- * @param expected Stops listening as soon as this cluster has responded.
+ * @param expected The name of a cluster. The function returns as soon as this cluster has responded.
  */
 export async function findRespondingClusters(
   { servers, cluster, flags }: Pick<ClusterAddress, "servers" | "cluster" | "flags">,
@@ -22,6 +22,6 @@ export async function findRespondingClusters(
     { ...access, inboxPrefix, name: "quorate-cli" },
     { clock: systemClock },
   );
-  const options = { inboxPrefix, services: [SERVICE_NAME.gateway], listenMs: LISTEN_MS, expected };
+  const options = { inboxPrefix, services: [SERVICE_NAME.gateway], listenMs: RESPONSE_WAIT_MS, expected };
   return await listenForClusters(options, { transport, clock: systemClock });
 }

@@ -4,13 +4,13 @@ import { homeStatus } from "./unresponsive-members";
 
 /** Time limit for the first attempt at each call of an export or import, in milliseconds. */
 export const CALL_TIMEOUT_MS = 15_000;
-/** The timeout doubles after each expiry up to this limit, because a large page takes long on a slow link. */
+/** The call timeout doubles each time it expires, up to this limit, because a large page of keys takes long on a slow link. */
 const CALL_TIMEOUT_MS_MAX = 120_000;
 
-/** Number of concurrent calls. */
+/** The default number of calls that `forEachConcurrently` runs at the same time. */
 const CONCURRENCY = 8;
-const ATTEMPTS = 10;
-const PAUSE_MS = 500;
+const ATTEMPTS_MAX = 10;
+const RETRY_DELAY_MS = 500;
 /** Codes of errors that may be temporary. */
 const TEMPORARY_CODES: readonly string[] = [
   "UNAVAILABLE",
@@ -32,18 +32,12 @@ export async function forEachConcurrently<T>(
   await Promise.all(Array.from({ length: concurrency }, worker));
 }
 
-/**
- * Fails within the command's timeout if the cluster has no quorum. Call it first: the long retries are only
- * worthwhile once the work has begun.
- */
+/** Throws within the command's normal timeout if the cluster has no quorum. Call this before a long job, because the lengthy retries of `withRetries` are worthwhile only once the job has begun. */
 export async function requireQuorum(client: Pick<QuorateClient, "members">): Promise<void> {
   await client.members();
 }
 
-/**
- * Fails within the command's timeout if no member responds. A watch needs no quorum, but would otherwise try
- * to connect for ever. It reports other failures itself.
- */
+/** Throws within the command's timeout if no member responds. Call this before a watch, which needs no quorum but would try to connect forever. Other errors are ignored here, because the watch reports them itself. */
 export async function requireReachable(client: Pick<QuorateClient, "status" | "inspection">): Promise<void> {
   await homeStatus(client).catch((error: unknown) => {
     if (error instanceof QuorateError && ["DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(error.code))
@@ -59,16 +53,15 @@ export async function withRetries<T>(call: (options: CallOptions) => Promise<T>)
       return await call({ timeoutMs });
     } catch (error) {
       if (error instanceof QuotaError) {
-        // A rate limit only slows the work down, so it doesn't count as an attempt. Waiting doesn't help
-        // against other limits.
+        // A rate limit only slows the work down, so hitting it doesn't count as an attempt. Other quota errors have no `retryMs`, because waiting wouldn't help.
         if (error.retryMs === undefined) throw error;
         attempt -= 1;
         await pause(error.retryMs);
         continue;
       }
       if (error instanceof QuorateError && error.code === "DEADLINE_EXCEEDED") timeoutMs *= 2;
-      if (!isTemporary(error) || attempt === ATTEMPTS || timeoutMs > CALL_TIMEOUT_MS_MAX) throw error;
-      await pause(PAUSE_MS);
+      if (!isTemporary(error) || attempt === ATTEMPTS_MAX || timeoutMs > CALL_TIMEOUT_MS_MAX) throw error;
+      await pause(RETRY_DELAY_MS);
     }
   }
 }
@@ -83,7 +76,7 @@ export async function retryUntilDeadline<T>(deadline: number, call: () => Promis
       return await call();
     } catch (error) {
       if (!isTemporary(error) || performance.now() >= deadline) throw error;
-      await pause(PAUSE_MS);
+      await pause(RETRY_DELAY_MS);
     }
   }
 }

@@ -3,24 +3,19 @@ import { locateBlobStore, useS3Files, type S3Files } from "@quorate/backup";
 import { adminDirectory, readableMember, type BackupAccess } from "./installation";
 import { CommandError } from "../terminal/command-error";
 
-/**
- * If one of these variables is set, the operator has chosen the endpoint for a bucket whose URL has no
- * `endpoint=`.
- */
+/** The AWS variables that can choose the S3 endpoint. If one of them is set, it decides the endpoint of any bucket whose URL has no `endpoint=` parameter. */
 const ENDPOINT_VARIABLES = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_PROFILE"];
 
 /**
- * Applies the S3 settings for a target until the result is disposed of.
+ * Applies the S3 settings for a backup or witness URL, until the result is disposed.
  *
- * @param knownFiles The S3 files of the agent, member or installation that has named the target. Without
- *   them, the operator has typed the address.
- * @param installed The targets of `quorate init` on this machine. The settings of one are used if it is the
- *   same target.
+ * @param knownFiles The S3 configuration files of the backup agent, member or installation that the URL came from. `undefined` if the operator typed the URL.
+ * @param listInstalledTargets Returns the backup targets that `quorate init` has set up on this machine. If one of them equals `target`, its settings are used.
  */
 export async function useS3Settings(
   target: string,
   knownFiles?: S3Files,
-  installed = installedTargets,
+  listInstalledTargets = installedTargets,
 ): Promise<Disposable> {
   const url = URL.parse(target);
   if (url?.protocol !== "s3:") return await useS3Files(undefined);
@@ -28,7 +23,7 @@ export async function useS3Settings(
     !url.searchParams.has("endpoint") && ENDPOINT_VARIABLES.some((name) => process.env[name]);
   if (knownFiles?.variables !== undefined || (knownFiles === undefined && hasOperatorEndpoint))
     return await useS3Files(knownFiles);
-  for (const candidate of installed())
+  for (const candidate of listInstalledTargets())
     if (await isSameTarget(url, candidate))
       return await useS3Files(
         knownFiles ? { ...knownFiles, variables: candidate.s3Files?.variables } : candidate.s3Files,
@@ -43,18 +38,18 @@ export async function useS3Settings(
  */
 export async function resolveStoreAddress(target: string, knownFiles?: S3Files): Promise<string> {
   using _settings = await useS3Settings(target, knownFiles);
-  return await locateOrKeep(target);
+  return await toCanonicalAddress(target);
 }
 
 async function isSameTarget(url: URL, { target, s3Files }: BackupAccess): Promise<boolean> {
   if (URL.parse(target)?.host !== url.host) return false;
   using _files = await useS3Files(s3Files);
   const withoutRegion = async (address: string): Promise<string> =>
-    (await locateOrKeep(address)).replace(/&region=.*/, "");
+    (await toCanonicalAddress(address)).replace(/&region=.*/, "");
   return (await withoutRegion(url.href)) === (await withoutRegion(target));
 }
 
-function locateOrKeep(target: string): Promise<string> {
+function toCanonicalAddress(target: string): Promise<string> {
   return locateBlobStore(target).then(
     ({ address }) => address,
     () => target,

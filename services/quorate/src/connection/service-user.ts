@@ -1,11 +1,7 @@
 /**
- * Drops root's privileges to the service's user. A member's files and its backup agent name paths: the
- * backups, their key, credentials for S3. The service's user can change those paths, so a command that opened
- * them as root would let that user read or delete root's files.
+ * Drops root's privileges, and continues as the OS user of the Quorate service. A member's configuration and its backup agent supply file paths, such as those of the backups, their encryption key and the S3 credentials. The service's user can change those paths. So a command that opened them as root would let that user read or delete root's files.
  *
- * The files that root itself names must stay readable. Each is copied to an unlinked file, which only this
- * process has open. Other processes of that user can't reach it through /proc, because the kernel protects a
- * process that has changed its user.
+ * Files that root has named in flags or variables must stay readable after the switch. Each such file is copied to an unlinked file, which only this process has open. Other processes of the service's user can't reach the copy through /proc, because the kernel protects a process that has changed its user.
  */
 import {
   accessSync,
@@ -35,42 +31,40 @@ const FILE_VARIABLES = [
 ];
 
 /**
- * If the command runs as root, switches to the user `owner`.
+ * If the command runs as root, switches to the OS user `owner`.
  *
- * @param flags The command's flags. Paths in them that the owner can't read are replaced by readable copies,
- *   and so are those in the environment and in the directory of `admin/env.sh`.
+ * @param flags The command's flags. A path in the flags that `owner` can't read is replaced by the path of a readable copy. The same is done for paths in environment variables and in the administrator's directory.
  */
 export async function becomeServiceUser(owner: Owner, flags: object = {}): Promise<void> {
   if (process.getuid?.() !== 0 || owner.uid === 0) return;
-  const admin = cacheInstallation();
-  const profiles = { ...homeProfileFiles() };
+  const cachedAdminDirectory = cacheInstallation();
+  const awsProfileFiles = { ...homeProfileFiles() };
   const pathSources: readonly (readonly [object, readonly string[]])[] = [
     [flags, FILE_FLAGS],
     [process.env, FILE_VARIABLES],
-    [profiles, Object.keys(profiles)],
-    [admin?.login ?? {}, FILE_FLAGS],
-    [admin?.backups ?? {}, FILE_FLAGS],
-    [admin?.backups.s3Files ?? {}, ["credentialsFile"]],
+    [awsProfileFiles, Object.keys(awsProfileFiles)],
+    [cachedAdminDirectory?.login ?? {}, FILE_FLAGS],
+    [cachedAdminDirectory?.backups ?? {}, FILE_FLAGS],
+    [cachedAdminDirectory?.backups.s3Files ?? {}, ["credentialsFile"]],
   ];
-  const files = pathSources.flatMap(([holder, names]) =>
+  const files = pathSources.flatMap(([pathSource, names]) =>
     names.flatMap((name) => {
-      const path: unknown = Reflect.get(holder, name);
+      const path: unknown = Reflect.get(pathSource, name);
       return typeof path === "string"
-        ? [{ holder, name, given: path, copy: copyToUnlinkedFile(path, owner) }]
+        ? [{ holder: pathSource, name, given: path, copy: copyToUnlinkedFile(path, owner) }]
         : [];
     }),
   );
   await becomeUser(owner);
   for (const { holder, name, given: path, copy } of files)
     if (copy !== undefined && (copy.wasPipe || !isReadable(path))) Reflect.set(holder, name, copy.path);
-  useHomeProfileFiles(profiles);
+  useHomeProfileFiles(awsProfileFiles);
 }
 
 /**
- * Copies a file to an unlinked file that the owner can read. In the result, `wasPipe` is true if the original
- * was a pipe, which is empty now.
+ * Copies a file to an unlinked file that the given OS user can read. In the result, `wasPipe` is true if the original was a pipe, which the copying has drained.
  *
- * @returns `undefined` if the file can't be read. The code that needs it reports the error.
+ * @returns `undefined` if the file can't be read. The code that needs the file reports that error later.
  */
 function copyToUnlinkedFile(
   path: string,
@@ -80,12 +74,12 @@ function copyToUnlinkedFile(
     const stats = statSync(path);
     const content = readSmallFile(path);
     using directory = mkdtempDisposableSync(join(tmpdir(), "quorate-"));
-    const file = openSync(join(directory.path, "copy"), "w+", 0o600);
-    writeSync(file, content, 0, content.length, 0);
-    fchownSync(file, uid, gid);
-    // Keep the mode, so that a world-readable secret is still rejected.
-    fchmodSync(file, (stats.mode & 0o777) | 0o400);
-    return { path: `/dev/fd/${file}`, wasPipe: !stats.isFile() };
+    const descriptor = openSync(join(directory.path, "copy"), "w+", 0o600);
+    writeSync(descriptor, content, 0, content.length, 0);
+    fchownSync(descriptor, uid, gid);
+    // Copy the original's permissions, so that later checks still reject a secret that was world-readable.
+    fchmodSync(descriptor, (stats.mode & 0o777) | 0o400);
+    return { path: `/dev/fd/${descriptor}`, wasPipe: !stats.isFile() };
   } catch {
     return undefined;
   }

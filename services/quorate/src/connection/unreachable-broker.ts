@@ -9,7 +9,7 @@ import type { ClusterAddress } from "./cluster-address";
 /** Returns the error for a failed connection to a broker, with advice. */
 export function brokerError(address: ClusterAddress, cause: unknown): CommandError {
   if (cause instanceof BrokerAccessError) return new CommandError(`${cause.message}.`, 2, { cause });
-  const options = { cause };
+  const errorOptions = { cause };
   const { code } = cause as { code?: unknown };
   if (
     code === "broker-refused" &&
@@ -20,7 +20,7 @@ export function brokerError(address: ClusterAddress, cause: unknown): CommandErr
       `The broker at ${hideCredentials(address.servers)} lets nobody in without a secret. Give --endpoints for a client address, ` +
         "--data-dir for a member on this machine, or --broker-credentials.",
       1,
-      options,
+      errorOptions,
     );
   const innerCause = (cause as Error).cause;
   if (
@@ -28,9 +28,9 @@ export function brokerError(address: ClusterAddress, cause: unknown): CommandErr
     innerCause instanceof BrokerTlsError ||
     innerCause instanceof BrokerClosedError
   )
-    return new CommandError(`${messageOf(cause)}.`, 1, options);
+    return new CommandError(`${messageOf(cause)}.`, 1, errorOptions);
   const shownServers = hideCredentials(address.servers);
-  if (address.isDevelopment) return new CommandError(developmentText(address, shownServers), 1, options);
+  if (address.isDevelopment) return new CommandError(unreachableDevClusterMessage(address, shownServers), 1, errorOptions);
   const servers = address.servers.split(",");
   const isClientAddress = servers.some((url) => /:2379$/.test(url));
   const advice = isClientAddress
@@ -39,22 +39,22 @@ export function brokerError(address: ClusterAddress, cause: unknown): CommandErr
   return new CommandError(
     `No broker answers at ${shownServers}${causeSuffix(cause as Error)}. ${advice}`,
     1,
-    options,
+    errorOptions,
   );
 }
 
-function developmentText({ flags }: ClusterAddress, shownServers: string): string {
+function unreachableDevClusterMessage({ flags }: ClusterAddress, shownServers: string): string {
   const dataDir = resolve(flags.dataDir ?? DATA_DIR_DEFAULT);
   const file = readClusterFile(dataDir);
-  const cluster = `the development cluster in ${displayPath(dataDir)}`;
+  const clusterDescription = `the development cluster in ${displayPath(dataDir)}`;
   if (file?.supervisor === undefined)
-    return `Cannot reach ${cluster}: it is stopped. Start it with \`${devClusterCommand(dataDir, "dev")}\`, or name another cluster: --endpoints HOST:2379, or --nats-url.`;
+    return `Cannot reach ${clusterDescription}: it is stopped. Start it with \`${devClusterCommand(dataDir, "dev")}\`, or name another cluster: --endpoints HOST:2379, or --nats-url.`;
   const broker = file.processes.find(({ service }) => service === "nats-server");
   const remedy =
     broker === undefined
       ? "Start it again."
       : `Start it with \`${devClusterCommand(dataDir, `dev start ${broker.name}`)}\`.`;
-  return `Cannot reach ${cluster}: its broker doesn't answer at ${shownServers}. ${remedy}`;
+  return `Cannot reach ${clusterDescription}: its broker doesn't answer at ${shownServers}. ${remedy}`;
 }
 
 function causeSuffix({ cause }: Error): string {

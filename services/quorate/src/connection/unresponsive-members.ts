@@ -1,11 +1,9 @@
 import { QuorateError, type CallOptions, type MemberStatus, type QuorateClient } from "@quorate/client";
 
 /**
- * Returns the names of the members that don't respond to the gateway. A separate gateway keeps serving while
- * its home member is down, but its Status fails. So a failed Status alone doesn't show that the cluster is
- * unreachable.
+ * Returns the names of the members that don't respond to the gateway. A standalone gateway keeps serving while its home member (the member whose status it reports) is down, but its Status call fails. So a failed Status call alone doesn't show that the cluster is unreachable.
  *
- * @returns `undefined` if all members respond, or if there is no overview.
+ * @returns "all" if no member responds. `undefined` if all members respond, or if the cluster overview is unavailable.
  */
 export async function findUnresponsiveMembers(
   client: Pick<QuorateClient, "inspection">,
@@ -18,12 +16,7 @@ export async function findUnresponsiveMembers(
   return names.length === 0 ? undefined : names;
 }
 
-/**
- * Returns the status of the gateway's home member, or `undefined` if that member is unresponsive while others
- * respond.
- *
- * @returns `undefined` if the gateway's home member is silent, while other members answer.
- */
+/** Returns the status of the gateway's home member (the member whose status the gateway reports). Returns `undefined` if that member is unresponsive while other members respond. */
 export async function homeStatus(
   client: Pick<QuorateClient, "status" | "inspection">,
 ): Promise<MemberStatus | undefined> {

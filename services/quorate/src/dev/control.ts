@@ -7,10 +7,10 @@ import { messageOf } from "@quorate/base";
 import { type Credentials, QuorateError } from "@quorate/client";
 import { CommandError } from "../terminal/command-error";
 
-/** A request of another command to a running supervisor. */
+/** A request that a `quorate dev` subcommand sends to the running supervisor of a development cluster. */
 export interface ControlRequest {
   readonly command: "status" | "stop" | "kill" | "pause" | "resume" | "start" | "add" | "remove";
-  /** Name of a process or a member; not for "status", "stop" and "add". */
+  /** The name of the process or member to act on. The commands "status", "stop" and "add" take no name. */
   readonly name?: string;
   /** For "add": keeps the new member a learner. */
   readonly learner?: boolean;
@@ -19,7 +19,7 @@ export interface ControlRequest {
 }
 
 /** Handles a control request. Returns the text to print, or throws if the request fails. */
-type Handler = (request: ControlRequest) => Promise<string>;
+type ControlRequestHandler = (request: ControlRequest) => Promise<string>;
 
 export interface ControlResponse {
   readonly ok: boolean;
@@ -29,14 +29,11 @@ export interface ControlResponse {
   readonly isRelayed?: boolean;
 }
 
-/** The system's limit is 104 bytes on macOS and 108 on Linux, including the terminating zero. */
+/** The maximum length of a Unix socket path. The system's limit is 104 bytes on macOS and 108 on Linux, including the terminating zero. */
 const SOCKET_PATH_BYTES_MAX = 103;
 const REQUEST_CHARACTERS_MAX = 4096;
 
-/**
- * Returns the path of the supervisor's socket. It is inside `dataDir` unless that path is too long for a
- * socket.
- */
+/** Returns the path of the supervisor's control socket. The socket is in `dataDir`, or in the temporary directory if that path would be too long for a Unix socket. */
 export function controlPath(dataDir: string): string {
   const path = join(dataDir, "control.sock");
   if (Buffer.byteLength(path) <= SOCKET_PATH_BYTES_MAX) return path;
@@ -50,10 +47,10 @@ export function controlPath(dataDir: string): string {
  *
  * @throws {CommandError} Another supervisor uses the socket.
  */
-export async function serveControl(path: string, handle: Handler): Promise<AsyncDisposable> {
-  // A killed supervisor leaves its socket behind. Only a running one accepts connections.
+export async function serveControl(path: string, handle: ControlRequestHandler): Promise<AsyncDisposable> {
+  // A killed supervisor leaves its socket file behind. Remove the file if nothing accepts connections on it.
   if (!(await isSupervisorRunning(path))) rmSync(path, { force: true });
-  const server = createServer((socket) => serve(socket, handle));
+  const server = createServer((socket) => serveControlConnection(socket, handle));
   await new Promise<void>((resolve, reject) => {
     server.once("error", (cause) => {
       const isInUse = "code" in cause && cause.code === "EADDRINUSE";
@@ -64,7 +61,7 @@ export async function serveControl(path: string, handle: Handler): Promise<Async
     });
     server.listen(path, resolve);
   });
-  chmodSync(path, 0o600); // every user who may connect can stop the cluster
+  chmodSync(path, 0o600); // restrict access, because any user who can connect can stop the cluster
   return { [Symbol.asyncDispose]: () => new Promise((resolve) => void server.close(() => resolve())) };
 }
 
@@ -88,17 +85,17 @@ export function isSupervisorRunning(path: string): Promise<boolean> {
 export function requestSupervisor(path: string, request: ControlRequest): Promise<ControlResponse> {
   return new Promise((resolve, reject) => {
     const socket = connect(path, () => socket.write(`${JSON.stringify(request)}\n`));
-    let text = "";
+    let responseText = "";
     socket.setEncoding("utf8");
     socket.on("data", (chunk: string) => {
-      text += chunk;
+      responseText += chunk;
     });
     socket.once("error", (cause) =>
       reject(new CommandError("The supervisor does not answer.", 1, { cause })),
     );
     socket.once("close", () => {
       try {
-        resolve(JSON.parse(text) as ControlResponse);
+        resolve(JSON.parse(responseText) as ControlResponse);
       } catch (cause) {
         reject(new CommandError("The supervisor ended before it answered.", 1, { cause }));
       }
@@ -106,19 +103,19 @@ export function requestSupervisor(path: string, request: ControlRequest): Promis
   });
 }
 
-function serve(socket: Socket, handle: Handler): void {
-  let text = "";
+function serveControlConnection(socket: Socket, handle: ControlRequestHandler): void {
+  let requestText = "";
   socket.setEncoding("utf8");
   socket.on("error", () => socket.destroy());
   socket.on("data", (chunk: string) => {
-    text += chunk;
-    if (text.length > REQUEST_CHARACTERS_MAX) socket.destroy();
-    if (!text.endsWith("\n")) return;
-    void handleRequestLine(text, handle).then((response) => socket.end(`${JSON.stringify(response)}\n`));
+    requestText += chunk;
+    if (requestText.length > REQUEST_CHARACTERS_MAX) socket.destroy();
+    if (!requestText.endsWith("\n")) return;
+    void handleRequestLine(requestText, handle).then((response) => socket.end(`${JSON.stringify(response)}\n`));
   });
 }
 
-async function handleRequestLine(text: string, handle: Handler): Promise<ControlResponse> {
+async function handleRequestLine(text: string, handle: ControlRequestHandler): Promise<ControlResponse> {
   try {
     return { ok: true, message: await handle(JSON.parse(text) as ControlRequest) };
   } catch (error) {

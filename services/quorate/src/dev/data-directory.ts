@@ -21,22 +21,21 @@ export interface DataDirectoryOptions extends RequestedTopology {
 }
 
 /**
- * Opens the data directory of a development cluster, and creates it if necessary. No supervisor may run in
- * it.
+ * Opens the data directory of a development cluster, and creates the directory if necessary. The caller must ensure that no supervisor is running in it.
  *
  * @throws {CommandError} The directory holds other files or another cluster, or can't be written.
  */
 export function openDataDirectory(options: DataDirectoryOptions): Topology {
   const { dataDir } = options;
   try {
-    if (options.fresh) wipe(dataDir);
+    if (options.fresh) wipeDataDirectory(dataDir);
     mkdirSync(join(dataDir, "logs"), { recursive: true });
     if (existsSync(topologyPath(dataDir))) {
       const topology = readTopology(dataDir);
       checkMatchesTopology(topology, options, dataDir);
       return topology;
     }
-    checkUnused(dataDir);
+    checkNoUnrelatedFiles(dataDir);
     const topology = newTopology(options);
     writeTopology(dataDir, topology);
     return topology;
@@ -54,7 +53,7 @@ export function readTopology(dataDir: string): Topology {
   return parseTopology(readSmallFile(topologyPath(dataDir)).toString(), topologyPath(dataDir));
 }
 
-/** Records that the cluster has been ready once. From now on, a member without data must have lost them. */
+/** Records that the cluster has been ready at least once. From then on, a member with an empty data directory has lost its data, and must not bootstrap again. */
 export function markInitialized(dataDir: string): void {
   const topology = readTopology(dataDir);
   if (!topology.initialized) writeTopology(dataDir, { ...topology, initialized: true });
@@ -64,11 +63,8 @@ export function writeTopology(dataDir: string, topology: Topology): void {
   writeJsonFile(topologyPath(dataDir), TOPOLOGY_JSON, topology, 0o644);
 }
 
-/**
- * Empties the directory. Refuses one that `quorate dev` did not make, because a typing error must not delete
- * other files.
- */
-function wipe(dataDir: string): void {
+/** Empties the data directory. Refuses to empty a directory that `quorate dev` didn't create, because a typo in `--data-dir` must not delete unrelated files. */
+function wipeDataDirectory(dataDir: string): void {
   if (!existsSync(dataDir)) return;
   if (!statSync(dataDir).isDirectory()) throw new CommandError(`--data-dir ${dataDir} is not a directory.`);
   const names = listDataDirectory(dataDir);
@@ -80,7 +76,7 @@ function wipe(dataDir: string): void {
   for (const name of names) rmSync(join(dataDir, name), { recursive: true, force: true });
 }
 
-function checkUnused(dataDir: string): void {
+function checkNoUnrelatedFiles(dataDir: string): void {
   if (listDataDirectory(dataDir).some((name) => name !== "logs")) {
     throw new CommandError(`${dataDir} holds files that are not a cluster's. Choose another --data-dir.`);
   }

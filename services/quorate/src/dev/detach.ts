@@ -6,7 +6,7 @@ import { CommandError } from "../terminal/command-error";
 import { printIfTerminal, withProgress } from "../terminal/progress-line";
 import { toDevFlagNames, type DevOptions } from "./dev-options";
 
-/** The one message from the background supervisor to the command that started it. */
+/** The only message that the background supervisor of `quorate dev --detach` sends to the command that started it. The message says whether the cluster has started. */
 export interface StartReport {
   readonly kind: "ready" | "failed";
   readonly text: string;
@@ -20,7 +20,7 @@ export interface StartReport {
  */
 export async function runDetached(options: DevOptions): Promise<string> {
   const logPath = join(options.dataDir, "logs", "supervisor.log");
-  const log = openSync(logPath, "a");
+  const logDescriptor = openSync(logPath, "a");
   const flagValues = {
     "data-dir": options.dataDir,
     "client-urls": options.clientUrls.join(","),
@@ -40,10 +40,10 @@ export async function runDetached(options: DevOptions): Promise<string> {
   if (options.openBroker) flags.push("--open-broker");
   const child = spawn(process.execPath, [process.argv[1] ?? "", "dev", "--supervised", ...flags], {
     detached: true,
-    stdio: ["ignore", log, log, "ipc"],
+    stdio: ["ignore", logDescriptor, logDescriptor, "ipc"],
   });
-  closeSync(log);
-  // Ctrl-C reaches only this process. It is passed on, so that no half-started cluster stays behind.
+  closeSync(logDescriptor);
+  // Ctrl-C reaches only this process, not the detached supervisor. Pass the signal on, so that no half-started cluster stays behind.
   let isInterrupted = false;
   const interrupt = (): void => {
     isInterrupted = true;
@@ -51,16 +51,16 @@ export async function runDetached(options: DevOptions): Promise<string> {
   };
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, interrupt);
 
-  const reported = new Promise<StartReport>((resolve) => {
+  const pendingStartReport = new Promise<StartReport>((resolve) => {
     child.once("message", (message) => resolve(message as StartReport));
     child.once("error", (error) => resolve({ kind: "failed", text: error.message }));
     child.once("exit", () => resolve({ kind: "failed", text: `The supervisor ended. See ${logPath}.` }));
   });
   const report = await withProgress(
     (seconds) => printIfTerminal(`Still starting after ${seconds} s ...`),
-    reported,
+    pendingStartReport,
   );
-  // The supervisor may have become ready just before the signal reached it. It stops anyway.
+  // The supervisor may have reported "ready" just before the signal reached it. The supervisor still stops, so the start counts as interrupted.
   if (report.kind === "failed" || isInterrupted) {
     if (child.exitCode === null && child.signalCode === null) await once(child, "exit");
     throw new CommandError(isInterrupted ? "The start was interrupted. No process is left." : report.text);
@@ -71,7 +71,7 @@ export async function runDetached(options: DevOptions): Promise<string> {
   return report.text;
 }
 
-/** Called in the supervisor. Sends the report, and closes the channel so that the waiting command can end. */
+/** Runs in the background supervisor. Sends the start report to the command that started the supervisor, and closes the IPC channel so that this command can exit. */
 export function reportStart(report: StartReport): void {
   process.removeAllListeners("disconnect");
   process.send?.(report, () => {

@@ -14,22 +14,21 @@ export interface DevBrokerOptions {
   readonly dataDir: string;
   /** Where applications connect: `nats://HOST:PORT`. */
   readonly url: string;
-  /** True if everybody may use every subject. */
+  /** True if every client may use every NATS subject (`--open-broker`). */
   readonly isOpen: boolean;
 }
 
 /** How the services of a development cluster connect to its broker. */
 export interface DevBroker extends Disposable {
   readonly url: string;
-  /** The file with their secret, if they need one. */
+  /** The file with the secret that the services log in with, if the broker requires a login. */
   readonly credentials?: string;
 }
 
 /**
- * Writes the broker's configuration, and starts the NATS proxy through which applications connect.
+ * Writes the broker's configuration, and starts the NATS proxy through which applications connect to the broker.
  *
- * @param ports Reserves the broker's own port, on which it listens only later.
- * @throws {CommandError} The address can't be used.
+ * @param ports Reserves the broker's own port until the broker starts and listens on it.
  */
 export async function prepareDevBroker(
   options: DevBrokerOptions,
@@ -37,28 +36,28 @@ export async function prepareDevBroker(
 ): Promise<DevBroker> {
   const { cluster, dataDir, url, isOpen } = options;
   if (isOpen) {
-    writeConfig(dataDir, url);
+    writeBrokerConfig(dataDir, url);
     return { url, [Symbol.dispose]: () => undefined };
   }
   const brokerUrl = localNatsUrl(await ports.choose("127.0.0.1", []));
   const credentials = serviceCredentialsPath(dataDir);
   const serviceKey = keepOrWriteCredentials(credentials);
-  // The proxy lets an application connect with the login that it has in production.
+  // The proxy lets an application connect to the development broker with the same login that it uses in production.
   const proxy = new NatsProxy(
     { url, brokerUrl, tls: undefined, sharesInboxes: false, onlyKey: serviceKey },
     { logger: SILENT_LOGGER },
   );
-  writeConfig(dataDir, brokerUrl, formatDevelopmentUsers(cluster, serviceKey, proxy.password));
+  writeBrokerConfig(dataDir, brokerUrl, formatDevelopmentUsers(cluster, serviceKey, proxy.password));
   await proxy.listen().catch((cause: unknown) => {
     throw new CommandError(messageOf(cause), 1, { cause });
   });
   return { url: brokerUrl, credentials, [Symbol.dispose]: () => proxy.close() };
 }
 
-function writeConfig(dataDir: string, listenUrl: string, users?: string): void {
+function writeBrokerConfig(dataDir: string, listenUrl: string, users?: string): void {
   const path = brokerConfigPath(dataDir);
   mkdirSync(dirname(path), { recursive: true });
-  rmSync(path, { force: true }); // an existing file would keep its mode
+  rmSync(path, { force: true }); // remove the old file, because writing to an existing file wouldn't change its permissions
   writeFileSync(
     path,
     brokerConfig({ name: DEVELOPMENT_BROKER, listenUrl, users, filesMax: openFilesMax() }),

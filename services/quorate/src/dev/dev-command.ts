@@ -32,12 +32,9 @@ import { summary } from "./summary";
 import { Supervisor } from "./supervisor";
 import { currentMembers } from "./topology";
 
-const NATS_PROBE_MS = 3_000;
-/**
- * Signals within this time count as one. Under `npm start`, one Ctrl-C arrives twice: from the terminal, and
- * forwarded by npm.
- */
-const REPEATED_SIGNAL_MS = 1000;
+const BROKER_PROBE_TIMEOUT_MS = 3_000;
+/** Signals that arrive within this time count as a single signal. Under `npm start`, one Ctrl-C arrives twice: once from the terminal, and once forwarded by npm. */
+const SIGNAL_DEBOUNCE_MS = 1000;
 
 /**
  * Runs a development cluster until it is stopped. With `--detach` it returns as soon as the cluster is ready.
@@ -53,18 +50,18 @@ export async function devCommand(flags: DevFlags): Promise<void> {
       `A development cluster already runs in ${options.dataDir}. Stop it with \`${devClusterCommand(options.dataDir, "dev stop")}\`, or use another --data-dir.`,
     );
   }
-  const stopped = await stopOrphans(readClusterFile(options.dataDir));
-  if (stopped.length > 0) console.log(`Stopped processes of a killed supervisor: ${stopped.join(", ")}.`);
+  const stoppedOrphanNames = await stopOrphans(readClusterFile(options.dataDir));
+  if (stoppedOrphanNames.length > 0) console.log(`Stopped processes of a killed supervisor: ${stoppedOrphanNames.join(", ")}.`);
   await checkClientUrls(options.clientUrls);
-  const natsServer = await checkBroker(options.natsUrl);
+  const natsServerPath = await checkBroker(options.natsUrl);
   prepareEngine();
   const topology = openDataDirectory(options);
   if (flags.witness === true) mkdirSync(localWitnessDirectory(options.dataDir), { recursive: true });
   if (options.detach) console.log(await runDetached(options));
-  else await supervise({ ...options, cluster: topology.cluster }, natsServer, flags.supervised ?? false);
+  else await supervise({ ...options, cluster: topology.cluster }, natsServerPath, flags.supervised ?? false);
 }
 
-/** Warns of unknown environment variables. The services inherit them and warn too, but only in their logs. */
+/** Warns about unknown environment variables. The services inherit these variables and warn about them too, but only in their log files. */
 function warnOfUnknownVariables(): void {
   const parsers = [parseNodeOptions, parseGatewayOptions, parseFanoutOptions, parseAgentOptions];
   const knownVariables = parsers.flatMap(({ variables }) => variables);
@@ -73,10 +70,9 @@ function warnOfUnknownVariables(): void {
 }
 
 /**
- * Loads the storage engine before the members start. It may have to be compiled, which takes longer than
- * their start timeout.
+ * Loads the native storage engine before the members start. The engine may have to be compiled first, which takes longer than the members' start timeout.
  *
- * @throws {CommandError} It can't be loaded.
+ * @throws {CommandError} The engine can't be loaded.
  */
 function prepareEngine(): void {
   try {
@@ -89,15 +85,15 @@ function prepareEngine(): void {
 /**
  * Checks that the gateways' ports are free.
  *
- * @throws {CommandError} One is in use.
+ * @throws {CommandError} A port is in use.
  */
 async function checkClientUrls(urls: readonly string[], isFree = isPortFree): Promise<void> {
   for (const url of urls) {
     const { host, port } = parseHostAndPort(url);
     if (await isFree(host, port)) continue;
     const { hostname } = new URL(url);
-    const free = await freePort(host, port < 55_536 ? port + 10_000 : 0).catch(() => undefined);
-    const example = free === undefined ? "" : `: --client-urls http://${hostname}:${free}`;
+    const suggestedPort = await freePort(host, port < 55_536 ? port + 10_000 : 0).catch(() => undefined);
+    const example = suggestedPort === undefined ? "" : `: --client-urls http://${hostname}:${suggestedPort}`;
     throw new CommandError(
       `Cannot listen on port ${port} of ${host}: it is in use, or this user may not use it. Stop the process that uses it, such as etcd, or choose ` +
         `another port${example}.`,
@@ -106,25 +102,25 @@ async function checkClientUrls(urls: readonly string[], isFree = isPortFree): Pr
 }
 
 /**
- * Validates the backup schedule before the start, because the agent would otherwise crash-loop.
+ * Validates the backup schedule before the cluster starts, because the backup agent would otherwise crash-loop.
  *
- * @throws {CommandError} It is invalid.
+ * @throws {CommandError} The schedule is invalid.
  */
 function checkSchedule(schedule: string | undefined): void {
   if (schedule === undefined) return;
-  const fault = cronFault(schedule, "UTC");
-  if (fault !== undefined) throw usageError(`--backup-schedule "${schedule}" is no schedule: ${fault}`);
+  const scheduleError = cronFault(schedule, "UTC");
+  if (scheduleError !== undefined) throw usageError(`--backup-schedule "${schedule}" is no schedule: ${scheduleError}`);
 }
 
 /**
- * Returns the path of nats-server, or `undefined` if a broker runs at `natsUrl`.
+ * Checks that a broker is available. If `natsUrl` is given, checks that a broker listens there, and returns `undefined`. Otherwise returns the path of the nats-server program to start.
  *
- * @throws {CommandError} No broker runs there, or nats-server is not installed.
+ * @throws {CommandError} No broker listens at `natsUrl`, or nats-server is not installed.
  */
 async function checkBroker(natsUrl: string | undefined): Promise<string | undefined> {
   if (natsUrl !== undefined) {
     const { host, port } = parseHostAndPort(natsUrl);
-    if (await acceptsConnections(host, port, NATS_PROBE_MS)) return undefined;
+    if (await acceptsConnections(host, port, BROKER_PROBE_TIMEOUT_MS)) return undefined;
     throw new CommandError(
       `No broker answers at ${hideCredentials(natsUrl)}. Start one there, or leave out --nats-url: then \`quorate dev\` starts one.`,
     );
@@ -138,8 +134,8 @@ async function checkBroker(natsUrl: string | undefined): Promise<string | undefi
 
 async function supervise(
   options: DevOptions & { readonly cluster: string },
-  natsServer: string | undefined,
-  supervised: boolean,
+  natsServerPath: string | undefined,
+  isBackgroundSupervisor: boolean,
 ): Promise<void> {
   const { cluster, dataDir, clientUrls, openBroker: isOpen } = options;
   using ports = new PortReservations();
@@ -147,29 +143,29 @@ async function supervise(
   const { brokerPort = await ports.choose("127.0.0.1", NATS_PORTS) } = options;
   const natsUrl = options.natsUrl ?? `nats://127.0.0.1:${brokerPort}`;
   using ownBroker =
-    natsServer === undefined
+    natsServerPath === undefined
       ? undefined
       : await prepareDevBroker({ cluster, dataDir, url: natsUrl, isOpen }, ports);
   const broker = ownBroker ?? { url: natsUrl };
-  const plan = (): ProcessPlan[] =>
+  const planCurrentProcesses = (): ProcessPlan[] =>
     planProcesses({
       ...options,
       topology: readTopology(dataDir),
       natsUrl,
       broker,
-      natsServer,
+      natsServer: natsServerPath,
       node: process.execPath,
-      // This program is in `quorate/bin` or `quorate/dist`.
+      // This program's main file is in `services/quorate/bin` or `services/quorate/dist`, so the services directory is two levels up.
       servicesDir: resolve(dirname(require.main!.filename), "../.."),
     });
-  const nameWidth = maxOf(plan().map(({ name }) => name.length));
+  const nameWidth = maxOf(planCurrentProcesses().map(({ name }) => name.length));
   const color = process.stdout.isTTY === true && process.env.NO_COLOR === undefined;
 
   const supervisor = new Supervisor(
-    { cluster, dataDir, natsUrl, brokerUrl: broker.url, clientUrls, plan },
+    { cluster, dataDir, natsUrl, brokerUrl: broker.url, clientUrls, plan: planCurrentProcesses },
     {
       showLine: (name, line) => {
-        if (!options.logs) return; // the line is in the log file of its process
+        if (!options.logs) return; // without --logs, the line goes only to the process's log file
         const rendered = renderLogLine(name, line, { color, nameWidth });
         if (rendered !== undefined) console.log(rendered);
       },
@@ -182,36 +178,36 @@ async function supervise(
           dataDir,
           clientUrls,
           processes,
-          detached: supervised,
+          detached: isBackgroundSupervisor,
           hasEtcdctl,
           hasWitness: "witness" in options.nodeFlags,
         });
-        if (supervised) reportStart({ kind: "ready", text });
+        if (isBackgroundSupervisor) reportStart({ kind: "ready", text });
         else console.log(`\n${text}\n`);
       },
     },
   );
-  stopOnSignals(supervisor, supervised);
-  const size = currentMembers(readTopology(dataDir)).length;
-  console.log(`Starting cluster "${cluster}" with ${size} members in ${dataDir} ...`);
+  stopOnSignals(supervisor, isBackgroundSupervisor);
+  const memberCount = currentMembers(readTopology(dataDir)).length;
+  console.log(`Starting cluster "${cluster}" with ${memberCount} members in ${dataDir} ...`);
   try {
     await supervisor.run();
     console.log("Stopped.");
-    // The command that started this supervisor still waits, and the channel to it keeps this process alive.
-    if (supervised && process.connected)
+    // The `quorate dev --detach` command that started this supervisor is still waiting for a report. The open IPC channel to that command would keep this process alive.
+    if (isBackgroundSupervisor && process.connected)
       reportStart({ kind: "failed", text: "The cluster was stopped before it was ready." });
   } catch (error) {
-    if (supervised) reportStart({ kind: "failed", text: messageOf(error) });
+    if (isBackgroundSupervisor) reportStart({ kind: "failed", text: messageOf(error) });
     throw error;
   }
 }
 
-function stopOnSignals(supervisor: Supervisor, supervised: boolean): void {
+function stopOnSignals(supervisor: Supervisor, isBackgroundSupervisor: boolean): void {
   let stoppingSince: number | undefined;
   const stop = (): void => {
     if (stoppingSince !== undefined) {
       // A second signal kills all processes at once.
-      if (performance.now() - stoppingSince > REPEATED_SIGNAL_MS) supervisor.killAll();
+      if (performance.now() - stoppingSince > SIGNAL_DEBOUNCE_MS) supervisor.killAll();
       return;
     }
     stoppingSince = performance.now();
@@ -220,9 +216,8 @@ function stopOnSignals(supervisor: Supervisor, supervised: boolean): void {
   };
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, stop);
   process.once("exit", () => supervisor.killAll());
-  // A write fails when the reader of the output has exited (`npm start | head`). That must not make the
-  // supervisor exit before its processes.
+  // A write to stdout or stderr fails once the reader has exited, as in `npm start | head`. Ignore such errors, so that the supervisor doesn't exit before its child processes.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
-  // A disconnect means that the command that started this supervisor was killed before the cluster was ready.
-  if (supervised) process.once("disconnect", stop);
+  // If the IPC channel disconnects, the command that started this supervisor was killed before the cluster was ready.
+  if (isBackgroundSupervisor) process.once("disconnect", stop);
 }

@@ -8,7 +8,7 @@ import { DATA_DIR_DEFAULT } from "../connection/cluster-file";
 import { parseNodeOptions } from "@quorate/raft-node";
 import { wholeNumber } from "../terminal/whole-number";
 
-/** The flags of `quorate dev`, as text. */
+/** The flags of `quorate dev`, before they are parsed and validated. */
 export interface DevFlags {
   readonly members?: string;
   readonly gateways?: string;
@@ -37,7 +37,7 @@ export interface DevFlags {
   readonly fresh?: boolean;
   readonly detach?: boolean;
   readonly logs?: boolean;
-  /** This process is the background supervisor that `--detach` started. */
+  /** True if this process is the background supervisor that `--detach` started. */
   readonly supervised?: boolean;
 }
 
@@ -45,37 +45,37 @@ export type EventSubjects = "on" | "off";
 
 /** Options of the cluster's backup agent. */
 export interface BackupPlan {
-  /** An absolute path, or a URL. */
+  /** Where the backups are stored: an absolute path, or a URL. */
   readonly target: string;
-  /** Schedule of incremental backups; `undefined`: the agent's default. */
+  /** The cron schedule of incremental backups. If it is `undefined`, the backup agent's default applies. */
   readonly schedule: string | undefined;
 }
 
 export interface DevOptions {
-  /** `undefined`: the number in the data directory, or 3 for a new cluster. */
+  /** The number of members. If it is `undefined`, an existing cluster keeps its number, and a new cluster gets 3. */
   readonly members: number | undefined;
   /** The client address of each gateway. */
   readonly clientUrls: readonly string[];
-  /** Number of watch-fanouts. */
+  /** The number of `watch-fanout` processes. */
   readonly fanouts: number;
-  /** Whether the watch-fanouts also publish each change as a plain message. */
+  /** Whether the `watch-fanout` processes also publish each change of a key as a plain NATS message. */
   readonly eventSubjects: EventSubjects;
-  /** Key prefixes, separated by commas. Only the changes below them are published. */
+  /** Comma-separated key prefixes. Only changes of keys with these prefixes are published as plain NATS messages. */
   readonly eventPrefixes?: string | undefined;
-  /** Absolute path. */
+  /** The absolute path of the cluster's data directory. */
   readonly dataDir: string;
-  /** Address of a running broker; `undefined`: start one. */
+  /** The address of a broker that is already running. If it is `undefined`, `quorate dev` starts its own broker. */
   readonly natsUrl: string | undefined;
-  /** Port of the broker that is started; `undefined`: 4222 if it is free, else any. */
+  /** The port of the broker that `quorate dev` starts. Default: 4222 if that port is free, and otherwise any free port. */
   readonly brokerPort: number | undefined;
-  /** Everybody may use every subject of the broker that is started. */
+  /** True if every client may use every subject of the broker that `quorate dev` starts. */
   readonly openBroker: boolean;
-  /** `undefined`: the name in the data directory, or "dev" for a new cluster. */
+  /** The cluster's name. If it is `undefined`, an existing cluster keeps its name, and a new cluster is called "dev". */
   readonly cluster: string | undefined;
   readonly autoHeal: boolean;
   /** Further flags for every raft-node. */
   readonly nodeFlags: Readonly<Record<string, string>>;
-  /** `undefined`: no backup agent. */
+  /** The options of the backup agent, or `undefined` if the cluster runs no backup agent. */
   readonly backups: BackupPlan | undefined;
   readonly fresh: boolean;
   readonly detach: boolean;
@@ -89,9 +89,9 @@ const MEMBERS_MAX = 7;
 const GATEWAYS_MAX = 16;
 const FANOUTS_DEFAULT = 1;
 const FANOUTS_MAX = 16;
-/** Placeholders for the flags that the raft-node's parser requires. The real ones are chosen later. */
+/** Dummy values for the flags that the raft-node's option parser requires, so that the other flags can be validated early. The real values are chosen later. */
 const PLACEHOLDER_MEMBER_FLAGS = "--name=n --cluster=c --data-dir=.".split(" ");
-/** An eighth of a raft-node's default, because all members share the disk of a developer's machine. */
+/** The default size of each member's ballast file, which reserves disk space. It is an eighth of the raft-node's own default, because all members share the disk of a developer's machine. */
 const BALLAST_BYTES_DEFAULT = 8 * 1024 * 1024;
 
 /**
@@ -139,7 +139,7 @@ export function parseDevOptions(flags: DevFlags): DevOptions {
   };
 }
 
-/** The directory of `--witness` without an address. */
+/** Returns the directory that stores the witness if `--witness` is given without an address. */
 export function localWitnessDirectory(dataDir: string): string {
   return resolve(dataDir, "witness");
 }
@@ -157,13 +157,12 @@ function parseAutoHeal({ autoHeal = true }: DevFlags): boolean {
  */
 function parseNodeFlags(flags: DevFlags): Record<string, string> {
   const { alarmClear, autoCompactionMode, autoCompactionRetention } = flags;
-  // Use etcd's default mode in two cases: a retention alone means "periodic", and manual alarm clearing is
-  // for trying out etcd's behaviour with a full store.
-  const isLikeEtcd = autoCompactionRetention !== undefined || alarmClear === "manual";
+  // `quorate dev` defaults to the compaction mode "space", but keeps etcd's default mode in two cases. As in etcd, a retention without a mode means "periodic". And `--alarm-clear manual` is meant for trying out how etcd behaves with a full store.
+  const usesEtcdCompactionDefault = autoCompactionRetention !== undefined || alarmClear === "manual";
   const nodeFlags = Object.entries({
     "quota-backend-bytes": flags.quotaBackendBytes,
     "alarm-clear": alarmClear,
-    "auto-compaction-mode": autoCompactionMode ?? (isLikeEtcd ? undefined : "space"),
+    "auto-compaction-mode": autoCompactionMode ?? (usesEtcdCompactionDefault ? undefined : "space"),
     "auto-compaction-retention": autoCompactionRetention,
     "snapshot-catchup-entries": flags.logKeepEntries,
     "ballast-bytes": flags.ballastBytes ?? `${BALLAST_BYTES_DEFAULT}`,
@@ -186,7 +185,7 @@ function parseNodeFlags(flags: DevFlags): Record<string, string> {
   return Object.fromEntries(nodeFlags);
 }
 
-/** Replaces the one flag of a raft-node that has another name in `quorate dev`. */
+/** Replaces raft-node flag names in a text with their names in `quorate dev`. Only one flag differs. */
 export function toDevFlagNames(text: string): string {
   return text.replace("--snapshot-catchup-entries", "--log-keep-entries");
 }
@@ -220,25 +219,25 @@ function parseEventSubjects({ eventSubjects = "on" }: DevFlags): EventSubjects {
 }
 
 function parseClientUrls(flags: DevFlags): string[] {
-  const gateways =
+  const gatewayCount =
     flags.gateways === undefined
       ? undefined
       : wholeNumber("--gateways", flags.gateways, { min: 1, max: GATEWAYS_MAX });
   if (flags.clientUrls === undefined) {
     return Array.from(
-      { length: gateways ?? 1 },
+      { length: gatewayCount ?? 1 },
       (_, index) => `http://127.0.0.1:${FIRST_CLIENT_PORT + index}`,
     );
   }
-  const urls = flags.clientUrls.split(",").map((url) => clientUrl(url.trim()));
-  if (gateways !== undefined && gateways !== urls.length) {
-    throw usageError(`--gateways ${gateways} needs as many --client-urls, but ${urls.length} were given.`);
+  const urls = flags.clientUrls.split(",").map((url) => parseClientUrl(url.trim()));
+  if (gatewayCount !== undefined && gatewayCount !== urls.length) {
+    throw usageError(`--gateways ${gatewayCount} needs as many --client-urls, but ${urls.length} were given.`);
   }
   if (new Set(urls).size < urls.length) throw usageError("--client-urls names an address twice.");
   return urls;
 }
 
-function clientUrl(text: string): string {
+function parseClientUrl(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url?.protocol !== "http:" || url.port === "" || url.pathname !== "/") {
     throw usageError(`--client-urls: "${text}" is not like http://127.0.0.1:2379.`);

@@ -12,7 +12,7 @@ import { devClusterCommand } from "../connection/hints";
 import { stopOrphans } from "./orphans";
 import { processTable } from "./summary";
 
-const ACTIONS = {
+const PROCESS_COMMAND_DESCRIPTIONS = {
   kill: "kill a process, like a crash; it is not restarted",
   pause: "pause a process, like a host that hangs",
   resume: "resume a paused process",
@@ -82,31 +82,31 @@ export function devProgram(): Command {
     .addOption(new Option("--supervised").hideHelp())
     .action(devCommand);
 
-  for (const [name, description] of Object.entries(ACTIONS)) {
+  for (const [name, description] of Object.entries(PROCESS_COMMAND_DESCRIPTIONS)) {
     subcommand(dev, name, description)
       .argument("<name>", "n1, gateway1, broker1, ...")
-      .action((target: string, flags: DevFlags) =>
-        send(flags, { command: name as keyof typeof ACTIONS, name: target }),
+      .action((processName: string, flags: DevFlags) =>
+        sendAndPrint(flags, { command: name as keyof typeof PROCESS_COMMAND_DESCRIPTIONS, name: processName }),
       );
   }
-  const add = dev
+  const addMemberCommand = dev
     .command("add")
     .description("add a member; it starts as a learner and votes once it has caught up")
     .option("--learner", "don't promote the learner");
-  withDataDir(add).action(async (flags: DevFlags & { learner?: boolean }) => {
+  withDataDir(addMemberCommand).action(async (flags: DevFlags & { learner?: boolean }) => {
     const credentials = await resolveCredentials({}, process.env);
-    await send(flags, { command: "add", learner: flags.learner ?? false, credentials });
+    await sendAndPrint(flags, { command: "add", learner: flags.learner ?? false, credentials });
   });
   subcommand(dev, "remove", "remove a member, and delete its data")
     .argument("<name>", "n1, ...")
     .action(async (name: string, flags: DevFlags) => {
-      await send(flags, { command: "remove", name, credentials: await resolveCredentials({}, process.env) });
+      await sendAndPrint(flags, { command: "remove", name, credentials: await resolveCredentials({}, process.env) });
     });
   subcommand(dev, "stop", "stop the whole cluster").action((flags: DevFlags) =>
-    send(flags, { command: "stop" }),
+    sendAndPrint(flags, { command: "stop" }),
   );
   subcommand(dev, "status", "list the processes").action(async (flags: DevFlags) => {
-    console.log(await devStatusCommand(dataDirOf(flags)));
+    console.log(await formatDevStatus(resolveDataDir(flags)));
   });
   return dev;
 }
@@ -115,15 +115,15 @@ function subcommand(dev: Command, name: string, description: string): Command {
   return withDataDir(dev.command(name).description(description));
 }
 
-async function send(flags: DevFlags, request: ControlRequest): Promise<void> {
-  console.log(await controlCommand(dataDirOf(flags), request));
+async function sendAndPrint(flags: DevFlags, request: ControlRequest): Promise<void> {
+  console.log(await sendControlRequest(resolveDataDir(flags), request));
 }
 
 function withDataDir(command: Command): Command {
   return command.option("--data-dir <dir>", `the cluster's data directory (${DATA_DIR_DEFAULT})`);
 }
 
-function dataDirOf(flags: DevFlags): string {
+function resolveDataDir(flags: DevFlags): string {
   return resolve(flags.dataDir ?? DATA_DIR_DEFAULT);
 }
 
@@ -133,13 +133,13 @@ function dataDirOf(flags: DevFlags): string {
  * @returns The text to print.
  * @throws {CommandError} The request failed.
  */
-async function controlCommand(dataDir: string, request: ControlRequest): Promise<string> {
-  const path = readClusterFile(dataDir)?.supervisor?.control ?? controlPath(dataDir);
-  if (!(await isSupervisorRunning(path))) {
+async function sendControlRequest(dataDir: string, request: ControlRequest): Promise<string> {
+  const socketPath = readClusterFile(dataDir)?.supervisor?.control ?? controlPath(dataDir);
+  if (!(await isSupervisorRunning(socketPath))) {
     if (request.command === "stop") {
-      const stopped = await stopOrphans(readClusterFile(dataDir));
-      if (stopped.length > 0)
-        return `The supervisor had been killed. Stopped its processes: ${stopped.join(", ")}.`;
+      const stoppedOrphanNames = await stopOrphans(readClusterFile(dataDir));
+      if (stoppedOrphanNames.length > 0)
+        return `The supervisor had been killed. Stopped its processes: ${stoppedOrphanNames.join(", ")}.`;
     }
     throw new CommandError(
       `No development cluster runs in ${dataDir}. Start one with \`${devClusterCommand(dataDir, "dev")}\`, or give the --data-dir of the one that runs.`,
@@ -147,7 +147,7 @@ async function controlCommand(dataDir: string, request: ControlRequest): Promise
   }
   const response = await withProgress(
     (seconds) => printIfTerminal(`Still waiting for the supervisor after ${seconds} s ...`),
-    requestSupervisor(path, request),
+    requestSupervisor(socketPath, request),
   );
   if (response.isRelayed === true) throw new RelayedError(response.message);
   if (!response.ok) throw new CommandError(response.message.split("\n"));
@@ -159,8 +159,8 @@ async function controlCommand(dataDir: string, request: ControlRequest): Promise
  *
  * @throws {CommandError} No supervisor runs.
  */
-async function devStatusCommand(dataDir: string): Promise<string> {
-  await controlCommand(dataDir, { command: "status" });
+async function formatDevStatus(dataDir: string): Promise<string> {
+  await sendControlRequest(dataDir, { command: "status" });
   const file = readClusterFile(dataDir);
   if (file === undefined) throw new CommandError(`Cannot read ${dataDir}/cluster.json.`);
   return `Cluster "${file.cluster}", broker ${hideCredentials(file.natsUrl)}\n${processTable(file.processes)}`;

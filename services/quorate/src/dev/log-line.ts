@@ -9,20 +9,20 @@ export interface LogLineOptions {
   readonly nameWidth: number;
 }
 
-type Level = keyof typeof COLORS;
+type LogLevel = keyof typeof LEVEL_COLORS;
 
 interface LogRecord {
   /** Milliseconds since 1970; `undefined` if the line has no time. */
   readonly time: number | undefined;
-  readonly level: Level | undefined;
+  readonly level: LogLevel | undefined;
   readonly message: string;
 }
 
-/** Fields that are shown in another form, or that are the same in every line of a process. */
+/** The fields of a JSON log line that aren't printed as `key=value`. They are either shown in another form, or are the same in every line of a process. */
 const OMITTED_FIELDS = new Set(["level", "time", "message", "name", "service", "error"]);
-const FIELDS_MAX = 6;
+const SHOWN_FIELDS_MAX = 6;
 const FIELD_CHARACTERS_MAX = 60;
-const COLORS = {
+const LEVEL_COLORS = {
   trace: "gray",
   debug: "gray",
   info: "green",
@@ -30,7 +30,7 @@ const COLORS = {
   error: "red",
   fatal: "red",
 } as const;
-const NATS_LEVELS: Readonly<Record<string, Level>> = {
+const NATS_LEVELS: Readonly<Record<string, LogLevel>> = {
   INF: "info",
   WRN: "warn",
   ERR: "error",
@@ -40,27 +40,26 @@ const NATS_LEVELS: Readonly<Record<string, Level>> = {
 };
 
 /**
- * Formats one line of a process's output for a terminal: time, name, level, message and a few fields. Reads
- * the formats of nats-server and of our logger. Other lines stay as they are.
+ * Formats one line of a process's output for a terminal: time, name, level, message and a few fields. Understands the log formats of nats-server and of Quorate's services. Other lines are shown unchanged.
  *
- * @returns `undefined` for lines that only the log file has: empty ones, and the broker's information.
+ * @returns `undefined` for lines that aren't shown in the terminal: empty lines, and the broker's info and debug lines.
  */
 export function renderLogLine(name: string, line: string, options: LogLineOptions): string | undefined {
   if (line.trim() === "") return undefined;
-  const fromBroker = natsRecord(line);
-  if (fromBroker !== undefined && (fromBroker.level === "info" || fromBroker.level === "debug"))
+  const brokerRecord = parseNatsRecord(line);
+  if (brokerRecord !== undefined && (brokerRecord.level === "info" || brokerRecord.level === "debug"))
     return undefined;
-  const record = serviceRecord(line) ?? fromBroker ?? { time: undefined, level: undefined, message: line };
+  const record = parseServiceRecord(line) ?? brokerRecord ?? { time: undefined, level: undefined, message: line };
   const level = (record.level ?? "").padEnd(5);
   const coloredLevel =
     options.color && record.level !== undefined
-      ? styleText(COLORS[record.level], level, { validateStream: false })
+      ? styleText(LEVEL_COLORS[record.level], level, { validateStream: false })
       : level;
   const time = record.time === undefined ? " ".repeat(12) : timeOfDay(record.time);
   return `${time} ${name.padEnd(options.nameWidth)} ${coloredLevel} ${printable(record.message)}`;
 }
 
-function serviceRecord(line: string): LogRecord | undefined {
+function parseServiceRecord(line: string): LogRecord | undefined {
   if (!line.startsWith("{")) return undefined;
   let fields: Record<string, unknown>;
   try {
@@ -70,12 +69,12 @@ function serviceRecord(line: string): LogRecord | undefined {
   }
   return {
     time: Date.parse(String(fields.time)) || undefined,
-    level: Object.hasOwn(COLORS, String(fields.level)) ? (fields.level as Level) : undefined,
+    level: Object.hasOwn(LEVEL_COLORS, String(fields.level)) ? (fields.level as LogLevel) : undefined,
     message: [fields.message, ...shownFields(fields), errorText(fields.error)].filter(Boolean).join(" "),
   };
 }
 
-function natsRecord(line: string): LogRecord | undefined {
+function parseNatsRecord(line: string): LogRecord | undefined {
   const record = parseBrokerLogLine(line);
   return record && { ...record, level: NATS_LEVELS[record.level] };
 }
@@ -83,14 +82,14 @@ function natsRecord(line: string): LogRecord | undefined {
 function shownFields(fields: Readonly<Record<string, unknown>>): string[] {
   return Object.entries(fields)
     .filter(([key, value]) => !OMITTED_FIELDS.has(key) && value !== undefined && value !== null)
-    .slice(0, FIELDS_MAX)
+    .slice(0, SHOWN_FIELDS_MAX)
     .map(
       ([key, value]) =>
         `${key}=${truncateText(typeof value === "string" ? value : JSON.stringify(value), FIELD_CHARACTERS_MAX)}`,
     );
 }
 
-/** An error is shown in full, but without its stack. */
+/** Formats the `error` field of a log line. The message isn't truncated, but the stack is left out. */
 function errorText(error: unknown): string {
   if (error === undefined || error === null) return "";
   return `error=${JSON.stringify((error as Partial<Error>).message ?? error)}`;
@@ -99,6 +98,6 @@ function errorText(error: unknown): string {
 function timeOfDay(time: number): string {
   const date = new Date(time);
   const twoDigits = (value: number): string => String(value).padStart(2, "0");
-  const clock = [date.getHours(), date.getMinutes(), date.getSeconds()].map(twoDigits).join(":");
-  return `${clock}.${String(date.getMilliseconds()).padStart(3, "0")}`;
+  const hoursMinutesSeconds = [date.getHours(), date.getMinutes(), date.getSeconds()].map(twoDigits).join(":");
+  return `${hoursMinutesSeconds}.${String(date.getMilliseconds()).padStart(3, "0")}`;
 }

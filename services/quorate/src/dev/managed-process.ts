@@ -6,32 +6,26 @@ import type { ProcessPlan } from "./process-plan";
 
 export interface ManagedProcessDependencies {
   readonly log: ProcessLog;
-  /** Where the broker itself listens. */
+  /** The address on which the broker itself listens, behind the NATS proxy for applications. */
   readonly brokerUrl: string;
   /** Called after each change of status, pid or member id. */
   readonly changed: () => void;
-  /** The command by which the user starts the process again. */
+  /** The command line that the user can run to start the process again. It is shown in messages. */
   readonly startHint: string;
   /** Prints a message for the user. */
   readonly report: (message: string) => void;
 }
 
-/**
- * The exit codes after which a raft-node isn't restarted: it has fenced itself and waits for an operator, or
- * was removed from the cluster.
- */
+/** The exit codes after which a raft-node isn't restarted. They mean that the node has fenced itself (stopped serving until an operator intervenes), or that it was removed from the cluster. */
 const NO_RESTART_EXIT_CODES: readonly (number | null)[] = [74, 77];
 const STOP_GRACE_MS = 5_000;
 
-/**
- * One process of a development cluster. It is restarted if it exits by itself, but not after it was killed on
- * request.
- */
+/** One process of a development cluster. The process is restarted if it exits by itself, but not after the user has killed it with `quorate dev kill`. */
 export class ManagedProcess {
   readonly process: SupervisedProcess;
   readonly log: ProcessLog;
-  readonly #restarts = new RestartPolicy();
-  /** Command line of the current or last process. The plan may be newer. */
+  readonly #restartPolicy = new RestartPolicy();
+  /** The command line with which the process was last started. `plan` may have changed since then. */
   #command: readonly string[] = [];
   #watchdog: BrokerWatchdog | undefined;
 
@@ -49,11 +43,11 @@ export class ManagedProcess {
   }
 
   describe(): ClusterProcess {
-    const { command: _program, args: _args, currentMemberId: presentId, ...planFields } = this.plan;
+    const { command: _program, args: _args, currentMemberId, ...planFields } = this.plan;
     const { pid, status } = this.process;
     return {
       ...planFields,
-      ...(presentId && { memberId: presentId() }),
+      ...(currentMemberId && { memberId: currentMemberId() }),
       ...(pid !== undefined && { pid }),
       status,
       command: this.#command,
@@ -61,12 +55,12 @@ export class ManagedProcess {
   }
 
   start(): void {
-    this.#restarts.reset();
+    this.#restartPolicy.reset();
     this.process.start();
     if (this.plan.service === "nats-server") this.#watchdog ??= this.#watchBroker();
   }
 
-  /** Stops the process, and kills it after 5 seconds. */
+  /** Stops the process with SIGTERM, and kills it if it hasn't exited after 5 seconds. */
   async stop(): Promise<void> {
     this.#watchdog?.[Symbol.dispose]();
     this.#watchdog = undefined;
@@ -88,34 +82,27 @@ export class ManagedProcess {
   }
 
   #launch(): LaunchOptions {
-    const { service, command, args, currentMemberId: presentId } = this.plan;
+    const { service, command, args, currentMemberId } = this.plan;
     this.#command = [command, ...args];
-    // The metrics address isn't inherited, because the processes can't share it. The gateways serve the
-    // cluster's metrics.
-    const { QUORATE_LISTEN_METRICS_URLS: _shared, ...inherited } = process.env;
-    const env = service === "nats-server" ? brokerEnvironment() : inherited;
-    let memberId = presentId?.();
-    const output = (line: string): void => {
+    // The child processes don't inherit the metrics address, because they can't all listen on one port. The gateways serve the metrics of the whole cluster.
+    const { QUORATE_LISTEN_METRICS_URLS: _shared, ...inheritedEnv } = process.env;
+    const env = service === "nats-server" ? brokerEnvironment() : inheritedEnv;
+    let memberId = currentMemberId?.();
+    const onOutputLine = (line: string): void => {
       this.log.write(line);
-      // Healing may give the member a new id. Check for that after each log line, because the member logs
-      // something after it has stored the id.
-      const before = memberId;
-      memberId = presentId?.();
-      if (memberId !== before) this.dependencies.changed();
+      // A member that has lost its data rejoins under a new id (auto-heal). Check for a new id after each log line, because the member logs something after it has stored the id.
+      const previousMemberId = memberId;
+      memberId = currentMemberId?.();
+      if (memberId !== previousMemberId) this.dependencies.changed();
     };
-    return { command: this.#command, env, output, isDetached: true };
+    return { command: this.#command, env, output: onOutputLine, isDetached: true };
   }
 
-  /**
-   * Handles an exit of the process. Returns the delay before its restart in milliseconds, or `undefined` if
-   * it isn't restarted.
-   *
-   * @returns The milliseconds until the next start, if there is one.
-   */
-  #onExit({ code, reason: how }: Exit): number | undefined {
+  /** Handles an exit of the process. Returns the delay before the restart in milliseconds, or `undefined` if the process isn't restarted. */
+  #onExit({ code, reason: exitReason }: Exit): number | undefined {
     const { report, startHint } = this.dependencies;
-    const exitText = `${this.plan.name} ended (${how})`;
-    const decision = this.#restarts.exited(performance.now());
+    const exitText = `${this.plan.name} ended (${exitReason})`;
+    const decision = this.#restartPolicy.exited(performance.now());
     if (decision.kind === "give-up" || NO_RESTART_EXIT_CODES.includes(code))
       return void report(
         `${exitText} and is not started again. See ${this.log.path}, then run \`${startHint}\`.`,

@@ -14,13 +14,13 @@ export interface MemberChangeOptions {
   readonly credentials: Credentials | undefined;
 }
 
-const CATCH_UP_MS = 60_000;
-const RETRY_MS = 200;
+const CATCH_UP_TIMEOUT_MS = 60_000;
+const RETRY_DELAY_MS = 200;
 
 /**
- * Adds a member to a running cluster. It starts as a learner and is promoted once it has caught up.
+ * Adds a member to a running cluster. The member starts as a learner, and is promoted once it has caught up.
  *
- * @param start Starts the processes that `topology.json` has and that don't run yet.
+ * @param startNewProcesses Starts the processes that are listed in `topology.json` but aren't running yet.
  * @returns The text to print.
  * @throws {CommandError} The member was added, but doesn't start or can't be promoted.
  * @throws {QuorateError} The cluster refused the change.
@@ -28,15 +28,15 @@ const RETRY_MS = 200;
 export async function addMember(
   options: MemberChangeOptions,
   staysLearner: boolean,
-  start: () => void,
+  startNewProcesses: () => void,
 ): Promise<string> {
   const { dataDir } = options;
   await using client = await connect(options);
   const name = nextName(readTopology(dataDir));
   const { member } = await client.membership.add({ peerUrls: [`http://${name}:2380`], isLearner: true });
   writeTopology(dataDir, withMember(readTopology(dataDir), { name, memberId: hexId(member.id) }));
-  start();
-  await untilStarted(client, name, member.id);
+  startNewProcesses();
+  await waitUntilMemberStarted(client, name, member.id);
   if (staysLearner)
     return `Added ${name}, a learner: \`${devClusterCommand(dataDir, `member promote ${hexId(member.id)}`)}\` lets it vote.`;
   await promote(client, name, member.id, dataDir);
@@ -64,40 +64,37 @@ export async function removeMember(
     throw new CommandError(`There is no member "${name}" here. Choose from ${names}.`);
   }
   await using client = await connect(options);
-  // A member that has healed has another id, and two while it heals.
+  // A member that has rejoined after losing its data (auto-heal) has a new id, and is listed under both ids while it rejoins. So match by name too.
   const id = parseHexId(member.memberId);
-  const incarnations = (await client.members()).filter((listed) => listed.id === id || listed.name === name);
-  for (const incarnation of incarnations) await client.membership.remove(incarnation.id);
+  const matchingMembers = (await client.members()).filter((listedMember) => listedMember.id === id || listedMember.name === name);
+  for (const matchingMember of matchingMembers) await client.membership.remove(matchingMember.id);
   writeTopology(dataDir, withoutMember(readTopology(dataDir), name));
   await stopProcess();
   rmSync(join(dataDir, name), { recursive: true, force: true });
   return `Removed ${name} and deleted its data.`;
 }
 
-/** Waits until the member has published its name. A new member does that once it has received the log. */
-async function untilStarted(client: QuorateClient, name: string, id: bigint): Promise<void> {
-  const deadline = performance.now() + CATCH_UP_MS;
-  while (!(await isListed(client, id, (member) => member.name !== ""))) {
+/** Waits until the new member's name appears in the member list. A new member publishes its name once it has received the Raft log. */
+async function waitUntilMemberStarted(client: QuorateClient, name: string, id: bigint): Promise<void> {
+  const deadline = performance.now() + CATCH_UP_TIMEOUT_MS;
+  while (!(await hasMatchingMember(client, id, (member) => member.name !== ""))) {
     if (performance.now() > deadline)
       throw new CommandError(`${name} was added, but does not start. See its log.`);
-    await pause(RETRY_MS);
+    await pause(RETRY_DELAY_MS);
   }
 }
 
-/**
- * Promotes the learner. The cluster refuses this until the learner has caught up, and during another change
- * of the members.
- */
+/** Promotes the learner, with retries. The cluster refuses the promotion until the learner has caught up, and while another membership change is in progress. */
 async function promote(client: QuorateClient, name: string, id: bigint, dataDir: string): Promise<void> {
-  const deadline = performance.now() + CATCH_UP_MS;
+  const deadline = performance.now() + CATCH_UP_TIMEOUT_MS;
   for (;;) {
     try {
       await client.membership.promote(id);
       return;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      // An earlier attempt may have succeeded without a response.
-      if (await isListed(client, id, (member) => !member.isLearner)) return;
+      // An earlier attempt may have succeeded although its response was lost.
+      if (await hasMatchingMember(client, id, (member) => !member.isLearner)) return;
       if (performance.now() > deadline) {
         const retryCommand = `\`${devClusterCommand(dataDir, `member promote ${hexId(id)}`)}\``;
         throw new CommandError(
@@ -105,11 +102,11 @@ async function promote(client: QuorateClient, name: string, id: bigint, dataDir:
         );
       }
     }
-    await pause(RETRY_MS);
+    await pause(RETRY_DELAY_MS);
   }
 }
 
-async function isListed(
+async function hasMatchingMember(
   client: QuorateClient,
   id: bigint,
   matches: (member: Member) => boolean,
@@ -117,11 +114,11 @@ async function isListed(
   try {
     return (await client.members()).some((member) => member.id === id && matches(member));
   } catch {
-    return false; // the next attempt asks again
+    return false; // the caller retries
   }
 }
 
 function connect({ natsUrl, cluster, credentials }: MemberChangeOptions): Promise<QuorateClient> {
-  const user = credentials === undefined ? {} : { credentials };
-  return QuorateClient.connect({ servers: natsUrl, cluster, name: "quorate-dev", ...user });
+  const loginOptions = credentials === undefined ? {} : { credentials };
+  return QuorateClient.connect({ servers: natsUrl, cluster, name: "quorate-dev", ...loginOptions });
 }

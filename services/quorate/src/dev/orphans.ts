@@ -4,21 +4,20 @@ import { pause } from "@quorate/base";
 import type { ClusterFile, ClusterProcess } from "../connection/cluster-file";
 
 const STOP_GRACE_MS = 5_000;
-const POLL_MS = 50;
+const POLL_INTERVAL_MS = 50;
 
 /**
- * Stops the processes of `file` that still run after their supervisor was killed. The command line must be
- * the recorded one, because the system may have given the process id to another process.
+ * Stops the processes listed in `cluster.json` that are still running after their supervisor was killed. A process is stopped only if its command line matches the recorded one, because the system may have reused the pid.
  *
  * @returns The names of the stopped processes.
  */
 export async function stopOrphans(file: ClusterFile | undefined): Promise<string[]> {
   const orphans = (file?.processes ?? []).filter(isAlive);
-  for (const { pid } of orphans) signal(pid, "SIGTERM");
-  for (const { pid } of orphans) signal(pid, "SIGCONT");
-  for (let waited = 0; orphans.some(isAlive) && waited < STOP_GRACE_MS; waited += POLL_MS)
-    await pause(POLL_MS);
-  for (const { pid } of orphans.filter(isAlive)) signal(pid, "SIGKILL");
+  for (const { pid } of orphans) sendSignal(pid, "SIGTERM");
+  for (const { pid } of orphans) sendSignal(pid, "SIGCONT");
+  for (let waitedMs = 0; orphans.some(isAlive) && waitedMs < STOP_GRACE_MS; waitedMs += POLL_INTERVAL_MS)
+    await pause(POLL_INTERVAL_MS);
+  for (const { pid } of orphans.filter(isAlive)) sendSignal(pid, "SIGKILL");
   return orphans.map(({ name }) => name);
 }
 
@@ -26,12 +25,12 @@ function isAlive(process: ClusterProcess): boolean {
   return (
     process.pid !== undefined &&
     process.command !== undefined &&
-    commandLine(process.pid) === process.command.join(" ")
+    readCommandLine(process.pid) === process.command.join(" ")
   );
 }
 
 /** Returns the command line of a process, or an empty text if it doesn't run. */
-function commandLine(pid: number): string {
+function readCommandLine(pid: number): string {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, "utf8").replace(/\0$/, "").replaceAll("\0", " ");
   } catch {
@@ -40,10 +39,10 @@ function commandLine(pid: number): string {
   }
 }
 
-function signal(pid: number | undefined, name: NodeJS.Signals): void {
+function sendSignal(pid: number | undefined, signalName: NodeJS.Signals): void {
   if (pid === undefined) return;
   try {
-    process.kill(pid, name);
+    process.kill(pid, signalName);
   } catch {
     // The process has exited in the meantime.
   }

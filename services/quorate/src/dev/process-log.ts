@@ -1,7 +1,7 @@
 import { createWriteStream, renameSync, statSync, type WriteStream } from "node:fs";
 import { join } from "node:path";
 
-const FILE_BYTES_MAX = 16 * 1024 * 1024;
+const LOG_ROTATION_BYTES = 16 * 1024 * 1024;
 const RECENT_LINES_MAX = 20;
 
 /**
@@ -10,7 +10,7 @@ const RECENT_LINES_MAX = 20;
  */
 export class ProcessLog {
   readonly path: string;
-  readonly #recent: string[] = [];
+  readonly #recentLines: string[] = [];
   #file: WriteStream | undefined;
 
   constructor(
@@ -21,9 +21,9 @@ export class ProcessLog {
     this.path = join(dataDir, "logs", `${name}.log`);
   }
 
-  /** The last lines, oldest first. */
+  /** The most recent lines of the process's output, oldest first. */
   get recent(): readonly string[] {
-    return this.#recent;
+    return this.#recentLines;
   }
 
   close(): Promise<void> {
@@ -35,17 +35,17 @@ export class ProcessLog {
   write(line: string): void {
     this.#file ??= this.#open();
     this.#file.write(`${line}\n`);
-    this.#recent.push(line);
-    if (this.#recent.length > RECENT_LINES_MAX) this.#recent.shift();
+    this.#recentLines.push(line);
+    if (this.#recentLines.length > RECENT_LINES_MAX) this.#recentLines.shift();
     this.show(this.name, line);
   }
 
-  /** Opens the file. A large one is renamed to `.log.1` first, which replaces an older one. */
+  /** Opens the log file. If the file is too large, it is first rotated to `.log.1`, which replaces any older rotated file. */
   #open(): WriteStream {
     const size = statSync(this.path, { throwIfNoEntry: false })?.size ?? 0;
-    if (size > FILE_BYTES_MAX) renameSync(this.path, `${this.path}.1`);
+    if (size > LOG_ROTATION_BYTES) renameSync(this.path, `${this.path}.1`);
     const file = createWriteStream(this.path, { flags: "a" });
-    // A full disk must not end the supervisor, which must still stop the processes that filled it.
+    // Ignore write errors. A full disk must not crash the supervisor, because the supervisor still has to stop the processes that filled the disk.
     file.on("error", () => undefined);
     return file;
   }

@@ -6,14 +6,14 @@ import { brokerConfigPath, type ServiceName } from "../connection/cluster-file";
 import type { BackupPlan, DevOptions } from "./dev-options";
 import { initialCluster, currentMembers, type Topology, type TopologyMember } from "./topology";
 
-/** The command of one process of a development cluster, and the fields that `cluster.json` shows. */
+/** How to start one process of a development cluster, plus the details that `cluster.json` lists for that process. */
 export interface ProcessPlan {
   readonly service: ServiceName;
   readonly name: string;
   readonly command: string;
   readonly args: readonly string[];
   readonly memberId?: string;
-  /** Returns the member's current id: `memberId`, unless healing has given it another. */
+  /** Returns the member's current id. That is `memberId`, unless the member has lost its data and rejoined under a new id (auto-heal). */
   readonly currentMemberId?: () => string;
   readonly clientUrl?: string;
   readonly url?: string;
@@ -29,29 +29,28 @@ export interface PlanOptions extends Pick<
   readonly natsUrl: string;
   /** How the services reach the broker. */
   readonly broker: { readonly url: string; readonly credentials?: string };
-  /** Path of nats-server; `undefined` if the broker runs already. */
+  /** The path of the nats-server program, or `undefined` if the cluster uses a broker that is already running. */
   readonly natsServer: string | undefined;
-  /** Path of Node. */
+  /** The path of the Node.js executable. */
   readonly node: string;
-  /** The directory that has a directory for each service. */
+  /** The parent directory of the services' packages, such as `raft-node` and `kv-gateway`. */
   readonly servicesDir: string;
 }
 
-/** Returns the processes in the order of their start. */
+/** Returns the plans of all processes of a development cluster, in the order in which they are started. */
 export function planProcesses(options: PlanOptions): ProcessPlan[] {
   const { topology, clientUrls } = options;
   const broker = options.natsServer === undefined ? [] : [planBroker(options, options.natsServer)];
-  const homes = clientUrls.map((_, index) => homeMemberOf(topology, index));
+  const homeMembersByGateway = clientUrls.map((_, index) => homeMemberOf(topology, index));
   const nodes = currentMembers(topology).map((member) => {
-    const gatewayUrls = clientUrls.filter((_, index) => homes[index]?.name === member.name);
+    const gatewayUrls = clientUrls.filter((_, index) => homeMembersByGateway[index]?.name === member.name);
     return planNode(options, member, gatewayUrls);
   });
-  // Several gateways each show the status of one member, as the endpoints of etcd do. A single gateway shows
-  // the member that answers.
-  const haveHomeMembers = clientUrls.length > 1;
+  // With several gateways, each gateway reports the status of one fixed member (its home member), as each etcd endpoint does. A single gateway reports the status of whichever member responds.
+  const assignsHomeMembers = clientUrls.length > 1;
   const gateways = clientUrls.map((clientUrl, index) => {
-    const home = haveHomeMembers ? homes[index]?.memberId : undefined;
-    return planGateway(options, `gateway${index + 1}`, clientUrl, home);
+    const homeMemberId = assignsHomeMembers ? homeMembersByGateway[index]?.memberId : undefined;
+    return planGateway(options, `gateway${index + 1}`, clientUrl, homeMemberId);
   });
   const fanouts = Array.from({ length: options.fanouts }, (_, index) =>
     planFanout(options, `fanout${index + 1}`),
@@ -60,12 +59,12 @@ export function planProcesses(options: PlanOptions): ProcessPlan[] {
   return [...broker, ...nodes, ...fanouts, ...gateways, ...agents];
 }
 
-/** Returns the member whose status a gateway shows. It changes only when that member is removed. */
-function homeMemberOf(topology: Topology, gateway: number): TopologyMember | undefined {
+/** Returns a gateway's home member (the member whose status the gateway reports). The choice changes only when that member is removed. */
+function homeMemberOf(topology: Topology, gatewayIndex: number): TopologyMember | undefined {
   const initialMembers = topology.members.filter(({ joined }) => joined !== true);
-  const first = initialMembers[gateway % initialMembers.length];
-  const present = currentMembers(topology);
-  return first?.removed === true ? present[gateway % present.length] : first;
+  const originalHomeMember = initialMembers[gatewayIndex % initialMembers.length];
+  const remainingMembers = currentMembers(topology);
+  return originalHomeMember?.removed === true ? remainingMembers[gatewayIndex % remainingMembers.length] : originalHomeMember;
 }
 
 function planBroker(options: PlanOptions, natsServer: string): ProcessPlan {
@@ -96,8 +95,8 @@ function planNode(options: PlanOptions, member: TopologyMember, gatewayUrls: str
   const plan = planService(options, "raft-node", member.name, flags);
   const args = options.autoHeal === true ? [...plan.args, "--auto-heal"] : plan.args;
   const currentMemberId = (): string => {
-    const admittedId = admittedIdOf(readRecord(join(dataDir, member.name)).membership);
-    return admittedId === undefined ? member.memberId : hexId(admittedId);
+    const storedMemberId = admittedIdOf(readRecord(join(dataDir, member.name)).membership);
+    return storedMemberId === undefined ? member.memberId : hexId(storedMemberId);
   };
   return { ...plan, args, memberId: member.memberId, currentMemberId };
 }
@@ -111,7 +110,7 @@ function planGateway(
   const flags: Record<string, string> = {
     "listen-client-urls": clientUrl,
     "advertise-client-urls": clientUrl,
-    "shutdown-delay-ms": "0", // there is no load balancer that needs the time
+    "shutdown-delay-ms": "0", // a development cluster has no load balancer that needs time to notice the shutdown
   };
   if (homeMember !== undefined) flags["home-member"] = homeMember;
   return { ...planService(options, "kv-gateway", name, flags), clientUrl };

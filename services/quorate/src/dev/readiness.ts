@@ -11,27 +11,25 @@ export interface ReadinessOptions {
 
 /** How long a cluster may take to become ready. Under an emulator, a start takes most of a minute. */
 const READY_TIMEOUT_MS = 120_000;
-const RETRY_MS = 100;
-const ATTEMPT_MS = 2_000;
+const RETRY_DELAY_MS = 100;
+const ATTEMPT_TIMEOUT_MS = 2_000;
 
 /**
- * Waits until a write succeeds, and until every gateway listens and is in the list of members.
+ * Waits until a test write succeeds, and until every gateway listens and its URL appears in the member list.
  *
- * The write deletes a key that doesn't exist. It needs a quorum like any other write, but creates no
- * revision, so that the user's first write gets the first one.
+ * The test write deletes a key that doesn't exist. Such a delete needs a quorum like any other write, but creates no revision. So the user's first write still gets the first revision.
  *
- * @param abortReason Called between attempts with the last one's failure. Returns a reason to stop waiting,
- *   if there is one.
- * @throws {CommandError} The cluster wasn't ready in time, or `abortReason` returned a reason.
+ * @param getAbortReason Called before each attempt, with the failure of the previous attempt. Returns a reason to stop waiting, if there is one.
+ * @throws {CommandError} The cluster wasn't ready in time, or `getAbortReason` returned a reason.
  */
 export async function waitUntilReady(
   options: ReadinessOptions,
-  abortReason: (lastFailure: string | undefined) => string | undefined,
+  getAbortReason: (lastFailure: string | undefined) => string | undefined,
 ): Promise<void> {
   const deadline = performance.now() + READY_TIMEOUT_MS;
   let lastFailure: string | undefined;
   while (performance.now() < deadline) {
-    const reason = abortReason(lastFailure);
+    const reason = getAbortReason(lastFailure);
     if (reason !== undefined) throw new CommandError(reason.split("\n"));
     try {
       await checkReady(options);
@@ -40,7 +38,7 @@ export async function waitUntilReady(
       const isTimeout = error instanceof QuorateError && error.code === "DEADLINE_EXCEEDED";
       lastFailure = isTimeout ? "the members have no leader yet" : messageOf(error);
     }
-    await pause(RETRY_MS);
+    await pause(RETRY_DELAY_MS);
   }
   throw new CommandError(
     `The cluster took no write within ${READY_TIMEOUT_MS / 1000} s (last: ${lastFailure ?? "no attempt was made"}).`,
@@ -53,13 +51,13 @@ async function checkReady({ cluster, natsUrl, clientUrls }: ReadinessOptions): P
     cluster,
     checkCluster: false,
     name: "quorate-dev",
-    timeoutMs: ATTEMPT_MS,
+    timeoutMs: ATTEMPT_TIMEOUT_MS,
   });
-  const listed = await listedUrls(client);
+  const advertisedUrls = await testWriteAndListUrls(client);
   for (const url of clientUrls) {
-    if (listed?.includes(url) === false) throw new CommandError(`no member has made ${url} known yet`);
+    if (advertisedUrls?.includes(url) === false) throw new CommandError(`no member has made ${url} known yet`);
     const { host, port } = parseHostAndPort(url);
-    if (!(await acceptsConnections(host, port, ATTEMPT_MS)))
+    if (!(await acceptsConnections(host, port, ATTEMPT_TIMEOUT_MS)))
       throw new CommandError(`no gateway listens on ${url}`);
   }
 }
@@ -69,10 +67,10 @@ async function checkReady({ cluster, natsUrl, clientUrls }: ReadinessOptions): P
  *
  * @returns `undefined` if the cluster requires a login, which also shows that it has a quorum.
  */
-async function listedUrls(client: QuorateClient): Promise<readonly string[] | undefined> {
+async function testWriteAndListUrls(client: QuorateClient): Promise<readonly string[] | undefined> {
   try {
     await client.delete("quorate/dev/ready");
-    // The list must be complete, because clients may ask for it at once.
+    // The cluster is ready only when the member list has all client URLs, because clients may request that list immediately.
     return (await client.members()).flatMap((member) => member.clientUrls);
   } catch (error) {
     if (error instanceof AccessError) return undefined;

@@ -21,7 +21,7 @@ export interface SummaryOptions {
   readonly processes: readonly ClusterProcess[];
   readonly detached: boolean;
   readonly hasWitness?: boolean;
-  /** Whether the user has etcdctl. */
+  /** Whether `etcdctl` is installed on this machine. */
   readonly hasEtcdctl: boolean;
 }
 

@@ -15,12 +15,12 @@ import { waitUntilReady } from "./readiness";
 export interface SupervisorOptions {
   readonly cluster: string;
   readonly dataDir: string;
-  /** Where applications connect. */
+  /** The NATS URL to which applications connect. */
   readonly natsUrl: string;
-  /** Where the broker itself listens. */
+  /** The URL on which the broker itself listens, behind the NATS proxy for applications. */
   readonly brokerUrl: string;
   readonly clientUrls: readonly string[];
-  /** Returns the processes for the current `topology.json`, in the order of their start. */
+  /** Returns the plans of the processes for the current `topology.json`, in the order in which they are started. */
   readonly plan: () => readonly ProcessPlan[];
 }
 
@@ -28,14 +28,14 @@ export interface SupervisorDependencies {
   /** Prints a line of a process's output. */
   readonly showLine: (name: string, line: string) => void;
   readonly report: (message: string) => void;
-  /** Called once the first write has succeeded. */
+  /** Called when the cluster has become ready, that is, after a test write has succeeded. */
   readonly ready: (processes: readonly ClusterProcess[]) => void;
 }
 
-const BROKER_TIMEOUT_MS = 10_000;
+const BROKER_START_TIMEOUT_MS = 10_000;
 const BROKER_POLL_MS = 50;
-/** How long a removed member gets to exit by itself. The others may need its vote until then. */
-const LEAVE_GRACE_MS = 10_000;
+/** How long a removed member may take to exit by itself before it is killed. The other members may still need its vote during that time. */
+const REMOVED_MEMBER_GRACE_MS = 10_000;
 /** Each service is stopped before those that it depends on. */
 const STOP_ORDER = ["backup-agent", "kv-gateway", "watch-fanout", "raft-node", "nats-server"] as const;
 
@@ -44,19 +44,19 @@ const STOP_ORDER = ["backup-agent", "kv-gateway", "watch-fanout", "raft-node", "
  */
 export class Supervisor {
   #processes: readonly ManagedProcess[];
-  #changingMembers = false;
+  #isChangingMembers = false;
   readonly #stopRequested = Promise.withResolvers<undefined>();
   readonly #allStopped = Promise.withResolvers<undefined>();
   #isStopping = false;
   /** Why the cluster isn't ready yet. */
-  #waitingFor = "the broker does not listen yet";
+  #notReadyReason = "the broker does not listen yet";
   #hasStopped = false;
 
   constructor(
     private readonly options: SupervisorOptions,
     private readonly dependencies: SupervisorDependencies,
   ) {
-    this.#processes = options.plan().map((plan) => this.#manage(plan));
+    this.#processes = options.plan().map((plan) => this.#createManagedProcess(plan));
   }
 
   /**
@@ -66,16 +66,16 @@ export class Supervisor {
    */
   async run(): Promise<void> {
     await using _control = await serveControl(controlPath(this.options.dataDir), (request) =>
-      this.#handle(request),
+      this.#handleControlRequest(request),
     );
     try {
       await withProgress(
-        (seconds) => this.dependencies.report(`still starting after ${seconds} s: ${this.#waitingFor}.`),
+        (seconds) => this.dependencies.report(`still starting after ${seconds} s: ${this.#notReadyReason}.`),
         this.#start(),
       );
       markInitialized(this.options.dataDir);
-      this.#replan(); // the members are no longer started as new ones
-      this.dependencies.ready(this.#describe());
+      this.#refreshProcessPlans(); // from now on, members restart with `--initial-cluster-state existing`
+      this.dependencies.ready(this.#describeProcesses());
       await this.#stopRequested.promise;
     } catch (error) {
       // A stop during the start is not a failure.
@@ -88,7 +88,7 @@ export class Supervisor {
   async #start(): Promise<void> {
     await this.#startAll();
     await waitUntilReady(this.options, (lastFailure) => {
-      if (lastFailure !== undefined) this.#waitingFor = lastFailure;
+      if (lastFailure !== undefined) this.#notReadyReason = lastFailure;
       return this.#startFailure();
     });
   }
@@ -98,41 +98,41 @@ export class Supervisor {
     this.#stopRequested.resolve(undefined);
   }
 
-  /** Kills all processes at once. It is synchronous, because this process may be exiting. */
+  /** Kills all child processes immediately. The method is synchronous, so that it also works while this process is exiting. */
   killAll(): void {
-    for (const managed of this.#processes) void managed.process.kill();
+    for (const managedProcess of this.#processes) void managedProcess.process.kill();
   }
 
   async #startAll(): Promise<void> {
-    for (const managed of this.#processes) {
+    for (const managedProcess of this.#processes) {
       if (this.#isStopping) return;
-      managed.start();
-      if (managed.plan.service === "nats-server") await this.#waitForBroker();
+      managedProcess.start();
+      if (managedProcess.plan.service === "nats-server") await this.#waitForBroker();
     }
   }
 
   async #waitForBroker(): Promise<void> {
     const { host, port } = parseHostAndPort(this.options.brokerUrl);
-    const deadline = performance.now() + BROKER_TIMEOUT_MS;
+    const deadline = performance.now() + BROKER_START_TIMEOUT_MS;
     while (!(await acceptsConnections(host, port, 500))) {
       const reason = this.#startFailure();
       if (reason !== undefined) throw new CommandError(reason.split("\n"));
       if (performance.now() > deadline) {
         throw new CommandError(
-          `The broker did not listen on ${this.options.brokerUrl} within ${BROKER_TIMEOUT_MS / 1000} s.`,
+          `The broker did not listen on ${this.options.brokerUrl} within ${BROKER_START_TIMEOUT_MS / 1000} s.`,
         );
       }
       await pause(BROKER_POLL_MS);
     }
   }
 
-  #replan(): void {
+  #refreshProcessPlans(): void {
     const plans = this.options.plan();
-    for (const managed of this.#processes)
-      managed.plan = plans.find(({ name }) => name === managed.plan.name) ?? managed.plan;
+    for (const managedProcess of this.#processes)
+      managedProcess.plan = plans.find(({ name }) => name === managedProcess.plan.name) ?? managedProcess.plan;
   }
 
-  #manage(plan: ProcessPlan): ManagedProcess {
+  #createManagedProcess(plan: ProcessPlan): ManagedProcess {
     const log = new ProcessLog(this.options.dataDir, plan.name, this.dependencies.showLine);
     const { report } = this.dependencies;
     const startHint = devClusterCommand(this.options.dataDir, `dev start ${plan.name}`);
@@ -145,7 +145,7 @@ export class Supervisor {
     });
   }
 
-  #find(name: string): ManagedProcess | undefined {
+  #findProcess(name: string): ManagedProcess | undefined {
     return this.#processes.find(({ plan }) => plan.name === name);
   }
 
@@ -156,37 +156,37 @@ export class Supervisor {
    * @throws {CommandError} The change failed.
    */
   async #changeMembers(request: ControlRequest): Promise<string> {
-    if (this.#changingMembers) throw new CommandError("Another member is being added or removed.");
-    this.#changingMembers = true;
+    if (this.#isChangingMembers) throw new CommandError("Another member is being added or removed.");
+    this.#isChangingMembers = true;
     const options = { ...this.options, credentials: request.credentials };
     try {
       if (request.command === "add") {
-        return await addMember(options, request.learner ?? false, () => this.#startPlanned());
+        return await addMember(options, request.learner ?? false, () => this.#startNewProcesses());
       }
       const name = request.name ?? "";
-      return await removeMember(options, name, () => this.#stopRemoved(name));
+      return await removeMember(options, name, () => this.#stopRemovedMember(name));
     } finally {
-      this.#changingMembers = false;
+      this.#isChangingMembers = false;
     }
   }
 
-  /** Starts the new processes of the plan. */
-  #startPlanned(): void {
-    const added = this.options.plan().filter(({ name }) => this.#find(name) === undefined);
-    const started = added.map((plan) => this.#manage(plan));
-    this.#processes = [...this.#processes, ...started];
-    for (const managed of started) managed.start();
+  /** Starts the planned processes that the supervisor doesn't manage yet, such as the raft-node of an added member. */
+  #startNewProcesses(): void {
+    const newPlans = this.options.plan().filter(({ name }) => this.#findProcess(name) === undefined);
+    const newProcesses = newPlans.map((plan) => this.#createManagedProcess(plan));
+    this.#processes = [...this.#processes, ...newProcesses];
+    for (const managed of newProcesses) managed.start();
   }
 
-  /** Stops a removed member, and restarts the gateways that showed its status. */
-  async #stopRemoved(name: string): Promise<void> {
-    const removed = this.#find(name);
-    await removed?.process.stop({ graceMs: LEAVE_GRACE_MS });
-    await removed?.log.close();
-    this.#processes = this.#processes.filter((managed) => managed !== removed);
+  /** Stops the process of a removed member, and restarts the gateways that reported that member's status. */
+  async #stopRemovedMember(name: string): Promise<void> {
+    const removedProcess = this.#findProcess(name);
+    await removedProcess?.process.stop({ graceMs: REMOVED_MEMBER_GRACE_MS });
+    await removedProcess?.log.close();
+    this.#processes = this.#processes.filter((managed) => managed !== removedProcess);
     const gateways = this.#processes.filter(({ plan }) => plan.service === "kv-gateway");
     const oldArgs = gateways.map(({ plan }) => plan.args.join());
-    this.#replan();
+    this.#refreshProcessPlans();
     for (const [index, gateway] of gateways.entries()) {
       if (gateway.plan.args.join() === oldArgs[index] || gateway.process.status !== "running") continue;
       await gateway.process.kill();
@@ -195,13 +195,13 @@ export class Supervisor {
     this.#writeClusterFile();
   }
 
-  /** Returns the reason if the cluster can't become ready any more. */
+  /** Returns the reason why the cluster can no longer become ready, or `undefined` if it still can. */
   #startFailure(): string | undefined {
     if (this.#isStopping) return "It was stopped before it was ready.";
-    const failed = this.#processes.find((managed) => managed.process.status === "failed");
-    if (failed === undefined) return undefined;
-    const lines = failed.log.recent.map((line) => `  ${line}`).join("\n");
-    return `${failed.plan.name} ends again and again. Its last output (the rest is in ${failed.log.path}):\n${lines}`;
+    const failedProcess = this.#processes.find((managed) => managed.process.status === "failed");
+    if (failedProcess === undefined) return undefined;
+    const lines = failedProcess.log.recent.map((line) => `  ${line}`).join("\n");
+    return `${failedProcess.plan.name} ends again and again. Its last output (the rest is in ${failedProcess.log.path}):\n${lines}`;
   }
 
   async #stopAll(): Promise<void> {
@@ -221,23 +221,23 @@ export class Supervisor {
    * @returns The text to print.
    * @throws {CommandError} The request failed.
    */
-  async #handle(request: ControlRequest): Promise<string> {
+  async #handleControlRequest(request: ControlRequest): Promise<string> {
     const { command, name = "" } = request;
     if (command === "stop") {
       this.requestStop();
       await this.#allStopped.promise;
       return `Stopped ${this.#processes.length} processes.`;
     }
-    if (command === "status") return JSON.stringify(this.#describe());
+    if (command === "status") return JSON.stringify(this.#describeProcesses());
     if (this.#isStopping) throw new CommandError("The cluster is being stopped.");
     if (command === "add" || command === "remove") return await this.#changeMembers(request);
-    const managed = this.#find(name);
-    if (managed !== undefined) return await perform(command, managed, this.options.dataDir);
+    const managedProcess = this.#findProcess(name);
+    if (managedProcess !== undefined) return await controlProcess(command, managedProcess, this.options.dataDir);
     const names = this.#processes.map(({ plan }) => plan.name).join(", ");
     throw new CommandError(`There is no "${name}" here. Choose from ${names}.`);
   }
 
-  #describe(): ClusterProcess[] {
+  #describeProcesses(): ClusterProcess[] {
     return this.#processes.map((managed) => managed.describe());
   }
 
@@ -247,19 +247,19 @@ export class Supervisor {
     writeClusterFile(dataDir, {
       cluster,
       natsUrl,
-      processes: this.#hasStopped ? [] : this.#describe(),
+      processes: this.#hasStopped ? [] : this.#describeProcesses(),
       ...(this.#hasStopped ? {} : { supervisor }),
     });
   }
 }
 
-async function perform(
+async function controlProcess(
   command: Exclude<ControlRequest["command"], "stop" | "status" | "add" | "remove">,
-  managed: ManagedProcess,
+  managedProcess: ManagedProcess,
   dataDir: string,
 ): Promise<string> {
-  const { name } = managed.plan;
-  const { process } = managed;
+  const { name } = managedProcess.plan;
+  const { process } = managedProcess;
   const isRunning = process.pid !== undefined;
   switch (command) {
     case "kill":
@@ -276,7 +276,7 @@ async function perform(
       return `Resumed ${name}.`;
     case "start":
       if (isRunning) throw new CommandError(`${name} runs already.`);
-      managed.start();
+      managedProcess.start();
       return `Started ${name}.`;
     default:
       throw new CommandError(`The supervisor does not know the command ${JSON.stringify(command)}.`);

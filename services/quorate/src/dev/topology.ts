@@ -5,29 +5,23 @@ import * as z from "zod";
 import { CommandError } from "../terminal/command-error";
 import { CLUSTER_DEFAULT } from "../connection/cluster-file";
 
-/**
- * The members of a development cluster and their original ids, as stored in `topology.json`. A member that
- * heals keeps its new id in its own directory.
- */
+/** The members of a development cluster and their original ids, as stored in `topology.json`. If a member loses its data and rejoins under a new id (auto-heal), that id is stored only in the member's own directory. */
 export interface Topology {
   readonly cluster: string;
   readonly clusterId: string;
-  /** All members. Removed ones stay in the list, so that no name is used twice. */
+  /** All members. Removed members stay in the list, so that no name is used twice. */
   readonly members: readonly TopologyMember[];
-  /**
-   * Whether the cluster has been ready once. From then on, a member without data must have lost them. It must
-   * not start as a new member, because it has voted before.
-   */
+  /** Whether the cluster has been ready at least once. From then on, a member with an empty data directory has lost its data. Such a member must not bootstrap again, because it has voted before. */
   readonly initialized: boolean;
 }
 
 export interface TopologyMember {
   readonly name: string;
-  /** In hex. */
+  /** The member's original id, in hexadecimal. */
   readonly memberId: string;
-  /** The member was added to the running cluster. */
+  /** Set if the member was added to the running cluster, and so isn't an initial member. */
   readonly joined?: true;
-  /** The member was removed. It never comes back. */
+  /** Set if the member was removed from the cluster. A removed member never comes back. */
   readonly removed?: true;
 }
 
@@ -65,10 +59,10 @@ export function checkMatchesTopology(
   requested: RequestedTopology,
   dataDir: string,
 ): void {
-  const size = currentMembers(topology).length;
-  if (requested.members !== undefined && requested.members !== size) {
+  const memberCount = currentMembers(topology).length;
+  if (requested.members !== undefined && requested.members !== memberCount) {
     throw new CommandError(
-      `${dataDir} holds a cluster of ${size} members. Leave out --members, or start over with --fresh.`,
+      `${dataDir} holds a cluster of ${memberCount} members. Leave out --members, or start over with --fresh.`,
     );
   }
   if (requested.cluster !== undefined && requested.cluster !== topology.cluster) {
@@ -115,7 +109,7 @@ export function parseTopology(text: string, path: string): Topology {
   }
 }
 
-/** Returns the current members. */
+/** Returns the members that haven't been removed. */
 export function currentMembers(topology: Topology): readonly TopologyMember[] {
   return topology.members.filter(({ removed }) => removed !== true);
 }

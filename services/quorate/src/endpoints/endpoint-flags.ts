@@ -1,6 +1,6 @@
 import { Option, type Command } from "commander";
 
-/** The flags of etcdctl for a client address. */
+/** etcdctl's flags for connecting to gRPC endpoints. */
 export interface EndpointFlags {
   readonly endpoints?: string;
   readonly cacert?: string;
@@ -14,7 +14,7 @@ export interface EndpointFlags {
   readonly maxRecvBytes?: string;
 }
 
-/** Adds the flags for a client address. They have the names, and the variables, that etcdctl gives them. */
+/** Adds the flags for connecting to gRPC endpoints. The flags have the same names and environment variables as in etcdctl. */
 export function endpointOptions(command: Command): Command {
   return command
     .option(

@@ -3,14 +3,11 @@ import { type GrpcAddress, GrpcConnection } from "@quorate/grpc";
 import { CommandError } from "../terminal/command-error";
 import type { EndpointSettings } from "./endpoint-settings";
 
-/** Keeps a connection to one of the client addresses, and opens one to another address when it is lost. */
+/** Keeps a gRPC connection to one of the addresses in `--endpoints`. If that connection is lost, connects to another of the addresses. */
 export class EndpointPool implements Disposable {
-  #current: Promise<GrpcConnection> | undefined;
-  /**
-   * All connections that may still be open. One that was abandoned stays open for its running calls and
-   * watches.
-   */
-  readonly #opened = new Set<GrpcConnection>();
+  #currentConnection: Promise<GrpcConnection> | undefined;
+  /** All connections that may still be open. After a failover, the previous connection stays open for its running calls and watches. */
+  readonly #openedConnections = new Set<GrpcConnection>();
   #isClosed = false;
 
   constructor(private readonly settings: EndpointSettings) {}
@@ -25,35 +22,29 @@ export class EndpointPool implements Disposable {
    * @throws {CommandError} None of the addresses responds.
    */
   async connection(): Promise<GrpcConnection> {
-    const awaited = this.#current;
-    const current = await awaited?.catch(() => undefined);
-    // A login may still be retried after its command has given up. A new connection would keep the process
-    // alive.
+    const awaitedConnection = this.#currentConnection;
+    const current = await awaitedConnection?.catch(() => undefined);
+    // The client may still retry a login after the command has given up. Don't open a new connection for that retry, because it would keep the process alive.
     if (this.#isClosed) throw new CommandError("The command has ended.");
-    // Another call has abandoned or replaced it.
-    if (awaited !== this.#current) return await this.connection();
+    // Another call has replaced the connection during the wait, so start over.
+    if (awaitedConnection !== this.#currentConnection) return await this.connection();
     if (current?.isOpen === true) return current;
     return await this.#connect(this.addresses);
   }
 
-  /**
-   * Opens a connection that belongs to the caller. Rejects with the reason why the address can't be reached.
-   */
+  /** Opens a separate connection that the pool doesn't track, so the caller must close it. Rejects with the reason if the address can't be reached. */
   open(address: GrpcAddress, signal?: AbortSignal): Promise<GrpcConnection> {
     return GrpcConnection.open(address, this.settings, signal);
   }
 
-  /**
-   * Switches to another address, if there is one. Call it when the server at this connection can't serve
-   * requests.
-   */
+  /** Switches the pool to another address, if there is more than one. Call this when the server behind `connection` can't serve requests. */
   failOver(connection: GrpcConnection): void {
-    const others = this.addresses.filter((address) => address !== connection.address);
-    if (others.length === 0) return;
-    void this.#current?.then(
+    const otherAddresses = this.addresses.filter((address) => address !== connection.address);
+    if (otherAddresses.length === 0) return;
+    void this.#currentConnection?.then(
       (current) => {
         if (current !== connection || this.#isClosed) return;
-        this.#connect(others).catch(() => undefined); // the next call tries all addresses
+        this.#connect(otherAddresses).catch(() => undefined); // if this fails, the next call tries all addresses
       },
       () => undefined,
     );
@@ -61,32 +52,32 @@ export class EndpointPool implements Disposable {
 
   [Symbol.dispose](): void {
     this.#isClosed = true;
-    for (const connection of this.#opened) connection[Symbol.dispose]();
+    for (const connection of this.#openedConnections) connection[Symbol.dispose]();
   }
 
   #connect(addresses: readonly GrpcAddress[]): Promise<GrpcConnection> {
-    this.#current = this.#connectToFastest(addresses);
-    return this.#current;
+    this.#currentConnection = this.#connectToFastest(addresses);
+    return this.#currentConnection;
   }
 
   /** Connects to all addresses at once, and keeps the first one that answers. */
   async #connectToFastest(addresses: readonly GrpcAddress[]): Promise<GrpcConnection> {
-    const losers = new AbortController();
-    const attempts = addresses.map((address) => this.open(address, losers.signal));
+    const slowerAttemptsAborter = new AbortController();
+    const attempts = addresses.map((address) => this.open(address, slowerAttemptsAborter.signal));
     try {
-      const first = await Promise.any(attempts);
-      losers.abort();
-      // Another one may have succeeded at the same moment.
+      const fastestConnection = await Promise.any(attempts);
+      slowerAttemptsAborter.abort();
+      // Another attempt may have connected at the same moment. Close any such extra connection.
       for (const attempt of attempts) {
         attempt.then(
-          (connection) => connection !== first && connection[Symbol.dispose](),
+          (connection) => connection !== fastestConnection && connection[Symbol.dispose](),
           () => undefined,
         );
       }
-      for (const connection of this.#opened) if (!connection.isOpen) this.#opened.delete(connection);
-      this.#opened.add(first);
-      if (this.#isClosed) first[Symbol.dispose]();
-      return first;
+      for (const connection of this.#openedConnections) if (!connection.isOpen) this.#openedConnections.delete(connection);
+      this.#openedConnections.add(fastestConnection);
+      if (this.#isClosed) fastestConnection[Symbol.dispose]();
+      return fastestConnection;
     } catch (error) {
       const { errors } = error as AggregateError;
       const reasons = addresses.map(({ text }, index) => `${text}: ${messageOf(errors[index])}`).join("; ");

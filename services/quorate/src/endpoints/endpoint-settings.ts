@@ -14,11 +14,11 @@ export interface EndpointSettings {
   readonly tls: TlsDialer | undefined;
 }
 
-const DIAL_TIMEOUT = "2s";
+const DEFAULT_DIAL_TIMEOUT = "2s";
 const TLS_FLAGS = { cert: "--cert", key: "--key", trustedCa: "--cacert" };
 
 /** etcdctl's environment variables. A flag takes precedence over its variable. */
-const VARIABLES = {
+const ETCDCTL_VARIABLES = {
   endpoints: "ETCDCTL_ENDPOINTS",
   cacert: "ETCDCTL_CACERT",
   cert: "ETCDCTL_CERT",
@@ -35,15 +35,15 @@ const VARIABLES = {
  * @throws {CommandError} A boolean variable is neither true nor false.
  */
 export function withEtcdctlVariables(flags: EndpointFlags, env: NodeJS.ProcessEnv): EndpointFlags {
-  const fromEnv = Object.entries(VARIABLES).flatMap(([flag, variable]) =>
+  const fromEnv = Object.entries(ETCDCTL_VARIABLES).flatMap(([flag, variable]) =>
     env[variable] ? [[flag, env[variable]] as const] : [],
   );
-  const { insecureSkipTlsVerify, ...texts } = Object.fromEntries(fromEnv);
+  const { insecureSkipTlsVerify, ...stringFlags } = Object.fromEntries(fromEnv);
   const skipsVerification = parseBooleanFlag(
-    VARIABLES.insecureSkipTlsVerify,
+    ETCDCTL_VARIABLES.insecureSkipTlsVerify,
     insecureSkipTlsVerify ?? "false",
   );
-  return { ...texts, insecureSkipTlsVerify: skipsVerification, ...flags };
+  return { ...stringFlags, insecureSkipTlsVerify: skipsVerification, ...flags };
 }
 
 /**
@@ -54,19 +54,19 @@ export function withEtcdctlVariables(flags: EndpointFlags, env: NodeJS.ProcessEn
 export function endpointSettings(flags: EndpointFlags & { readonly endpoints: string }): EndpointSettings {
   const { endpoints, cacert, cert, key, insecureSkipTlsVerify = false, insecureTransport = "true" } = flags;
   if ((cert === undefined) !== (key === undefined)) throw usageError("--cert and --key need each other.");
-  const hasFiles = cacert !== undefined || cert !== undefined;
-  const usesTls = hasFiles || !parseBooleanFlag("--insecure-transport", insecureTransport);
+  const hasTlsFiles = cacert !== undefined || cert !== undefined;
+  const usesTls = hasTlsFiles || !parseBooleanFlag("--insecure-transport", insecureTransport);
   const addresses = parseEndpoints(endpoints, usesTls);
   const files = { cert, key, trustedCa: cacert, flags: TLS_FLAGS };
-  const expects = insecureSkipTlsVerify ? "anybody" : "server";
+  const expectedPeer = insecureSkipTlsVerify ? "anybody" : "server";
   return {
     addresses,
-    dialTimeoutMs: parseDurationFlag("--dial-timeout", flags.dialTimeout ?? DIAL_TIMEOUT),
+    dialTimeoutMs: parseDurationFlag("--dial-timeout", flags.dialTimeout ?? DEFAULT_DIAL_TIMEOUT),
     bytesMax: {
       request: wholeNumber("--max-request-bytes", flags.maxRequestBytes || "0") || Infinity,
       response: wholeNumber("--max-recv-bytes", flags.maxRecvBytes || "0") || Infinity,
     },
-    tls: hasFiles || addresses.some(({ isTls }) => isTls) ? createDialer({ files, expects }) : undefined,
+    tls: hasTlsFiles || addresses.some(({ isTls }) => isTls) ? createDialer({ files, expects: expectedPeer }) : undefined,
   };
 }
 
@@ -100,8 +100,8 @@ function createDialer(options: TlsDialerOptions): TlsDialer {
   }
 }
 
-const HOST_AND_PORT = /^(?:(https?):\/\/)?(\[[\da-fA-F:.%\w]+\]|[^\s:/@[\]]*):(\d{1,5})\/?$/;
-const SOCKET = /^unix(s?):(?:\/\/)?(.+)$/;
+const HOST_AND_PORT_PATTERN = /^(?:(https?):\/\/)?(\[[\da-fA-F:.%\w]+\]|[^\s:/@[\]]*):(\d{1,5})\/?$/;
+const UNIX_SOCKET_PATTERN = /^unix(s?):(?:\/\/)?(.+)$/;
 
 /**
  * Parses `--endpoints`: HOST:PORT, or a URL with http, https, unix or unixs.
@@ -110,22 +110,21 @@ const SOCKET = /^unix(s?):(?:\/\/)?(.+)$/;
  * @throws {CommandError} An address is invalid.
  */
 export function parseEndpoints(list: string, usesTls: boolean): GrpcAddress[] {
-  // A script that builds the list in a loop leaves a comma at one end.
+  // Skip empty entries, because a script that builds the list in a loop leaves a comma at one end.
   const parts = list.split(",").flatMap((part) => part.trim() || []);
   return (parts.length === 0 ? [list] : parts).map((part) => parseEndpoint(part, usesTls, list));
 }
 
 function parseEndpoint(text: string, usesTls: boolean, list: string): GrpcAddress {
-  const [, secure, path] = SOCKET.exec(text) ?? [];
-  if (path !== undefined) return { text, isTls: secure === "s" || usesTls, target: { path } };
-  const [, scheme, host, port] = HOST_AND_PORT.exec(text) ?? [];
+  const [, tlsSuffix, path] = UNIX_SOCKET_PATTERN.exec(text) ?? [];
+  if (path !== undefined) return { text, isTls: tlsSuffix === "s" || usesTls, target: { path } };
+  const [, scheme, host, port] = HOST_AND_PORT_PATTERN.exec(text) ?? [];
   if (host === undefined || !(Number(port) > 0 && Number(port) < 65_536)) {
-    // A password may contain a comma, so `text` may have only a part of it. Then the whole list is shown,
-    // with the password hidden.
-    const shown = hideCredentials(list.includes("@") ? list : text);
-    throw usageError(`--endpoints "${shown}" is not an address such as 127.0.0.1:2379 or https://HOST:2379.`);
+    // A password may contain a comma, so `text` may contain only a fragment of the password, which couldn't be hidden. So if the list contains credentials, show the whole list with the password hidden.
+    const redactedAddress = hideCredentials(list.includes("@") ? list : text);
+    throw usageError(`--endpoints "${redactedAddress}" is not an address such as 127.0.0.1:2379 or https://HOST:2379.`);
   }
   const isTls = scheme === undefined ? usesTls : scheme === "https";
-  // etcd's manual writes `--endpoints=:2379`.
+  // An empty host means 127.0.0.1, because etcd's manual uses `--endpoints=:2379`.
   return { text, isTls, target: { host: host.replace(/^\[|\]$/g, "") || "127.0.0.1", port: Number(port) } };
 }

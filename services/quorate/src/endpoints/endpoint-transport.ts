@@ -14,7 +14,7 @@ import {
 import type { EndpointPool } from "./endpoint-pool";
 import { EndpointWatch, type EndpointWatchListener } from "./endpoint-watch";
 
-/** After these codes, a write may have taken effect. */
+/** The gRPC status codes after which it is unknown whether a write has taken effect. */
 const UNKNOWN_OUTCOME_CODES: ReadonlySet<number> = new Set([
   GrpcCode.CANCELLED,
   GrpcCode.UNKNOWN,
@@ -22,18 +22,15 @@ const UNKNOWN_OUTCOME_CODES: ReadonlySet<number> = new Set([
   GrpcCode.INTERNAL,
   GrpcCode.UNAVAILABLE,
 ]);
-/** After these codes, the next call goes to another address. */
+/** The gRPC status codes after which the next call goes to another endpoint. */
 const FAILOVER_CODES: ReadonlySet<number> = new Set([GrpcCode.UNAVAILABLE, GrpcCode.DEADLINE_EXCEEDED]);
 
-const LEADER_NOT_NAMED =
+const LEADER_NOT_IN_ENDPOINTS_MESSAGE =
   "none of --endpoints is the leader's: name all members, as `quorate members` lists them";
 
 type CallResult = BatchCallResult & { readonly wasNotSent?: boolean };
 
-/**
- * A transport for the client library that sends its requests, which are addressed to NATS subjects, as gRPC
- * calls to a client address.
- */
+/** A transport that lets the client library use gRPC endpoints. The library addresses its requests to NATS subjects, and this class translates them to gRPC calls. */
 export class EndpointTransport implements EndpointConnection {
   /** The encoded bytes of the last response, for `-w protobuf`. */
   lastResponse: Uint8Array = EMPTY_BYTES;
@@ -63,13 +60,13 @@ export class EndpointTransport implements EndpointConnection {
       const bytes = encodeBatchResponse(await Promise.all(calls));
       return { kind: "answer", payload: bytes, headers: undefined };
     }
-    const name = operationForSubject(operation);
-    if (name === undefined) {
+    const operationName = operationForSubject(operation);
+    if (operationName === undefined) {
       return toRequestResult(
-        failed(GrpcCode.UNIMPLEMENTED, `${operation} is only served by a broker: give --nats-url`, false),
+        failedCallResult(GrpcCode.UNIMPLEMENTED, `${operation} is only served by a broker: give --nats-url`, false),
       );
     }
-    const path = grpcPathOf(name);
+    const path = grpcPathOf(operationName);
     const result = await this.#call(path, payload, options);
     const mustFindLeader = operation === "maintenance.moveleader" && isNotLeader(result);
     return toRequestResult(mustFindLeader ? await this.#callLeader(path, payload, options) : result);
@@ -80,29 +77,26 @@ export class EndpointTransport implements EndpointConnection {
     try {
       connection = await this.pool.connection();
     } catch (error) {
-      return failed(GrpcCode.UNAVAILABLE, messageOf(error), false);
+      return failedCallResult(GrpcCode.UNAVAILABLE, messageOf(error), false);
     }
-    const result = await this.#callAt(connection, path, request, options);
+    const result = await this.#callOnConnection(connection, path, request, options);
     if (!result.ok && FAILOVER_CODES.has(result.code)) this.pool.failOver(connection);
     return result.wasNotSent === true && mayRetry ? await this.#call(path, request, options, false) : result;
   }
 
-  /**
-   * Tries each address until the leader accepts the call. etcd's members accept some requests only if they
-   * are the leader.
-   */
+  /** Sends a call to each endpoint in turn, until the leader accepts it. etcd's members accept some requests, such as MoveLeader, only if they are the leader. */
   async #callLeader(path: string, request: Uint8Array, options: CallOptions): Promise<CallResult> {
     for (const address of this.pool.addresses) {
       const connection = await this.pool.open(address).catch(() => undefined);
       if (connection === undefined) continue;
-      using opened = connection;
-      const result = await this.#callAt(opened, path, request, options);
+      using ownedConnection = connection;
+      const result = await this.#callOnConnection(ownedConnection, path, request, options);
       if (!isNotLeader(result)) return result;
     }
-    return { ...failed(GrpcCode.FAILED_PRECONDITION, LEADER_NOT_NAMED, false), name: "not-leader" };
+    return { ...failedCallResult(GrpcCode.FAILED_PRECONDITION, LEADER_NOT_IN_ENDPOINTS_MESSAGE, false), name: "not-leader" };
   }
 
-  #callAt(
+  #callOnConnection(
     connection: GrpcConnection,
     path: string,
     request: Uint8Array,
@@ -128,10 +122,10 @@ function toCallResult(
   }: GrpcStatus,
   bytes: Uint8Array | undefined,
 ): CallResult {
-  // A stream that ends without a response is a success without content.
+  // A call that ends with status OK but without a message counts as a success with an empty response.
   if (code === 0) return { ok: true, bytes: bytes ?? EMPTY_BYTES };
   return {
-    ...failed(
+    ...failedCallResult(
       code,
       message,
       (UNKNOWN_OUTCOME_CODES.has(code) || gotResponse) && !wasNotSent && name !== "no-leader",
@@ -146,7 +140,7 @@ function isNotLeader(result: CallResult): boolean {
   return !result.ok && result.name === "not-leader";
 }
 
-function failed(code: number, message: string, unknownOutcome: boolean): BatchCallResult & { ok: false } {
+function failedCallResult(code: number, message: string, unknownOutcome: boolean): BatchCallResult & { ok: false } {
   return { ok: false, code, message, unknownOutcome };
 }
 

@@ -35,55 +35,47 @@ type WatchItem = Parameters<WatchListener["receive"]>[0][number];
 export type WatchResponse = ReturnType<typeof etcdserverpb.WatchResponse.decode>;
 
 export interface EndpointWatchListener extends Omit<WatchListener, "receive" | "restored"> {
-  /** If true, the watch moves away from a member that has no leader, provided there is another address. */
+  /** If true, the watch switches to another endpoint (if there is one) when its member has no leader. */
   readonly needsLeader?: boolean;
   readonly receive?: WatchListener["receive"];
-  /** An alternative to `receive`, for a listener that needs the server's raw responses. */
+  /** An alternative to `receive`, for a listener that needs the server's raw responses. `delivery` is the response's sequence number, which the listener passes to `consumed`. */
   readonly onResponse?: (response: WatchResponse, delivery: number) => void;
 }
 
 interface Watcher {
   readonly spec: WatcherSpec;
-  /** The first revision that the watcher hasn't received yet. 0: only new events. */
+  /** The first revision that the watcher hasn't received yet. 0 means that the watcher wants only new events. */
   next: Revision;
 }
 
-/** The stream is paused, which makes the server wait, while this many bytes are not consumed. */
+/** The flow-control window. While this many received bytes haven't been consumed by the listener, the stream is paused, which makes the server wait. */
 const UNCONSUMED_BYTES_MAX = 1024 * 1024;
 
-/** What etcd puts before the text of an error in `cancel_reason`. */
+/** Matches the prefix that etcd puts before the error text in a watch response's `cancel_reason`. */
 const GO_STATUS_PREFIX = /^rpc error: code = \w+ desc = /;
 
-/**
- * A gRPC watch stream to a client address. When it breaks, it is reopened, and resumes after the last event.
- */
+/** A gRPC watch stream to one of `--endpoints`. When the stream breaks, it is reopened, and each watcher resumes after its last event. */
 export class EndpointWatch implements WatchStream {
   readonly #watchers = new Map<WatcherNumber, Watcher>();
-  /** The compacted watchers whose cancellation the server has yet to confirm. */
-  readonly #canceling = new Set<WatcherNumber>();
+  /** The watchers that this client has canceled because their start revision was compacted, until the server confirms the cancellation. */
+  readonly #watchersBeingCanceled = new Set<WatcherNumber>();
   #stream: GrpcStream | undefined;
   #lastWatcherNumber = 0;
-  #lastDelivery = 0;
-  #unconsumed: { readonly delivery: number; readonly bytes: number }[] = [];
+  #lastDeliveryNumber = 0;
+  #unconsumedDeliveries: { readonly delivery: number; readonly bytes: number }[] = [];
   readonly #backOff = new BackOff({ firstMs: 50, maxMs: 1000 });
-  #timer: Timer | undefined;
+  #reopenTimer: Timer | undefined;
   #isClosed = false;
   #session: LoginSession | undefined;
-  /**
-   * True from a renewed login until the stream has delivered a response. It prevents an endless loop of
-   * logins.
-   */
+  /** True after the login was renewed, until the new stream delivers a response. If the stream is refused again in that time, the watch fails instead of logging in endlessly. */
   #hasRenewedLogin = false;
-  /**
-   * True if the watchers receive all events of the store and filter them here, because the server doesn't
-   * report progress reliably.
-   */
+  /** True if the watchers request all events of the store and this class filters them. This is the fallback for servers that don't report watch progress reliably. */
   #isUnfiltered = false;
 
   constructor(
     private readonly listener: EndpointWatchListener,
     private readonly pool: EndpointPool,
-    /** The user's login. `undefined` if there is no user. */
+    /** The user's login, or `undefined` if the client connects without a user. */
     private readonly login: RequestLogin | undefined,
   ) {
     void this.#open();
@@ -93,13 +85,13 @@ export class EndpointWatch implements WatchStream {
     return this.#stream === undefined;
   }
 
-  create(spec: WatcherSpec, next: Revision): WatcherNumber {
+  create(spec: WatcherSpec, startRevision: Revision): WatcherNumber {
     this.#lastWatcherNumber += 1;
-    const number = this.#lastWatcherNumber as WatcherNumber;
-    const watcher = { spec, next };
-    this.#watchers.set(number, watcher);
-    this.#stream?.send(this.#createRequest(number, watcher));
-    return number;
+    const watcherNumber = this.#lastWatcherNumber as WatcherNumber;
+    const watcher = { spec, next: startRevision };
+    this.#watchers.set(watcherNumber, watcher);
+    this.#stream?.send(this.#createRequest(watcherNumber, watcher));
+    return watcherNumber;
   }
 
   progress(): void {
@@ -108,36 +100,36 @@ export class EndpointWatch implements WatchStream {
   }
 
   consumed(delivery: number): void {
-    this.#unconsumed = this.#unconsumed.filter((entry) => entry.delivery > delivery);
-    if (!this.#isFull) this.#stream?.resume();
+    this.#unconsumedDeliveries = this.#unconsumedDeliveries.filter((unconsumedDelivery) => unconsumedDelivery.delivery > delivery);
+    if (!this.#isWindowFull) this.#stream?.resume();
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#timer?.cancel();
+    this.#reopenTimer?.cancel();
     this.#stream?.cancel();
   }
 
-  get #isFull(): boolean {
-    return this.#unconsumed.reduce((sum, { bytes }) => sum + bytes, 0) >= UNCONSUMED_BYTES_MAX;
+  get #isWindowFull(): boolean {
+    return this.#unconsumedDeliveries.reduce((sum, { bytes }) => sum + bytes, 0) >= UNCONSUMED_BYTES_MAX;
   }
 
   /**
    * Opens the stream, and creates all watchers on it.
    *
-   * @param outdated The session that was rejected, if a new login must come first.
+   * @param rejectedSession A login session that the server has rejected. If given, the client logs in again first.
    */
-  async #open(outdated?: LoginSession): Promise<void> {
+  async #open(rejectedSession?: LoginSession): Promise<void> {
     let connection: GrpcConnection;
     try {
-      if (this.login !== undefined && (outdated !== undefined || !this.login.isReady))
-        await this.login.renew(outdated ?? this.login.session);
+      if (this.login !== undefined && (rejectedSession !== undefined || !this.login.isReady))
+        await this.login.renew(rejectedSession ?? this.login.session);
       connection = await this.pool.connection();
-      // The version is checked for each stream, because members have different versions during an upgrade.
+      // Check the server's version for each new stream, because members have different versions during an upgrade.
       if (this.listener.needsReliableProgress === true && !this.#isClosed)
         this.#isUnfiltered = !(await hasReliableProgress(connection, this.login?.session?.token));
     } catch (error) {
-      return error instanceof AccessError ? this.#end(error) : this.#openLater();
+      return error instanceof AccessError ? this.#endWithError(error) : this.#openLater();
     }
     if (this.#isClosed) return;
     this.#session = this.login?.session;
@@ -157,49 +149,49 @@ export class EndpointWatch implements WatchStream {
       needsLeader,
     );
     this.#stream = stream;
-    for (const [number, watcher] of this.#watchers) stream.send(this.#createRequest(number, watcher));
+    for (const [watcherNumber, watcher] of this.#watchers) stream.send(this.#createRequest(watcherNumber, watcher));
   }
 
-  #createRequest(number: WatcherNumber, { spec, next }: Watcher): Uint8Array {
-    return createRequest(number, { spec: this.#isUnfiltered ? { ...spec, ...UNFILTERED } : spec, next });
+  #createRequest(watcherNumber: WatcherNumber, { spec, next }: Watcher): Uint8Array {
+    return createRequest(watcherNumber, { spec: this.#isUnfiltered ? { ...spec, ...UNFILTERED } : spec, next });
   }
 
   #openLater(): void {
     if (this.#isClosed) return;
-    this.#timer = startTimer(this.#backOff.next(), () => void this.#open());
+    this.#reopenTimer = startTimer(this.#backOff.next(), () => void this.#open());
   }
 
   #onStreamEnd(connection: GrpcConnection, status: GrpcStatus): void {
     this.#stream = undefined;
     if (this.#isClosed) return;
-    if (status.code !== 0 && status.code !== GrpcCode.UNAVAILABLE) return this.#fail(status);
-    // Only these two failures are reported. The others come from a shutdown or an election, which pass soon.
+    if (status.code !== 0 && status.code !== GrpcCode.UNAVAILABLE) return this.#handleRefusal(status);
+    // Tell the user only about these two failures. Other failures come from a shutdown or an election, and pass quickly.
     if (status.name === "no-fanout" || status.name === "audit-log-behind") this.listener.interrupted?.();
     this.pool.failOver(connection);
     this.#openLater();
   }
 
-  #fail(refusal: Omit<GrpcStatus, "code">): void {
+  #handleRefusal(refusal: Omit<GrpcStatus, "code">): void {
     const message = `the watch was refused: ${refusal.message}`;
-    const overQuota = toQuotaError(refusal, message);
-    if (overQuota !== undefined) return this.#end(overQuota);
+    const quotaError = toQuotaError(refusal, message);
+    if (quotaError !== undefined) return this.#endWithError(quotaError);
     const failure = identifyFailure(refusal.name, refusal.message.replace(GO_STATUS_PREFIX, ""));
-    const access = accessReasonOf(failure);
-    if (access === undefined) return this.#end(new QuorateError("UNKNOWN", message, "definite", { failure }));
-    if (access === "permission-denied" && this.#isUnfiltered)
-      return this.#end(
-        new AccessError(access, "PERMISSION_DENIED", `${message}. ${UNFILTERED_ADVICE}`, { failure }),
+    const accessReason = accessReasonOf(failure);
+    if (accessReason === undefined) return this.#endWithError(new QuorateError("UNKNOWN", message, "definite", { failure }));
+    if (accessReason === "permission-denied" && this.#isUnfiltered)
+      return this.#endWithError(
+        new AccessError(accessReason, "PERMISSION_DENIED", `${message}. ${UNFILTERED_ADVICE}`, { failure }),
       );
-    if (this.#session === undefined || this.#hasRenewedLogin || access === "permission-denied")
-      return this.#end(new AccessError(access, "PERMISSION_DENIED", message, { failure }));
+    if (this.#session === undefined || this.#hasRenewedLogin || accessReason === "permission-denied")
+      return this.#endWithError(new AccessError(accessReason, "PERMISSION_DENIED", message, { failure }));
     this.#hasRenewedLogin = true;
-    const refused = this.#stream;
+    const refusedStream = this.#stream;
     this.#stream = undefined;
-    refused?.cancel();
+    refusedStream?.cancel();
     void this.#open(this.#session);
   }
 
-  #end(error: Error): void {
+  #endWithError(error: Error): void {
     if (this.#isClosed) return;
     this.close();
     this.listener.failed(error);
@@ -209,75 +201,71 @@ export class EndpointWatch implements WatchStream {
     if (this.#isClosed) return;
     const response = decodeMessage("WatchResponse", etcdserverpb.WatchResponse, message);
     const { canceled, compactRevision, cancelReason, failure: name, failureDetails: details } = response;
-    if (canceled === true && this.#canceling.delete(watcherOf(response))) return;
+    if (canceled === true && this.#watchersBeingCanceled.delete(toWatcherNumber(response))) return;
     if (canceled === true && !(saturatingNumber(compactRevision ?? 0) > 0)) {
-      return this.#fail({
+      return this.#handleRefusal({
         message: cancelReason || "the server gives no reason",
         ...(name && { name, details }),
       });
     }
     this.#backOff.reset();
     this.#hasRenewedLogin = false;
-    this.#lastDelivery += 1;
-    this.#unconsumed.push({ delivery: this.#lastDelivery, bytes: message.length });
-    if (this.#isFull) this.#stream?.pause();
+    this.#lastDeliveryNumber += 1;
+    this.#unconsumedDeliveries.push({ delivery: this.#lastDeliveryNumber, bytes: message.length });
+    if (this.#isWindowFull) this.#stream?.pause();
     const items = this.#toItems(response);
-    this.listener.receive?.(items, this.#lastDelivery);
-    this.listener.onResponse?.(response, this.#lastDelivery);
+    this.listener.receive?.(items, this.#lastDeliveryNumber);
+    this.listener.onResponse?.(response, this.#lastDeliveryNumber);
   }
 
   #toItems(response: WatchResponse): WatchItem[] {
-    const number = watcherOf(response);
+    const watcherNumber = toWatcherNumber(response);
     const revision = saturatingNumber(response.header?.revision ?? 0) as Revision;
-    const watcher = this.#watchers.get(number);
+    const watcher = this.#watchers.get(watcherNumber);
     if (watcher === undefined) {
       // The id -1 stands for all watchers.
-      return number === -1 ? [{ kind: "progress", revision, watchers: [...this.#watchers.keys()] }] : [];
+      return watcherNumber === -1 ? [{ kind: "progress", revision, watchers: [...this.#watchers.keys()] }] : [];
     }
     if (response.canceled === true) {
-      this.#cancel(number);
+      this.#cancelCompactedWatcher(watcherNumber);
       const compactRevision = saturatingNumber(response.compactRevision ?? 0) as Revision;
-      return [{ kind: "compacted", watcher: number, compactRevision }];
+      return [{ kind: "compacted", watcher: watcherNumber, compactRevision }];
     }
     if (response.created === true) {
       if (watcher.next === 0) watcher.next = (revision + 1) as Revision;
-      return [{ kind: "created", watcher: number, next: watcher.next, revision }];
+      return [{ kind: "created", watcher: watcherNumber, next: watcher.next, revision }];
     }
     const events = response.events ?? [];
     if (events.length === 0) {
-      // Advance the resume revision, so that a watcher of idle keys can resume after a compaction.
+      // Advance the revision to resume from. Otherwise a watcher of keys that never change would fall behind the compaction, and couldn't resume.
       if (watcher.spec.progressNotify === true)
         watcher.next = Math.max(watcher.next, revision + 1) as Revision;
-      return [{ kind: "progress", revision, watchers: [number] }];
+      return [{ kind: "progress", revision, watchers: [watcherNumber] }];
     }
     watcher.next = (saturatingNumber(events.at(-1)?.kv?.modRevision ?? 0) + 1) as Revision;
-    const selected = this.#isUnfiltered
+    const matchingEvents = this.#isUnfiltered
       ? events.filter((event) => isSelectedBy(watcher.spec, event))
       : events;
-    if (selected.length === 0)
-      return [{ kind: "progress", revision: (watcher.next - 1) as Revision, watchers: [number] }];
-    const encoded = selected.map((event) => mvccpb.Event.encode(event).finish());
-    return [{ kind: "events", watchers: [number], revision, next: watcher.next, events: encoded }];
+    if (matchingEvents.length === 0)
+      return [{ kind: "progress", revision: (watcher.next - 1) as Revision, watchers: [watcherNumber] }];
+    const encoded = matchingEvents.map((event) => mvccpb.Event.encode(event).finish());
+    return [{ kind: "events", watchers: [watcherNumber], revision, next: watcher.next, events: encoded }];
   }
 
-  /**
-   * Cancels a compacted watcher. etcd keeps such a watcher in its stream until the client cancels it. That
-   * watcher never catches up, and etcd answers a progress request only if all watchers of the stream have
-   * caught up.
-   */
-  #cancel(number: WatcherNumber): void {
-    this.#watchers.delete(number);
-    this.#canceling.add(number);
-    const cancelRequest = { watchId: wireId(BigInt(number)) };
+  /** Cancels a watcher whose start revision was compacted. etcd keeps such a watcher in its stream until the client cancels it. The watcher never catches up, and etcd answers a progress request only when all watchers of the stream have caught up. */
+  #cancelCompactedWatcher(watcherNumber: WatcherNumber): void {
+    this.#watchers.delete(watcherNumber);
+    this.#watchersBeingCanceled.add(watcherNumber);
+    const cancelRequest = { watchId: wireId(BigInt(watcherNumber)) };
     this.#stream?.send(etcdserverpb.WatchRequest.encode({ cancelRequest }).finish());
   }
 }
 
-function watcherOf({ watchId }: WatchResponse): WatcherNumber {
+function toWatcherNumber({ watchId }: WatchResponse): WatcherNumber {
   return Number(signedId(watchId ?? 0)) as WatcherNumber;
 }
 
-function createRequest(number: WatcherNumber, { spec, next }: Watcher): Uint8Array {
+function createRequest(watcherNumber: WatcherNumber, { spec, next }: Watcher): Uint8Array {
   const { NOPUT, NODELETE } = etcdserverpb.WatchCreateRequest.FilterType;
   const { key, rangeEnd } = spec.range;
   const createRequest = {
@@ -287,7 +275,7 @@ function createRequest(number: WatcherNumber, { spec, next }: Watcher): Uint8Arr
     filters: [...(spec.noPut ? [NOPUT] : []), ...(spec.noDelete ? [NODELETE] : [])],
     prevKv: spec.prevKv,
     progressNotify: spec.progressNotify ?? false,
-    watchId: wireId(BigInt(number)),
+    watchId: wireId(BigInt(watcherNumber)),
   };
   return etcdserverpb.WatchRequest.encode({ createRequest }).finish();
 }

@@ -1,9 +1,6 @@
 import { goBoolean } from "@quorate/member";
 
-/**
- * etcdctl's flags that may come before the command. True: the flag takes a value, which is the next argument
- * unless it follows "=".
- */
+/** etcdctl's global flags, which may come before the command name. Each flag maps to true if it takes a value, given either after "=" or as the next argument. */
 const GLOBAL_FLAGS: ReadonlyMap<string, boolean> = new Map([
   ...["--endpoints", "--cacert", "--cert", "--key", "--dial-timeout", "--command-timeout"].map(
     (flag) => [flag, true] as const,
@@ -19,14 +16,14 @@ const COMMAND_GROUPS: ReadonlySet<string> = new Set([
   ...["user", "role", "auth"],
 ]);
 
-/** etcdctl's flags without a value, for which Go also takes `--prefix=true`. */
-const SWITCHES: ReadonlySet<string> = new Set([
+/** etcdctl's boolean flags. Go's flag parser also accepts them with a value, as in `--prefix=true`. */
+const BOOLEAN_FLAGS: ReadonlySet<string> = new Set([
   ...["--prefix", "--from-key", "--keys-only", "--count-only", "--print-value-only", "--prev-kv"],
   ...["--ignore-value", "--ignore-lease", "--hex", "--physical", "--keys", "--once", "--learner", "--listen"],
   ...["--insecure-skip-tls-verify", "--no-password", "--detail", "--interactive", "--range"],
 ]);
-/** The switch that is on unless it is turned off. */
-const ON_BY_DEFAULT = "--interactive";
+/** The only boolean flag that defaults to true. */
+const FLAG_ON_BY_DEFAULT = "--interactive";
 
 /**
  * Normalizes a command line in etcdctl's style to the form that Quorate's parser needs:
@@ -35,30 +32,27 @@ const ON_BY_DEFAULT = "--interactive";
  */
 export function normalizeEtcdctlArgs(
   args: readonly string[],
-  switches: ReadonlySet<string> = SWITCHES,
+  switches: ReadonlySet<string> = BOOLEAN_FLAGS,
 ): string[] {
-  const end = args.indexOf("--");
-  const normalized = (end < 0 ? args : args.slice(0, end)).reduce<string[]>(
-    (before, arg) => appendArg(before, arg, switches),
+  const doubleDashIndex = args.indexOf("--");
+  const normalized = (doubleDashIndex < 0 ? args : args.slice(0, doubleDashIndex)).reduce<string[]>(
+    (earlierArgs, arg) => appendArg(earlierArgs, arg, switches),
     [],
   );
-  const afterDashes = end < 0 ? [] : args.slice(end);
+  const afterDashes = doubleDashIndex < 0 ? [] : args.slice(doubleDashIndex);
   const flagCount = countLeadingFlags(normalized);
-  const [name, next] = normalized.slice(flagCount);
-  if (flagCount === 0 || name === undefined) return [...normalized, ...afterDashes];
-  const start = flagCount + (COMMAND_GROUPS.has(name) && next?.startsWith("-") === false ? 2 : 1);
+  const [commandName, subcommandName] = normalized.slice(flagCount);
+  if (flagCount === 0 || commandName === undefined) return [...normalized, ...afterDashes];
+  const commandNamesEnd = flagCount + (COMMAND_GROUPS.has(commandName) && subcommandName?.startsWith("-") === false ? 2 : 1);
   return [
-    ...normalized.slice(flagCount, start),
+    ...normalized.slice(flagCount, commandNamesEnd),
     ...normalized.slice(0, flagCount),
-    ...normalized.slice(start),
+    ...normalized.slice(commandNamesEnd),
     ...afterDashes,
   ];
 }
 
-/**
- * Returns how many arguments before the command are global flags and their values. Returns 0 if one of the
- * flags isn't a global one.
- */
+/** Counts the global flags and their values that precede the command name. Returns 0 if any flag before the command name isn't a global flag. */
 function countLeadingFlags(args: readonly string[]): number {
   let index = 0;
   while (args[index]?.startsWith("-") === true) {
@@ -70,15 +64,15 @@ function countLeadingFlags(args: readonly string[]): number {
   return index;
 }
 
-/** Appends a normalized argument to those before it. The last mention of a switch wins, as in Go. */
-function appendArg(before: string[], arg: string, switches: ReadonlySet<string>): string[] {
-  if (arg.startsWith("-w=")) return [...before, "-w", arg.slice(3)];
+/** Normalizes one argument, and appends it to the earlier arguments. As in Go, the last occurrence of a boolean flag wins. */
+function appendArg(earlierArgs: string[], arg: string, switches: ReadonlySet<string>): string[] {
+  if (arg.startsWith("-w=")) return [...earlierArgs, "-w", arg.slice(3)];
   const [, flag = "", text = ""] = /^(--[a-z-]+)=(.*)$/s.exec(arg) ?? [];
   const isOn = switches.has(flag) ? goBoolean(text) : undefined;
-  if (isOn === undefined) return [...before, arg];
-  if (isOn) return [...before, flag];
+  if (isOn === undefined) return [...earlierArgs, arg];
+  if (isOn) return [...earlierArgs, flag];
   return [
-    ...before.filter((other) => other !== flag),
-    ...(flag === ON_BY_DEFAULT ? ["--no-interactive"] : []),
+    ...earlierArgs.filter((other) => other !== flag),
+    ...(flag === FLAG_ON_BY_DEFAULT ? ["--no-interactive"] : []),
   ];
 }

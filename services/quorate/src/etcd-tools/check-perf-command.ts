@@ -18,7 +18,7 @@ interface PerfFlags extends Omit<EtcdctlFlags, "cluster"> {
   readonly autoDefrag?: boolean;
 }
 
-interface Load {
+interface LoadProfile {
   readonly names: readonly string[];
   readonly writesPerSecond: number;
   readonly writers: number;
@@ -32,8 +32,8 @@ export interface PerfMeasurement {
   readonly errors: ReadonlyMap<string, number>;
 }
 
-// The loads, the sizes and the limits for a pass are etcdctl's.
-const LOADS: readonly Load[] = [
+// The load profiles, the key and value sizes, and the pass thresholds are the same as in `etcdctl check perf`.
+const LOAD_PROFILES: readonly LoadProfile[] = [
   { names: ["s", "small"], writesPerSecond: 150, writers: 50 },
   { names: ["m", "medium"], writesPerSecond: 1000, writers: 200 },
   { names: ["l", "large"], writesPerSecond: 8000, writers: 500 },
@@ -41,7 +41,7 @@ const LOADS: readonly Load[] = [
 ];
 const DURATION_MS = 60_000;
 const KEY_BYTES = 256;
-const VALUE = new Uint8Array(1024);
+const TEST_VALUE = new Uint8Array(1024);
 
 export function checkPerfCommand(): Command {
   return new Command("perf")
@@ -53,20 +53,20 @@ export function checkPerfCommand(): Command {
     .option("--auto-compact", "afterwards, delete the history of all keys of the cluster")
     .option("--auto-defrag", "afterwards, run defrag")
     .action(async (flags: PerfFlags) => {
-      const load = LOADS.find(({ names }) => names.includes(flags.load));
+      const load = LOAD_PROFILES.find(({ names }) => names.includes(flags.load));
       if (load === undefined)
         throw usageError(`--load "${flags.load}" is not one of s, m, l, xl.`, ToolExit.UNSUPPORTED);
       if (flags.prefix === "")
         throw usageError("--prefix is empty, so the check would delete all keys at its end.");
       process.exitCode = await withClient(flags, (client) =>
-        interruptible((signal) => check(client, load, flags, signal)),
+        interruptible((signal) => runPerfCheck(client, load, flags, signal)),
       );
     });
 }
 
-async function check(
+async function runPerfCheck(
   client: QuorateClient,
-  load: Load,
+  load: LoadProfile,
   flags: PerfFlags,
   signal: AbortSignal,
 ): Promise<number> {
@@ -76,7 +76,7 @@ async function check(
       `prefix "${flags.prefix}" has keys. Delete them, or give another --prefix.`,
       ToolExit.INVALID_INPUT,
     );
-  const lines = perfResultLines(await write(client, load, flags.prefix, signal), load.writesPerSecond);
+  const lines = perfResultLines(await runWriteLoad(client, load, flags.prefix, signal), load.writesPerSecond);
   const { revision } = await withRetries((options) => client.deleteRange(range, options));
   if (signal.aborted) throw new CommandError("The check was interrupted. Its keys are deleted.");
   if (flags.autoCompact === true) await client.compact(revision);
@@ -85,49 +85,49 @@ async function check(
   return lines.at(-1) === "PASS" ? 0 : 1;
 }
 
-async function write(
+async function runWriteLoad(
   client: QuorateClient,
-  load: Load,
+  load: LoadProfile,
   keyPrefix: string,
   signal: AbortSignal,
 ): Promise<PerfMeasurement> {
   const latencies = [] as number[];
   const errors = new Map<string, number>();
   const beganAt = performance.now();
-  let nextAt = beganAt;
-  const writer = async (): Promise<void> => {
-    while (nextAt < beganAt + DURATION_MS && !signal.aborted) {
+  let nextWriteAt = beganAt;
+  const runWriter = async (): Promise<void> => {
+    while (nextWriteAt < beganAt + DURATION_MS && !signal.aborted) {
       // A writer that has fallen behind doesn't try to catch up.
-      nextAt = Math.max(nextAt + 1000 / load.writesPerSecond, performance.now());
-      await pause(Math.max(0, nextAt - performance.now()));
+      nextWriteAt = Math.max(nextWriteAt + 1000 / load.writesPerSecond, performance.now());
+      await pause(Math.max(0, nextWriteAt - performance.now()));
       const sentAt = performance.now();
-      await client.put(keyPrefix + randomBytes(8).toString("hex").padEnd(KEY_BYTES, "0"), VALUE).then(
+      await client.put(keyPrefix + randomBytes(8).toString("hex").padEnd(KEY_BYTES, "0"), TEST_VALUE).then(
         () => latencies.push((performance.now() - sentAt) / 1000),
         (error: unknown) => errors.set(messageOf(error), (errors.get(messageOf(error)) ?? 0) + 1),
       );
     }
   };
-  await Promise.all(Array.from({ length: load.writers }, writer));
+  await Promise.all(Array.from({ length: load.writers }, runWriter));
   return { seconds: (performance.now() - beganAt) / 1000, latencies, errors };
 }
 
-/** Returns the result lines in etcdctl's format. The last one is PASS or FAIL. */
+/** Returns the result lines of the performance check, in etcdctl's format. The last line is PASS or FAIL. */
 export function perfResultLines(
   { seconds, latencies, errors }: PerfMeasurement,
   writesPerSecond: number,
 ): string[] {
   const meanOf = (values: readonly number[]): number =>
     values.reduce((sum, value) => sum + value, 0) / (values.length || 1);
-  const rate = latencies.length / seconds;
-  const slowest = Math.max(0, maxOf(latencies));
+  const achievedWritesPerSecond = latencies.length / seconds;
+  const slowestLatency = Math.max(0, maxOf(latencies));
   const mean = meanOf(latencies);
-  const deviation = Math.sqrt(meanOf(latencies.map((time) => (time - mean) ** 2)));
+  const standardDeviation = Math.sqrt(meanOf(latencies.map((time) => (time - mean) ** 2)));
   const lines = [
     ...(errors.size > 0 ? ["FAIL: too many errors"] : []),
     ...Array.from(errors, ([text, count]) => `FAIL: ERROR(${text}) -> ${count}`),
-    `${rate > 0.9 * writesPerSecond ? "PASS: Throughput is" : "FAIL: Throughput too low:"} ${Math.ceil(rate)} writes/s`,
-    `${slowest <= 0.5 ? "PASS: Slowest request took" : "Slowest request took too long:"} ${slowest.toFixed(6)}s`,
-    `${deviation <= 0.1 ? "PASS: Stddev is" : "Stddev too high:"} ${deviation.toFixed(6)}s`,
+    `${achievedWritesPerSecond > 0.9 * writesPerSecond ? "PASS: Throughput is" : "FAIL: Throughput too low:"} ${Math.ceil(achievedWritesPerSecond)} writes/s`,
+    `${slowestLatency <= 0.5 ? "PASS: Slowest request took" : "Slowest request took too long:"} ${slowestLatency.toFixed(6)}s`,
+    `${standardDeviation <= 0.1 ? "PASS: Stddev is" : "Stddev too high:"} ${standardDeviation.toFixed(6)}s`,
   ];
   return [...lines, lines.every((line) => line.startsWith("PASS")) ? "PASS" : "FAIL"];
 }

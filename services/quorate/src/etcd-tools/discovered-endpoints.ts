@@ -10,10 +10,7 @@ export interface DiscoveryFlags {
   readonly insecureDiscovery?: string;
 }
 
-/**
- * Rejects `--insecure-discovery=false`. With it, etcdctl requires the domain in each certificate. Continuing
- * without that check would trust more than the user wants.
- */
+/** Rejects `--insecure-discovery=false`. With that setting, etcdctl requires each server certificate to contain the discovery domain. Quorate doesn't implement that check, and continuing without it would be less secure than the user asked for. */
 export function refuseSecureDiscovery({ discoverySrv, insecureDiscovery }: DiscoveryFlags): void {
   if (discoverySrv && !parseBooleanFlag("--insecure-discovery", insecureDiscovery || "true"))
     throw usageError(
@@ -32,14 +29,14 @@ export async function discoveredEndpoints(
   lookUp: (name: string) => Promise<readonly SrvRecord[]> = searchSrv,
 ): Promise<string> {
   const suffix = `${discoverySrvName ? `-${discoverySrvName}` : ""}._tcp.${discoverySrv}`;
-  const services = { https: `_etcd-client-ssl${suffix}`, http: `_etcd-client${suffix}` };
+  const srvNamesByScheme = { https: `_etcd-client-ssl${suffix}`, http: `_etcd-client${suffix}` };
   const urlsByScheme = await Promise.all(
-    Object.entries(services).map(async ([scheme, service]) =>
+    Object.entries(srvNamesByScheme).map(async ([scheme, service]) =>
       (await lookUp(service).catch(() => [])).map(({ name, port }) => `${scheme}://${name}:${port}`),
     ),
   );
   if (urlsByScheme.flat().length > 0) return urlsByScheme.flat().join();
-  throw new CommandError(`DNS gives no SRV records for ${Object.values(services).join(" or ")}.`);
+  throw new CommandError(`DNS gives no SRV records for ${Object.values(srvNamesByScheme).join(" or ")}.`);
 }
 
 async function searchSrv(service: string): Promise<readonly SrvRecord[]> {

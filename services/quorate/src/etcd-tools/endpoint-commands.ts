@@ -29,15 +29,15 @@ export function endpointCommand(): Command {
   return new Command("endpoint")
     .description("show the health, status or hash of each member at --endpoints")
     .addCommand(
-      eachMemberCommand("health")
+      perMemberCommand("health")
         .description("check that each member can read with a majority, and has no alarm")
         .action(printHealth),
     )
     .addCommand(
-      eachMemberCommand("status").description("show the status of each member").action(printStatuses),
+      perMemberCommand("status").description("show the status of each member").action(printStatuses),
     )
     .addCommand(
-      eachMemberCommand("hashkv")
+      perMemberCommand("hashkv")
         .description("show the hash of the keys of each member")
         .option("--rev <revision>", "hash up to this revision (the newest)")
         .action(printHashes),
@@ -45,7 +45,7 @@ export function endpointCommand(): Command {
 }
 
 export function defragCommand(): Command {
-  return eachMemberCommand("defrag")
+  return perMemberCommand("defrag")
     .description("free the unused space of each member at --endpoints")
     .addOption(new Option("--data-dir <dir>").hideHelp())
     .action((flags: MemberFlags) => {
@@ -57,21 +57,21 @@ export function defragCommand(): Command {
 export async function defragment(flags: MemberFlags): Promise<void> {
   await callEachMember(
     flags,
-    (text) => `defragment etcd member[${text}]`,
-    async (endpoint, text) => {
+    (addressText) => `defragment etcd member[${addressText}]`,
+    async (endpoint, addressText) => {
       await endpoint.call(grpcPathOf("etcdserverpb.Maintenance/Defragment"));
-      process.stdout.write(textLine(`Finished defragmenting etcd member[${text}]`));
+      process.stdout.write(textLine(`Finished defragmenting etcd member[${addressText}]`));
     },
   );
 }
 
-function eachMemberCommand(name: string): Command {
+function perMemberCommand(name: string): Command {
   return new Command(name).option("--cluster", "use the client URLs of all members");
 }
 
 async function printHealth(flags: MemberFlags): Promise<void> {
   const format = parseOutputFormat(flags.writeOut);
-  const access = await accessToMembers(flags);
+  const access = await resolveMemberEndpoints(flags);
   const results = await Promise.all(access.addresses.map((address) => checkHealth(address, access)));
   if (format !== "simple") process.stdout.write(renderHealth(results, format));
   else
@@ -83,7 +83,7 @@ async function printHealth(flags: MemberFlags): Promise<void> {
 async function checkHealth(address: GrpcAddress, access: EndpointAccess): Promise<Health> {
   const { RangeRequest, AlarmResponse, AlarmType } = etcdserverpb;
   const startedAt = performance.now();
-  const result = (error: string): Health => ({
+  const toHealth = (error: string): Health => ({
     endpoint: address.text,
     tookMs: performance.now() - startedAt,
     error,
@@ -93,7 +93,7 @@ async function checkHealth(address: GrpcAddress, access: EndpointAccess): Promis
     await endpoint
       .call(grpcPathOf("etcdserverpb.KV/Range"), RangeRequest.encode({ key: utf8("health") }).finish())
       .catch((error: unknown) => {
-        // A member checks the permission only after a majority has confirmed the read.
+        // "Permission denied" also counts as healthy, because a member checks permissions only after a majority has confirmed the read.
         if ((error as EndpointError).code !== GrpcCode.PERMISSION_DENIED) throw error;
       });
     const { alarms } = decodeMessage(
@@ -101,10 +101,10 @@ async function checkHealth(address: GrpcAddress, access: EndpointAccess): Promis
       AlarmResponse,
       await endpoint.call(grpcPathOf("etcdserverpb.Maintenance/Alarm")),
     );
-    const names = alarms.map(({ alarm }) => `${AlarmType[alarm ?? 0] ?? "UNKNOWN"} `);
-    return result(names.length === 0 ? "" : `Active Alarm(s): ${names.join("")}`);
+    const alarmNames = alarms.map(({ alarm }) => `${AlarmType[alarm ?? 0] ?? "UNKNOWN"} `);
+    return toHealth(alarmNames.length === 0 ? "" : `Active Alarm(s): ${alarmNames.join("")}`);
   } catch (error) {
-    return result(messageOf(error));
+    return toHealth(messageOf(error));
   }
 }
 
@@ -112,7 +112,7 @@ async function printStatuses(flags: MemberFlags): Promise<void> {
   const format = parseOutputFormat(flags.writeOut);
   const statuses = await callEachMember(
     flags,
-    (text) => `get the status of endpoint ${text}`,
+    (addressText) => `get the status of endpoint ${addressText}`,
     async (endpoint) =>
       decodeMessage(
         "StatusResponse",
@@ -131,7 +131,7 @@ async function printHashes(flags: MemberFlags): Promise<void> {
   );
   const hashes = await callEachMember(
     flags,
-    (text) => `get the hash of endpoint ${text}`,
+    (addressText) => `get the hash of endpoint ${addressText}`,
     async (endpoint) =>
       decodeMessage(
         "HashKVResponse",
@@ -142,16 +142,13 @@ async function printHashes(flags: MemberFlags): Promise<void> {
   process.stdout.write(renderHashes(hashes, format));
 }
 
-/**
- * Calls one member after the other. A failure is printed and sets the exit code, but doesn't stop the calls
- * to the other members.
- */
+/** Calls the members one after the other. If a call fails, the error is printed and the exit code is set, but the remaining members are still called. */
 async function callEachMember<T>(
   flags: MemberFlags,
-  purpose: (text: string) => string,
+  describeAction: (text: string) => string,
   call: (endpoint: SingleEndpoint, text: string) => Promise<T>,
 ): Promise<EndpointResponse<T>[]> {
-  const access = await accessToMembers(flags);
+  const access = await resolveMemberEndpoints(flags);
   const responses: EndpointResponse<T>[] = [];
   let hasFailed = false;
   for (const address of access.addresses) {
@@ -162,7 +159,7 @@ async function callEachMember<T>(
       if (!(error instanceof EndpointError)) throw error;
       if (accessReasonOf(error.failure) === "wrong-password")
         throw new CommandError(error.message, 1, { cause: error });
-      process.stderr.write(textLine(`Failed to ${purpose(address.text)} (${error.message})`));
+      process.stderr.write(textLine(`Failed to ${describeAction(address.text)} (${error.message})`));
       hasFailed = true;
     }
   }
@@ -170,7 +167,7 @@ async function callEachMember<T>(
   return responses;
 }
 
-async function accessToMembers({ cluster, ...flags }: MemberFlags): Promise<EndpointAccess> {
+async function resolveMemberEndpoints({ cluster, ...flags }: MemberFlags): Promise<EndpointAccess> {
   if (cluster !== true) return await resolveEndpointAccess(flags);
   const members = await withClient(flags, (client) => client.members());
   return await resolveEndpointAccess({

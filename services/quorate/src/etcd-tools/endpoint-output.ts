@@ -9,7 +9,7 @@ import { renderRows, sizeText } from "./etcdctl-output";
 export interface Health {
   readonly endpoint: string;
   readonly tookMs: number;
-  /** Empty: the member is healthy. */
+  /** Why the member is unhealthy, or an empty string if it is healthy. */
   readonly error: string;
 }
 
@@ -30,7 +30,7 @@ export function renderHealth(
   results: readonly Health[],
   format: Exclude<OutputFormat, "simple">,
 ): Uint8Array {
-  const shown = results.map(({ endpoint, tookMs, error }) => ({
+  const healthRows = results.map(({ endpoint, tookMs, error }) => ({
     endpoint,
     health: error === "",
     took: goDurationText(tookMs),
@@ -38,10 +38,10 @@ export function renderHealth(
   }));
   switch (format) {
     case "json":
-      return jsonLine(shown.map((row) => ({ ...row, error: row.error || undefined })));
+      return jsonLine(healthRows.map((row) => ({ ...row, error: row.error || undefined })));
     case "fields":
       return Buffer.concat(
-        shown.flatMap(({ endpoint, health, took, error }) => [
+        healthRows.flatMap(({ endpoint, health, took, error }) => [
           fieldLines([
             ["Endpoint", endpoint],
             ["Health", health],
@@ -52,13 +52,13 @@ export function renderHealth(
     case "table":
       return renderRows(
         ["ENDPOINT", "HEALTH", "TOOK", "ERROR"],
-        shown.map((row) => Object.values(row)),
+        healthRows.map((row) => Object.values(row)),
         format,
       );
   }
 }
 
-const STATUS_HEAD = [
+const STATUS_TABLE_HEADER = [
   ...["ENDPOINT", "ID", "VERSION", "DB SIZE", "IS LEADER", "IS LEARNER"],
   ...["RAFT TERM", "RAFT INDEX", "RAFT APPLIED INDEX", "ERRORS"],
 ];
@@ -67,7 +67,7 @@ export function renderStatuses(
   statuses: readonly EndpointResponse<etcdserverpb.StatusResponse>[],
   format: OutputFormat,
 ): Uint8Array {
-  const shown = statuses.map(({ endpoint, response }) => ({
+  const decodedStatuses = statuses.map(({ endpoint, response }) => ({
     endpoint,
     header: responseHeader(response),
     version: response.version,
@@ -84,14 +84,14 @@ export function renderStatuses(
   }));
   if (format === "json")
     return jsonLine(
-      shown.map(({ endpoint, header, ...fields }) => ({
+      decodedStatuses.map(({ endpoint, header, ...fields }) => ({
         Endpoint: endpoint,
         Status: withoutZeros({ header: headerJson(header), ...fields }),
       })),
     );
   if (format === "fields")
     return Buffer.concat(
-      shown.flatMap((status) => [
+      decodedStatuses.flatMap((status) => [
         fieldLines([
           ...headerFields(status.header),
           ["Version", status.version],
@@ -107,7 +107,7 @@ export function renderStatuses(
         textLine(""),
       ]),
     );
-  const rows = shown.map(({ header: { memberId }, ...status }) => [
+  const rows = decodedStatuses.map(({ header: { memberId }, ...status }) => [
     ...[
       status.endpoint,
       hexId(memberId),
@@ -123,7 +123,7 @@ export function renderStatuses(
       status.errors.join(", "),
     ],
   ]);
-  return renderRows(STATUS_HEAD, rows, format);
+  return renderRows(STATUS_TABLE_HEADER, rows, format);
 }
 
 export function renderHashes(

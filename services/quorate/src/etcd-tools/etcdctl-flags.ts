@@ -26,26 +26,26 @@ export function leafCommands(command: Command): Command[] {
 
 /** Gives a command the flags that all commands of etcdctl have. */
 export function addEtcdctlFlags(command: Command): void {
-  const shared = clusterCommand("").options.filter(({ long = "" }) => !BROKER_ONLY_FLAG.test(long));
-  const etcdctlOnly = Object.entries(ETCDCTL_ONLY_FLAGS).map(([flags, description]) => {
+  const sharedOptions = clusterCommand("").options.filter(({ long = "" }) => !BROKER_ONLY_FLAG.test(long));
+  const etcdctlOnlyOptions = Object.entries(ETCDCTL_ONLY_FLAGS).map(([flags, description]) => {
     const option = new Option(flags, description);
     return option.env(`ETCDCTL_${option.name().toUpperCase().replaceAll("-", "_")}`);
   });
   for (const option of [
-    ...shared,
-    ...etcdctlOnly,
+    ...sharedOptions,
+    ...etcdctlOnlyOptions,
     ...TOLERATED_FLAGS.map((flags) => new Option(flags).hideHelp()),
   ])
     if (!command.options.some(({ long }) => long === option.long)) command.addOption(option);
-  // The flag may be repeated.
+  // `--endpoints` may be repeated, and its values are then joined with commas.
   command.options
     .find(({ long }) => long === "--endpoints")!
-    .argParser((value: string, before: string | undefined) =>
-      before === undefined ? value : `${before},${value}`,
+    .argParser((value: string, earlierValue: string | undefined) =>
+      earlierValue === undefined ? value : `${earlierValue},${value}`,
     );
 }
 
-/** Gives `--endpoints` its default. Without an address, the commands of `quorate` would look for a broker. */
+/** Sets `--endpoints` from the environment, from DNS discovery, or to etcdctl's default. The commands shared with `quorate` would look for a NATS broker if the flag stayed unset. */
 export async function findEndpoints(command: Command): Promise<void> {
   const flags = command.opts<OutputFlags & DiscoveryFlags>();
   if (flags.natsUrl !== undefined) return;

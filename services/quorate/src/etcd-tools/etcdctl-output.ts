@@ -22,32 +22,30 @@ import { renderTransaction } from "../output/kv-output";
 import { wantsHex, type HexFlags } from "../output/simple-text";
 import { fieldLines, jsonLine, textLines, withoutZeros, type OutputFormat } from "../output/output-format";
 
-/**
- * Writes rows with commas, or as etcdctl's table. Scripts split its lines at "|", so it has no other frame.
- */
+/** Renders rows as comma-separated lines, or as a table in etcdctl's style. The table uses etcdctl's ASCII borders, because scripts split its lines at "|". */
 export function renderRows(
-  head: readonly string[],
+  columnTitles: readonly string[],
   rows: readonly (readonly (string | number | boolean)[])[],
   format: "simple" | "table",
 ): Uint8Array {
-  const texts = rows.map((row) => row.map((cell) => printable(String(cell))));
-  if (format === "simple") return textLines(texts.map((row) => row.join(", ")));
-  const widths = head.map((title, column) =>
-    texts.reduce((widest, row) => Math.max(widest, row[column]!.length), title.length),
+  const cellTexts = rows.map((row) => row.map((cell) => printable(String(cell))));
+  if (format === "simple") return textLines(cellTexts.map((row) => row.join(", ")));
+  const widths = columnTitles.map((title, column) =>
+    cellTexts.reduce((widest, row) => Math.max(widest, row[column]!.length), title.length),
   );
-  const rule = `+${widths.map((width) => "-".repeat(width + 2)).join("+")}+`;
-  const line = (cells: readonly string[]): string =>
+  const borderLine = `+${widths.map((width) => "-".repeat(width + 2)).join("+")}+`;
+  const formatRow = (cells: readonly string[]): string =>
     `| ${cells.map((cell, column) => cell.padStart(widths[column]!)).join(" | ")} |`;
-  const centred = head.map((title, column) => title.padEnd(Math.ceil((widths[column]! + title.length) / 2)));
-  return textLines([rule, line(centred), rule, ...texts.map(line), rule]);
+  const centredTitles = columnTitles.map((title, column) => title.padEnd(Math.ceil((widths[column]! + title.length) / 2)));
+  return textLines([borderLine, formatRow(centredTitles), borderLine, ...cellTexts.map(formatRow), borderLine]);
 }
 
-/** Writes a size as etcdctl does: in powers of 1000, with a decimal below 10. */
+/** Formats a size as etcdctl does: in units of powers of 1000, with one decimal place if the number is below 10. */
 export function sizeText(bytes: number): string {
   if (bytes < 10) return `${bytes} B`;
   const power = Math.floor(Math.log10(bytes) / 3);
   const tenths = Math.round((bytes / 1000 ** power) * 10);
-  // Go rounds a half to the even number.
+  // Go rounds half to even, so 10.5 becomes 10.
   const amount =
     tenths < 100 ? (tenths / 10).toFixed(1) : Math.round((tenths - (tenths % 20 === 5 ? 1 : 0)) / 10);
   return `${amount} ${["B", "kB", "MB", "GB", "TB", "PB"][power]!}`;
@@ -107,31 +105,27 @@ function renderMembersInHex(
       ID: hexId(id),
       name,
       peerURLs: peerUrls,
-      // etcdctl 3.5 misspells this name and leaves out the rest, but only with --hex. Scripts may read either
-      // spelling.
+      // With --hex, etcdctl 3.5 misspells this field as `clientURLS`, and omits `isLearner`. Print both spellings, because scripts may read either.
       clientURLS: clientUrls.length === 0 ? null : clientUrls,
       ...withoutZeros({ clientURLs: clientUrls, isLearner }),
     })),
   });
 }
 
-/**
- * Formats the result of `member add` as etcdctl does. Start scripts run these lines in a shell, so advice
- * goes to standard error. A raft-node doesn't read etcd's variables, and gets Quorate's format.
- */
-export function renderEtcdctlAddition(name: string, added: NamedAddition, format: OutputFormat): Uint8Array {
-  const isThroughBroker = added.cluster !== undefined;
-  if (format !== "simple" || isThroughBroker || areRaftNodes(added.members))
-    return renderAddition(name, added, format);
-  process.stderr.write(textLines(quorumWarning(name, added.members)));
+/** Formats the result of `member add` as etcdctl does. Start scripts evaluate these lines in a shell, so any advice goes to standard error. A standalone raft-node doesn't read etcd's variables, so for a cluster of raft-nodes Quorate's own format is used. */
+export function renderEtcdctlAddition(name: string, addition: NamedAddition, format: OutputFormat): Uint8Array {
+  const isThroughBroker = addition.cluster !== undefined;
+  if (format !== "simple" || isThroughBroker || areRaftNodes(addition.members))
+    return renderAddition(name, addition, format);
+  process.stderr.write(textLines(quorumWarning(name, addition.members)));
   const variables = {
     ETCD_NAME: name,
-    ETCD_INITIAL_CLUSTER: initialCluster(name, added),
-    ETCD_INITIAL_ADVERTISE_PEER_URLS: added.member.peerUrls.join(),
+    ETCD_INITIAL_CLUSTER: initialCluster(name, addition),
+    ETCD_INITIAL_ADVERTISE_PEER_URLS: addition.member.peerUrls.join(),
     ETCD_INITIAL_CLUSTER_STATE: "existing",
   };
   return Buffer.concat([
-    renderChange(added.member.id, "added to", added, format),
+    renderChange(addition.member.id, "added to", addition, format),
     textLines([
       "",
       ...Object.entries(variables).map(([variable, value]) => `${variable}=${goQuoted(value)}`),
@@ -152,10 +146,10 @@ export function renderEtcdctlAlarms(
       ),
     ]);
   if (format !== "json") return renderAlarms(alarms, format);
-  const shown = alarms.map(({ memberId, type }) =>
+  const alarmsJson = alarms.map(({ memberId, type }) =>
     withoutZeros({ memberID: memberId, alarm: etcdserverpb.AlarmType[type] }),
   );
   return jsonLine(
-    withoutZeros({ header: header.clusterId === 0n ? undefined : headerJson(header), alarms: shown }),
+    withoutZeros({ header: header.clusterId === 0n ? undefined : headerJson(header), alarms: alarmsJson }),
   );
 }

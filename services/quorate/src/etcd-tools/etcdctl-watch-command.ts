@@ -14,7 +14,7 @@ import { wholeNumber } from "../terminal/whole-number";
 import { argToBytes } from "../terminal/arg-bytes";
 import { PrintedWatch, responseRenderer, type PrintedWatchRequest } from "./printed-watch";
 
-interface Flags extends WatchFlags {
+interface EtcdctlWatchFlags extends WatchFlags {
   readonly interactive?: boolean;
   readonly progressNotify?: boolean;
 }
@@ -30,7 +30,7 @@ export function etcdctlWatchCommand(argv: readonly string[]): Command {
     .usage("[options] <key> [range-end] [-- command...]")
     .option("-i, --interactive", "read lines `watch …` and `progress` from standard input")
     .addOption(new Option("--no-interactive").hideHelp())
-    .action(async (flags: Flags, { args }: Command) => {
+    .action(async (flags: EtcdctlWatchFlags, { args }: Command) => {
       const render = responseRenderer(flags);
       const request = flags.interactive === true ? undefined : parseWatchRequest(args, argv, flags);
       if (flags.endpoints === undefined) return await watchThroughBroker(request, flags);
@@ -56,23 +56,23 @@ function watchOptions(command: Command): Command {
  * Parses the arguments of a watch.
  *
  * @param args The positional arguments in `argv`.
- * @throws {CommandError} There is no key, or too many.
+ * @throws {CommandError} The key is missing, or there are too many arguments.
  */
 function parseWatchRequest(
   args: readonly string[],
   argv: readonly string[],
-  flags: Flags,
+  flags: EtcdctlWatchFlags,
 ): PrintedWatchRequest {
   const { ETCDCTL_WATCH_KEY: presetKey, ETCDCTL_WATCH_RANGE_END: presetEnd } = process.env;
   const countAfterDashes = argv.includes("--") ? argv.length - argv.indexOf("--") - 1 : 0;
-  const before = args.slice(0, args.length - countAfterDashes);
-  const after = args.slice(args.length - countAfterDashes);
-  const keyArgs = before.length > 0 || !presetKey ? before : [presetKey, ...(presetEnd ? [presetEnd] : [])];
-  // Without a key before it, `--` protects a key that begins with a dash.
-  const keys = keyArgs.length === 0 ? after : keyArgs;
-  const command = keyArgs.length === 0 ? [] : after;
-  const [key, end, surplus] = keys.map(argToBytes);
-  if (key === undefined || surplus !== undefined)
+  const argsBeforeDashes = args.slice(0, args.length - countAfterDashes);
+  const argsAfterDashes = args.slice(args.length - countAfterDashes);
+  const keyArgs = argsBeforeDashes.length > 0 || !presetKey ? argsBeforeDashes : [presetKey, ...(presetEnd ? [presetEnd] : [])];
+  // If no key precedes `--`, the arguments after it are the key and range end, not a command. That allows a key that begins with a dash.
+  const keys = keyArgs.length === 0 ? argsAfterDashes : keyArgs;
+  const command = keyArgs.length === 0 ? [] : argsAfterDashes;
+  const [key, end, extraArg] = keys.map(argToBytes);
+  if (key === undefined || extraArg !== undefined)
     throw usageError("watch takes a key, and perhaps the end of a range. A command stands after --.");
   return {
     range: keyRange(key, flags, end),
@@ -83,7 +83,7 @@ function parseWatchRequest(
   };
 }
 
-function watchThroughBroker(request: PrintedWatchRequest | undefined, flags: Flags): Promise<void> {
+function watchThroughBroker(request: PrintedWatchRequest | undefined, flags: EtcdctlWatchFlags): Promise<void> {
   if (request === undefined || request.command.length > 0 || request.progressNotify)
     throw usageError("A command, --interactive and --progress-notify need --endpoints.");
   return printEvents(request.range, flags);

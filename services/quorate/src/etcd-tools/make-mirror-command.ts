@@ -36,18 +36,18 @@ interface MirrorFlags extends EtcdctlFlags {
   readonly destPassword?: string;
 }
 
-const REPORT_MS = 30_000;
-const RETRY_MS = 500;
+const COUNT_REPORT_INTERVAL_MS = 30_000;
+const RETRY_DELAY_MS = 500;
 
 export function makeMirrorCommand(): Command {
-  const noDestPrefix = new Option("--no-dest-prefix", "remove --prefix from the keys");
-  noDestPrefix.negate = false; // it is a separate switch, not the negation of --dest-prefix
+  const noDestPrefixOption = new Option("--no-dest-prefix", "remove --prefix from the keys");
+  noDestPrefixOption.negate = false; // it is a separate switch, not the negation of --dest-prefix
   return new Command("make-mirror")
     .description("copy keys to another cluster, and then each change; without leases and revisions")
     .argument("<destination>", "client address of the other cluster")
     .option("--prefix <prefix>", "copy only the keys with this prefix", argToBytes)
     .option("--dest-prefix <prefix>", "put this in the place of --prefix", argToBytes)
-    .addOption(noDestPrefix)
+    .addOption(noDestPrefixOption)
     .option("--rev <revision>", "copy only the changes from this revision on")
     .option("--max-txn-ops <count>", "split a revision with more changes than this", "128")
     .option("--dest-cacert <file>", "like --cacert, for the destination")
@@ -59,7 +59,7 @@ export function makeMirrorCommand(): Command {
     .action(async (destination: string, flags: MirrorFlags) => {
       if (flags.noDestPrefix === true && flags.destPrefix?.length)
         throw usageError("--dest-prefix and --no-dest-prefix exclude one another.");
-      const destinationFlags = await destinationFlagsOf(destination, flags);
+      const destinationFlags = await resolveDestinationFlags(destination, flags);
       let isConnected = false;
       const mirrorTo = (target: QuorateClient): Promise<void> => {
         isConnected = true;
@@ -67,23 +67,21 @@ export function makeMirrorCommand(): Command {
           new Mirror(source, target, flags).run(transport!),
         );
       };
-      // An empty environment is passed, because the variables have the login of the source, which the
-      // destination must not get.
+      // Pass an empty environment, because the environment variables hold the source cluster's login, which must not be sent to the destination.
       await withEndpoints(destinationFlags, mirrorTo, {}).catch((error: unknown) => {
         throw isConnected ? error : destinationError(error);
       });
     });
 }
 
-async function destinationFlagsOf(endpoints: string, flags: MirrorFlags): Promise<EtcdctlFlags> {
+async function resolveDestinationFlags(endpoints: string, flags: MirrorFlags): Promise<EtcdctlFlags> {
   let password = flags.destPassword;
   if (flags.destUser && !flags.destUser.includes(":") && !password) {
-    // The usual prompt caches the password by user name, and both clusters may have a user root. So prompt
-    // separately.
+    // Prompt directly. The usual prompt caches passwords by user name, and both clusters may have a user with the same name, such as root.
     password = await withTerminal((terminal) => terminal.promptSecret("Destination Password: "));
     if (!password) throw usageError("The password for the destination is missing. Give --dest-password.");
   }
-  const entries = Object.entries({
+  const flagEntries = Object.entries({
     cacert: flags.destCacert,
     cert: flags.destCert,
     key: flags.destKey,
@@ -93,13 +91,10 @@ async function destinationFlagsOf(endpoints: string, flags: MirrorFlags): Promis
     dialTimeout: flags.dialTimeout,
     commandTimeout: flags.commandTimeout,
   });
-  return { ...Object.fromEntries(entries.filter(([, value]) => value)), endpoints };
+  return { ...Object.fromEntries(flagEntries.filter(([, value]) => value)), endpoints };
 }
 
-/**
- * Wraps an error of the destination. Connection errors name the source's flags, so these are rewritten to the
- * `--dest-` ones.
- */
+/** Wraps an error from the destination cluster. Connection errors mention flags such as `--cacert`, which apply to the source, so the message is rewritten to mention the `--dest-` flags. */
 function destinationError(cause: unknown): CommandError {
   const text = messageOf(cause)
     .replace(/--(?=cacert|cert|key|user|password|insecure)/g, "--dest-")
@@ -107,10 +102,7 @@ function destinationError(cause: unknown): CommandError {
   return new CommandError(`The destination has failed: ${text}`, 1, { cause });
 }
 
-/**
- * Runs a write, and retries it while the destination is unavailable. A write with an unknown outcome stops
- * the mirror, because it might still overwrite a later one.
- */
+/** Runs a write, and retries it while the destination is unavailable. A write whose outcome is unknown stops the mirror, because that write might still be applied later and overwrite a newer value. */
 async function writeWithRetries(write: () => Promise<unknown>): Promise<unknown> {
   for (let attempt = 1; ; attempt += 1) {
     try {
@@ -120,12 +112,12 @@ async function writeWithRetries(write: () => Promise<unknown>): Promise<unknown>
         error instanceof QuorateError && error.code === "UNAVAILABLE" && error.outcome === "definite";
       if (!isUnavailable) throw destinationError(error);
       if (attempt === 1) printWarning("the destination doesn't take writes, so the mirror waits for it");
-      await pause(RETRY_MS);
+      await pause(RETRY_DELAY_MS);
     }
   }
 }
 
-/** Copies the keys of a prefix to another cluster, and then every change of them. */
+/** Copies all keys with a prefix to another cluster, and then copies every later change of these keys. */
 class Mirror {
   readonly #sourcePrefix: Uint8Array;
   readonly #destinationPrefix: Uint8Array;
@@ -148,20 +140,16 @@ class Mirror {
   }
 
   async run(transport: EndpointTransport): Promise<void> {
-    using _reports = setInterval(() => process.stdout.write(`${this.#copiedCount}\n`), REPORT_MS);
-    const next = this.#firstRevision > 1 ? this.#firstRevision : (await this.#copyKeys()) + 1;
+    using _reports = setInterval(() => process.stdout.write(`${this.#copiedCount}\n`), COUNT_REPORT_INTERVAL_MS);
+    const firstWatchedRevision = this.#firstRevision > 1 ? this.#firstRevision : (await this.#copyKeys()) + 1;
     using stream = new WatchResponses(transport, this.source.watchLogin(), (response) =>
       this.#copyChanges(response),
     );
-    stream.add({ range: this.#range, fromRevision: next, progressNotify: true });
+    stream.add({ range: this.#range, fromRevision: firstWatchedRevision, progressNotify: true });
     await stream.failure;
   }
 
-  /**
-   * Copies the current keys, and returns the revision of the copy.
-   *
-   * @returns The revision of the copy.
-   */
+  /** Copies the current keys, and returns the source's revision at which they were read. */
   async #copyKeys(): Promise<number> {
     let revision = 0;
     for await (const page of keyPages(this.source, this.#range, 0)) {
@@ -174,9 +162,7 @@ class Mirror {
     return revision;
   }
 
-  /**
-   * Copies the events of a watch response. It has only complete revisions, and each becomes one transaction.
-   */
+  /** Copies the events of a watch response to the destination. A response contains only complete revisions. Each revision becomes one transaction, unless it has more changes than `--max-txn-ops`. */
   async #copyChanges(response: WatchResponse): Promise<void> {
     if (response.canceled) throw new CommandError("etcdserver: mvcc: required revision has been compacted");
     const events = response.events.map(toWatchEvent);

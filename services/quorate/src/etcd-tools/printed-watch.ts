@@ -16,7 +16,7 @@ import { CommandError } from "../terminal/command-error";
 import { WatchResponses, type WatchedKeys } from "./watch-responses";
 
 export interface PrintedWatchRequest extends WatchedKeys {
-  /** The command to run for each event. Empty: none. */
+  /** The program and arguments to run for each event. Empty if no command is run. */
   readonly command: readonly string[];
 }
 
@@ -33,12 +33,9 @@ export class PrintedWatch implements Disposable {
   readonly failure: Promise<never>;
   readonly #stream: WatchResponses;
   readonly #watchers = new Map<number, Watcher>();
-  /**
-   * The watchers that the server has yet to confirm. A progress request would overtake them, so it waits for
-   * them.
-   */
-  readonly #starting = new Set<number>();
-  #wantsProgress = false;
+  /** The watchers whose creation the server hasn't confirmed yet. A progress request is held back until they are confirmed, because it would overtake them. */
+  readonly #unconfirmedWatchers = new Set<number>();
+  #isProgressRequestPending = false;
 
   constructor(
     transport: EndpointTransport,
@@ -49,16 +46,16 @@ export class PrintedWatch implements Disposable {
     this.failure = this.#stream.failure;
   }
 
-  /** Resolves if the server cancels this watcher, because its next revision is compacted. */
+  /** Adds a watcher. The promise resolves only if the server cancels the watcher because its next revision has been compacted. */
   add({ command, ...keys }: PrintedWatchRequest): Promise<void> {
-    const number = this.#stream.add(keys);
-    this.#starting.add(number);
-    return new Promise((canceled) => this.#watchers.set(number, { command, canceled }));
+    const watchId = this.#stream.add(keys);
+    this.#unconfirmedWatchers.add(watchId);
+    return new Promise((onCanceled) => this.#watchers.set(watchId, { command, canceled: onCanceled }));
   }
 
   progress(): void {
-    this.#wantsProgress = this.#starting.size > 0;
-    if (!this.#wantsProgress) this.#stream.progress();
+    this.#isProgressRequestPending = this.#unconfirmedWatchers.size > 0;
+    if (!this.#isProgressRequestPending) this.#stream.progress();
   }
 
   [Symbol.dispose](): void {
@@ -67,17 +64,17 @@ export class PrintedWatch implements Disposable {
 
   async #print(response: WatchResponse): Promise<void> {
     const { created, canceled, events } = response;
-    const number = Number(signedId(response.watchId));
-    if (this.#starting.delete(number) && this.#wantsProgress) this.progress();
+    const responseWatchId = Number(signedId(response.watchId));
+    if (this.#unconfirmedWatchers.delete(responseWatchId) && this.#isProgressRequestPending) this.progress();
     if (created && !canceled) return;
     const { revision } = responseHeader(response);
     for (const [watcherNumber, watcher] of this.#watchers) {
       // The id -1 stands for all watchers.
-      if (number !== watcherNumber && number !== -1) continue;
+      if (responseWatchId !== watcherNumber && responseWatchId !== -1) continue;
       if (canceled)
         process.stderr.write("watch was canceled (etcdserver: mvcc: required revision has been compacted)\n");
       else if (events.length === 0) process.stdout.write(`progress notify: ${revision}\n`);
-      await new Promise((written) => process.stdout.write(this.render(response), written));
+      await new Promise((onWritten) => process.stdout.write(this.render(response), onWritten));
       for (const event of events) await runEventCommand(toWatchEvent(event), revision, watcher.command);
       if (canceled && this.#watchers.delete(watcherNumber)) watcher.canceled();
     }
@@ -117,7 +114,7 @@ export function responseRenderer(flags: WatchFlags): ResponseRenderer {
 }
 
 /**
- * Runs the watch's command for one event. The variables are quoted as in Go, as etcdctl does.
+ * Runs the watch's command for one event. As in etcdctl, the event is passed in environment variables, whose values are quoted in Go's syntax.
  *
  * @throws {CommandError} The command fails, which ends the watch.
  */

@@ -12,7 +12,7 @@ import { KEEP_REVISIONS_FILE } from "@quorate/member";
 import { CommandError } from "../terminal/command-error";
 
 /**
- * Writes a data directory of etcd, which a member takes over at its start. A failure leaves nothing behind.
+ * Writes a data directory in etcd's format, which a Quorate member converts when it starts. A failure leaves no files behind.
  *
  * @throws {CommandError} The directory is not empty.
  * @throws {CorruptDatabaseError}
@@ -28,48 +28,45 @@ export async function writeRestoredDirectory(
 ): Promise<void> {
   if (existsSync(dataDir) && readdirSync(dataDir).length > 0)
     throw new CommandError(`data-dir "${dataDir}" not empty. Choose another --data-dir.`);
-  const member = resolve(dataDir, "member");
-  const wal = resolve(walDir || join(member, "wal"));
-  for (const path of [wal, `${wal}.tmp`])
+  const memberDirectory = resolve(dataDir, "member");
+  const walDirectory = resolve(walDir || join(memberDirectory, "wal"));
+  for (const path of [walDirectory, `${walDirectory}.tmp`])
     if (existsSync(path)) throw new CommandError(`wal-dir "${path}" exists. Choose another --wal-dir.`);
   const createdDirectories: string[] = [];
   try {
-    for (const directory of [join(member, "snap"), `${wal}.tmp`]) {
-      const topmost = mkdirSync(directory, { recursive: true, mode: 0o700 }) ?? directory;
-      createdDirectories.push(topmost);
-      for (let created = directory; created !== dirname(topmost); created = dirname(created))
-        syncDirectory(dirname(created));
+    for (const directory of [join(memberDirectory, "snap"), `${walDirectory}.tmp`]) {
+      const topmostCreatedDirectory = mkdirSync(directory, { recursive: true, mode: 0o700 }) ?? directory;
+      createdDirectories.push(topmostCreatedDirectory);
+      for (let createdDirectory = directory; createdDirectory !== dirname(topmostCreatedDirectory); createdDirectory = dirname(createdDirectory))
+        syncDirectory(dirname(createdDirectory));
     }
     if (keepRevisions === true) {
-      writeFileSync(join(member, KEEP_REVISIONS_FILE), "", { mode: 0o600 });
-      syncDirectory(member);
+      writeFileSync(join(memberDirectory, KEEP_REVISIONS_FILE), "", { mode: 0o600 });
+      syncDirectory(memberDirectory);
     }
-    await writeDataFiles(join(member, "snap"), wal, reader, request);
+    await writeDataFiles(join(memberDirectory, "snap"), walDirectory, reader, request);
   } catch (error) {
     for (const directory of createdDirectories) rmSync(directory, { recursive: true, force: true });
     throw error;
   }
 }
 
-/**
- * Writes the database and the log. The log appears last, so no member can start from what a killed restore
- * has left.
- */
+/** Writes etcd's database file and write-ahead log. The log directory is renamed into place last, so that no member can start from the leftovers of an interrupted restore. */
 async function writeDataFiles(
-  snap: string,
-  wal: string,
+  snapDirectory: string,
+  walDirectory: string,
   reader: DatabaseReader,
   request: RestoreRequest,
 ): Promise<void> {
   const { log, snapshot } = firstLog(request);
-  const newLog = `${wal}.tmp`;
+  const temporaryWalDirectory = `${walDirectory}.tmp`;
   for (const [directory, { name, bytes }] of [
-    [snap, snapshot],
-    [newLog, log],
+    [snapDirectory, snapshot],
+    [temporaryWalDirectory, log],
   ] as const) {
     writeFileSync(join(directory, name), bytes, { mode: 0o600, flush: true });
   }
-  await using database = await open(join(snap, "db"), "wx", 0o600);
+  await using database = await open(join(snapDirectory, "db"), "wx", 0o600);
   writeRestoredDatabase(reader, request, {
     write(offset, bytes) {
       for (let written = 0; written < bytes.length;)
@@ -77,7 +74,7 @@ async function writeDataFiles(
     },
   });
   await database.sync();
-  for (const directory of [snap, newLog]) syncDirectory(directory);
-  renameSync(newLog, wal);
-  syncDirectory(dirname(wal));
+  for (const directory of [snapDirectory, temporaryWalDirectory]) syncDirectory(directory);
+  renameSync(temporaryWalDirectory, walDirectory);
+  syncDirectory(dirname(walDirectory));
 }

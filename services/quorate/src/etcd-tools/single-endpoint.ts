@@ -47,10 +47,7 @@ export async function resolveEndpointAccess(
   };
 }
 
-/**
- * A connection for calls that concern one specific member. Unlike the client library, it never retries a call
- * or fails over to another member.
- */
+/** A gRPC connection for calls that concern one specific member. Unlike the client library, this class never retries a call or fails over to another member. */
 export class SingleEndpoint implements Disposable {
   #token: string | undefined;
 
@@ -60,9 +57,9 @@ export class SingleEndpoint implements Disposable {
   ) {}
 
   /**
-   * Connects and logs in.
+   * Connects to a member and logs in.
    *
-   * @throws {EndpointError} Either fails.
+   * @throws {EndpointError} The connection or the login fails.
    */
   static async open(address: GrpcAddress, access: EndpointAccess): Promise<SingleEndpoint> {
     const connection = await GrpcConnection.open(address, access).catch((error: unknown) => {

@@ -31,7 +31,7 @@ interface RestoreFlags extends StaleFlags {
   readonly keepRevisions?: boolean;
 }
 
-const PEER_URL = "http://localhost:2380";
+const DEFAULT_PEER_URL = "http://localhost:2380";
 
 export function snapshotStatusCommand(): Command {
   return new Command("status")
@@ -73,8 +73,8 @@ export function snapshotRestoreCommand(): Command {
       "another directory for the write-ahead log; it must be missing, and the member needs this flag too",
     )
     .option("--name <name>", "name of this member", "default")
-    .option("--initial-cluster <members>", "all members, as NAME=URL with commas", `default=${PEER_URL}`)
-    .option("--initial-advertise-peer-urls <urls>", "peer URLs of this member", PEER_URL)
+    .option("--initial-cluster <members>", "all members, as NAME=URL with commas", `default=${DEFAULT_PEER_URL}`)
+    .option("--initial-advertise-peer-urls <urls>", "peer URLs of this member", DEFAULT_PEER_URL)
     .option("--initial-cluster-token <token>", "gives the cluster and its members other ids", "etcd-cluster")
     .option("--skip-hash-check", "accept a database that was copied from a data directory of etcd")
     .option(
@@ -100,8 +100,7 @@ export function snapshotRestoreCommand(): Command {
 }
 
 /**
- * Builds the restore request from the flags. It derives the ids as etcd does, so members that are restored
- * one by one form one cluster.
+ * Builds the restore request from the flags. The cluster id and member ids are derived as in etcd, so that members which are restored separately form one cluster.
  *
  * @throws {CommandError} The flags are invalid, or contradict each other.
  */
@@ -117,10 +116,10 @@ function parseRestoreRequest(flags: RestoreFlags): RestoreRequest {
   const [problem] = [
     ...initialMembers
       .flatMap(({ peerUrls }) => peerUrls)
-      .flatMap((url, index, all) => {
+      .flatMap((url, index, allUrls) => {
         if (!isUsableUrl(url))
-          return `--initial-cluster has "${url}", which is not a URL such as ${PEER_URL}`;
-        return all.indexOf(url) < index ? `--initial-cluster has ${url} twice` : [];
+          return `--initial-cluster has "${url}", which is not a URL such as ${DEFAULT_PEER_URL}`;
+        return allUrls.indexOf(url) < index ? `--initial-cluster has ${url} twice` : [];
       }),
     ...checkInitialMembers({ name, initialCluster, listenPeerUrls }, false),
   ];

@@ -19,16 +19,16 @@ export function snapshotSaveCommand(): Command {
     .argument("<file>")
     .action(async (path: string, flags: EtcdctlFlags) => {
       const access = await resolveEndpointAccess(flags);
-      const [address, ...others] = access.addresses;
-      if (others.length > 0)
+      const [address, ...otherAddresses] = access.addresses;
+      if (otherAddresses.length > 0)
         throw new CommandError(
           `snapshot must be requested to one selected node, not multiple [${access.addresses.map(({ text }) => text).join(" ")}]`,
           EXIT_NOT_SAVED,
         );
-      // A large snapshot takes long, so there is a deadline only if --command-timeout is set explicitly.
+      // Saving a large snapshot takes long, so there is a deadline only if `--command-timeout` is set explicitly.
       const hasDeadline = Boolean(flags.commandTimeout ?? process.env.ETCDCTL_COMMAND_TIMEOUT);
       try {
-        await interruptible((signal) => save(path, { address: address!, access, hasDeadline, signal }));
+        await interruptible((signal) => saveSnapshot(path, { address: address!, access, hasDeadline, signal }));
       } catch (cause) {
         throw new CommandError(
           `Cannot save a snapshot of ${address!.text}: ${messageOf(cause)}`,
@@ -49,11 +49,11 @@ interface SnapshotSource {
   readonly signal: AbortSignal;
 }
 
-async function save(path: string, { address, access, hasDeadline, signal }: SnapshotSource): Promise<number> {
+async function saveSnapshot(path: string, { address, access, hasDeadline, signal }: SnapshotSource): Promise<number> {
   await using file = await OutputFile.create(path, { replace: true, argument: "file" });
   using endpoint = await SingleEndpoint.open(address, access);
   signal.throwIfAborted();
-  let bytes = 0;
+  let receivedBytes = 0;
   await new Promise<void>((resolve, reject) => {
     const timer = hasDeadline
       ? startTimer(access.timeoutMs, () => reject(new CommandError(DEADLINE_EXCEEDED_STATUS.message)))
@@ -62,13 +62,13 @@ async function save(path: string, { address, access, hasDeadline, signal }: Snap
     endpoint
       .receive(grpcPathOf("etcdserverpb.Maintenance/Snapshot"), (response) => {
         const { blob } = decodeMessage("SnapshotResponse", etcdserverpb.SnapshotResponse, response);
-        bytes += blob.length;
+        receivedBytes += blob.length;
         return file.write(blob);
       })
       .finally(() => timer?.cancel())
       .then(resolve, reject);
   });
-  if (!hasSnapshotDigest(bytes)) throw new CommandError("it ends without its digest");
+  if (!hasSnapshotDigest(receivedBytes)) throw new CommandError("it ends without its digest");
   await file.finish();
   return 0;
 }

@@ -1,5 +1,4 @@
-// Scripts branch on the exit codes of etcd's tools. Those codes depend on where in the tool a failure occurs,
-// and follow no simpler rule than this file's.
+// Scripts branch on the exit codes of etcdctl and etcdutl, so this file reproduces them. In etcd's tools the code depends on where a failure occurs, which is why the rules here have so many special cases.
 import { accessReasonOf } from "@quorate/client/internal";
 import type { Command } from "commander";
 import { underlyingFailure } from "../connection/error-advice";
@@ -15,7 +14,7 @@ const CONNECTION_ERROR_COMMANDS = ["lease timetolive", "lease list", "lease keep
  * @param code The code of commander's error.
  */
 export function parserExitCode(code: string): number {
-  // A group of commands that is called alone prints its help.
+  // A command group such as `etcdctl member`, called without a subcommand, prints its help and succeeds.
   if (code === "commander.help") return 0;
   return ARGUMENT_ERROR_CODES.includes(code) ? ToolExit.BAD_ARGUMENTS : ToolExit.FAILED;
 }
@@ -26,7 +25,7 @@ export function parserExitCode(code: string): number {
  * @param command The command that has failed.
  */
 export function toolExitCode(error: Error, command: Command | undefined): number {
-  // Only `compact` treats an invalid argument as an ordinary failure.
+  // etcdctl's `compact` is the only command that reports an invalid argument with the exit code of an ordinary failure.
   if (error instanceof UsageError)
     return command?.name() === "compact" ? ToolExit.FAILED : error.toolExitCode;
   const failure = underlyingFailure(error);
@@ -35,6 +34,6 @@ export function toolExitCode(error: Error, command: Command | undefined): number
   if (error instanceof CommandError && error.exitCode !== 1)
     return error.exitCode === 2 ? ToolExit.BAD_ARGUMENTS : error.exitCode;
   if (failure === "not-leader") return ToolExit.BAD_ARGUMENTS;
-  const name = `${command?.parent?.name()} ${command?.name()}`;
-  return CONNECTION_ERROR_COMMANDS.includes(name) ? ToolExit.BAD_CONNECTION : ToolExit.FAILED;
+  const fullCommandName = `${command?.parent?.name()} ${command?.name()}`;
+  return CONNECTION_ERROR_COMMANDS.includes(fullCommandName) ? ToolExit.BAD_CONNECTION : ToolExit.FAILED;
 }

@@ -40,9 +40,9 @@ const SHARED_COMMANDS = [
 ];
 
 /**
- * Returns the program `etcdctl` or `etcdutl`.
+ * Builds the command-line program that stands in for `etcdctl` or `etcdutl`.
  *
- * @param argv Its command line.
+ * @param argv The arguments that the program was started with.
  */
 export function toolProgram(name: EtcdTool, argv: readonly string[]): Command {
   const program = new Command(name)
@@ -54,8 +54,7 @@ export function toolProgram(name: EtcdTool, argv: readonly string[]): Command {
     .description("work with snapshot files")
     .addCommand(snapshotStatusCommand())
     .addCommand(snapshotRestoreCommand());
-  // `runProgram` handles `version` itself. The command is added here for the help text, and for its
-  // abbreviations.
+  // `runProgram` handles `version` itself. The command is registered here only so that it appears in the help text and can be abbreviated.
   program.addCommand(snapshot).addCommand(new Command("version").description("print the version"));
   if (name === "etcdctl") {
     const withEndpointLookup = (command: Command): Command =>
@@ -65,8 +64,8 @@ export function toolProgram(name: EtcdTool, argv: readonly string[]): Command {
     leafCommands(program).forEach(addEtcdctlFlags);
   } else {
     program.addCommand(hashKvCommand());
-    for (const unsupported of ["defrag", "migrate", "backup", "check"] as const)
-      program.addCommand(unsupportedCommand(unsupported));
+    for (const unsupportedName of ["defrag", "migrate", "backup", "check"] as const)
+      program.addCommand(unsupportedCommand(unsupportedName));
     for (const command of leafCommands(program))
       command.option("-w, --write-out <format>", "simple, json, fields or table (simple)");
   }
@@ -76,7 +75,7 @@ export function toolProgram(name: EtcdTool, argv: readonly string[]): Command {
 }
 
 function clusterCommands(argv: readonly string[]): Command[] {
-  // The `member` command of `quorate` isn't reused, because it starts a member by default.
+  // The `member` command of `quorate` isn't reused here, because without a subcommand it starts a member.
   const member = new Command("member").description("list, add, remove, promote and update members");
   for (const command of [
     memberListCommand("list", etcdctlMemberRenderer),

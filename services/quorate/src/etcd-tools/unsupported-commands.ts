@@ -5,7 +5,7 @@ export const NO_DEFRAG_OF_DIRECTORIES =
   "A data directory of Quorate needs no defragmentation: a running member frees unused space by itself. Leave this step out.";
 
 /** The commands of etcd's tools that make no sense with Quorate, and why. */
-const REASONS = {
+const UNSUPPORTED_COMMAND_REASONS = {
   defrag: NO_DEFRAG_OF_DIRECTORIES,
   downgrade:
     "Quorate can't be downgraded to a version of etcd. To go back to etcd, restore a snapshot with etcd's own etcdutl.",
@@ -16,12 +16,12 @@ const REASONS = {
   check: "This command checks etcd's v2 store, which Quorate doesn't have.",
 } as const;
 
-/** Makes a command that fails with its reason, whatever follows its name. */
-export function unsupportedCommand(name: keyof typeof REASONS): Command {
+/** Builds a command that always fails with the reason why Quorate doesn't support it, regardless of its arguments. */
+export function unsupportedCommand(name: keyof typeof UNSUPPORTED_COMMAND_REASONS): Command {
   return new Command(name)
     .summary("not with Quorate")
-    .description(REASONS[name])
+    .description(UNSUPPORTED_COMMAND_REASONS[name])
     .allowUnknownOption()
     .allowExcessArguments()
-    .action(() => Promise.reject(new CommandError(REASONS[name])));
+    .action(() => Promise.reject(new CommandError(UNSUPPORTED_COMMAND_REASONS[name])));
 }

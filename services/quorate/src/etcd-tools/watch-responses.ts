@@ -1,5 +1,4 @@
-// The client library delivers the events of a watch one by one. etcdctl's commands need the server's
-// responses instead, with their headers and boundaries.
+// The client library delivers the events of a watch one by one. etcdctl's commands instead need whole WatchResponse messages, with their headers and their grouping of events.
 import type { KeyRange } from "@quorate/client";
 import type { RequestLogin } from "@quorate/client/internal";
 import { warnOfInterruption } from "../client/watch-command";
@@ -14,23 +13,20 @@ export interface WatchedKeys {
   readonly progressNotify?: boolean;
 }
 
-/**
- * Passes the responses of a watch stream to `handle`, one after the other. The stream is paused while
- * `handle` is slow.
- */
+/** Passes the responses of a watch stream to `handle`, one after the other. The stream is paused if `handle` falls behind. */
 export class WatchResponses implements Disposable {
   /** Rejects if the server refuses a watcher, or if `handle` fails. */
   readonly failure: Promise<never>;
   readonly #stream: EndpointWatch;
-  #queue: Promise<void> = Promise.resolve();
-  #fail: (error: unknown) => void = () => undefined;
+  #handlerChain: Promise<void> = Promise.resolve();
+  #rejectFailure: (error: unknown) => void = () => undefined;
 
   constructor(
     transport: EndpointTransport,
     login: RequestLogin | undefined,
     handle: (response: WatchResponse) => Promise<void>,
   ) {
-    this.failure = new Promise((_resolve, reject) => (this.#fail = reject));
+    this.failure = new Promise((_resolve, reject) => (this.#rejectFailure = reject));
     this.#stream = transport.openWatch(
       {
         onResponse: (response, delivery) =>
@@ -46,11 +42,7 @@ export class WatchResponses implements Disposable {
     );
   }
 
-  /**
-   * Adds a watcher, and returns the watch id that its responses have.
-   *
-   * @returns The id that the responses for these keys have.
-   */
+  /** Adds a watcher, and returns the watch id that identifies its responses. */
   add({ range: { start, end }, fromRevision, prevKv = false, progressNotify = false }: WatchedKeys): number {
     const spec = {
       range: { key: start, rangeEnd: end },
@@ -71,7 +63,7 @@ export class WatchResponses implements Disposable {
   }
 
   #enqueue(step: () => Promise<void>): void {
-    this.#queue = this.#queue.then(step);
-    this.#queue.catch(this.#fail);
+    this.#handlerChain = this.#handlerChain.then(step);
+    this.#handlerChain.catch(this.#rejectFailure);
   }
 }

@@ -6,47 +6,35 @@ import * as z from "zod";
 import { CommandError } from "../terminal/command-error";
 import { SECRETS } from "./layout";
 
-const MEMBER = z.object({
+const MEMBER_SCHEMA = z.object({
   name: z.string(),
-  /**
-   * The member's host names and addresses. Other members connect to the first one. The others are only in its
-   * certificates.
-   */
+  /** The member's host names and addresses. Other members connect to the first entry. The remaining entries are used only in the member's certificates. */
   hosts: z.array(z.string()).min(1).readonly(),
-  /** False if a later run has added the member. It then joins the running cluster. */
+  /** False if a later run of `quorate init` added the member. Such a member joins the running cluster. */
   isInitial: z.boolean(),
 });
 
-/** What all runs of `quorate init` in one directory have asked for. */
-const CLUSTER_PLAN = z.object({
+/** The schema of the cluster plan: the combined settings from all runs of `quorate init` in one directory. */
+const CLUSTER_PLAN_SCHEMA = z.object({
   cluster: z.string(),
-  members: z.array(MEMBER).readonly(),
-  /**
-   * Initial members that were decommissioned. They stay in the others' `--initial-cluster`, so that a smaller
-   * set of members can't bootstrap an empty cluster.
-   */
-  forgotten: z.array(MEMBER).readonly().default([]),
+  members: z.array(MEMBER_SCHEMA).readonly(),
+  /** Initial members that were decommissioned. They stay in the `--initial-cluster` of the other members, so that a smaller set of members can't bootstrap an empty cluster. */
+  forgotten: z.array(MEMBER_SCHEMA).readonly().default([]),
   witness: z.string().optional(),
-  /**
-   * Earlier witness addresses. The cluster uses one of them until `quorate witness set` moves the witness, so
-   * the members must still be able to write there.
-   */
+  /** Earlier witness addresses. The cluster keeps using an earlier address until `quorate witness set` moves the witness, so the members must still be able to write there. */
   formerWitnesses: z.array(z.string()).readonly().default([]),
-  /** Missing in a plan of 0.4.0 whose backups are on the members' own disks. */
+  /** Where the backups are stored. Missing in plans written by version 0.4.0 that keep the backups on the members' own disks. */
   backupTarget: z.string().optional(),
 });
 
-export type ClusterPlan = z.infer<typeof CLUSTER_PLAN>;
-export type PlannedMember = z.infer<typeof MEMBER>;
+export type ClusterPlan = z.infer<typeof CLUSTER_PLAN_SCHEMA>;
+export type PlannedMember = z.infer<typeof MEMBER_SCHEMA>;
 
-/**
- * The name of the administrator's certificate. That is also its user name, so the certificate still works
- * once RBAC is enabled.
- */
+/** The name in the administrator's client certificate. The name is also the administrator's user name, so the certificate still works once RBAC is enabled. */
 export const ADMINISTRATOR = "root";
 export const PLAN_FILE = "cluster.json";
 
-/** The files in `admin/` that commands read too. */
+/** The paths of the files that `quorate init` writes to the `admin/` directory and that other commands read. */
 export class AdminFiles {
   readonly #path: string;
 
@@ -85,7 +73,7 @@ export class AdminFiles {
     const file = join(this.#path, PLAN_FILE);
     if (!existsSync(file)) return undefined;
     try {
-      return CLUSTER_PLAN.parse(JSON.parse(readSmallFile(file).toString()));
+      return CLUSTER_PLAN_SCHEMA.parse(JSON.parse(readSmallFile(file).toString()));
     } catch (cause) {
       throw new CommandError(`Can't read ${file}: ${messageOf(cause)}`, 1, { cause });
     }

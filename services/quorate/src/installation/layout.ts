@@ -1,10 +1,7 @@
-/**
- * The paths and ports of a cluster from `quorate init`. That command writes them, and the others find the
- * cluster by them.
- */
+/** The standard paths and ports of a cluster that `quorate init` has set up. Other commands use them to find that cluster. */
 import { isIPv6 } from "node:net";
 
-/** The names of the secrets in the directory of a machine. */
+/** The names of the files and directories with secrets, within the directory that `quorate init` writes for each machine. */
 export const SECRETS = {
   tls: "tls",
   applications: "credentials",
@@ -12,10 +9,10 @@ export const SECRETS = {
   s3: "s3-credentials",
 } as const;
 
-/** The units in infra/systemd have these paths. */
+/** The directories for local backups and for the member's data. The systemd units in `infra/systemd` use the same paths. */
 export const LOCAL_BACKUPS = "/var/lib/quorate-backups";
 export const DATA_DIRECTORY = "/var/lib/quorate/member";
-/** The member's unit in the archive, and in the Debian package. */
+/** The name of the member's systemd unit: the first in the release archive, the second in the Debian package. */
 export const MEMBER_UNITS = ["quorate-member", "quorate"] as const;
 /** The file with the settings that `quorate restore` needs in addition to those of the units. */
 export const RESTORE_SETTINGS = "restore.env";

@@ -1,7 +1,4 @@
-/**
- * Returns the machines of an installation whose `restore.env` has no list of them. An earlier release listed
- * only the initial members, and only in their own settings.
- */
+/** Returns the member list for an installation whose `restore.env` has no `MEMBERS` entry. An earlier release recorded only the initial members, in `ETCD_INITIAL_CLUSTER` of these members' own settings. */
 export function membersWithoutList(settings: Readonly<Record<string, string>>): string | undefined {
   return settings["ETCD_INITIAL_CLUSTER"];
 }

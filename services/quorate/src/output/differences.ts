@@ -1,4 +1,4 @@
-/** What the commands that show differences between values have in common. */
+/** The flags shared by the commands that show differences between values. */
 import type { Comparison } from "@quorate/kubernetes";
 import type { Command } from "commander";
 import { withoutZeros, type JsonObject } from "./output-format";
@@ -14,7 +14,7 @@ export function differenceOptions(command: Command): Command {
     .option("--show-noise", "also show Kubernetes' leases, events, status and managedFields");
 }
 
-/** Returns the differences as JSON. Unlike the text output, it has the full values. */
+/** Returns the differences between two values as JSON. Unlike the text output, the JSON contains the full values. */
 export function differencesJson({ differences, note, noiseCount }: Comparison): JsonObject {
   return {
     differences: differences.map(({ isHidden, ...difference }) => ({ ...difference, hidden: isHidden })),

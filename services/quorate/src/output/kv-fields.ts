@@ -9,7 +9,7 @@ import type {
 } from "@quorate/client";
 import type { Field } from "./output-format";
 
-// The fields are those of `etcdctl -w fields`.
+// These functions return the same fields as `etcdctl -w fields` prints.
 
 export function rangeFields({ header, keyValues, more, count }: RangeResult): Field[] {
   const keyFields = keyValues.flatMap((kv) => keyValueFields(kv));
@@ -21,8 +21,8 @@ export function putFields({ header, previous }: PutResult): Field[] {
 }
 
 export function deleteFields({ header, deleted, previous }: DeleteResult): Field[] {
-  const before = previous.flatMap((kv) => keyValueFields(kv, "Prev"));
-  return [...headerFields(header), ["Deleted", deleted], ...before];
+  const previousFields = previous.flatMap((kv) => keyValueFields(kv, "Prev"));
+  return [...headerFields(header), ["Deleted", deleted], ...previousFields];
 }
 
 export function transactionFields({ header, succeeded, results }: TransactionResult): Field[] {

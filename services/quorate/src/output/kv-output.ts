@@ -14,9 +14,7 @@ import { fieldLines, jsonLine, table, textLine, type OutputFormat } from "./outp
 
 const NEWLINE = Buffer.from("\n");
 
-/**
- * Formats the result of a read. "simple" prints the bytes of keys and values unchanged: see `resultEscaper`.
- */
+/** Formats the result of a read. The "simple" format prints the bytes of keys and values unchanged, so the caller escapes them first with `resultEscaper`. */
 export function renderRange(result: RangeResult, format: OutputFormat, countOnly = false): Uint8Array {
   switch (format) {
     case "json":
@@ -64,8 +62,8 @@ export function renderDelete(result: DeleteResult, format: OutputFormat): Uint8A
 export function renderTransaction(result: TransactionResult, format: OutputFormat): Uint8Array {
   if (format === "json") return jsonLine(transactionJson(result));
   if (format === "fields") return fieldLines(transactionFields(result));
-  const head = textLine(result.succeeded ? "SUCCESS" : "FAILURE");
-  return Buffer.concat([head, ...result.results.flatMap((step) => [NEWLINE, renderOperation(step, format)])]);
+  const outcomeLine = textLine(result.succeeded ? "SUCCESS" : "FAILURE");
+  return Buffer.concat([outcomeLine, ...result.results.flatMap((operationResult) => [NEWLINE, renderOperation(operationResult, format)])]);
 }
 
 function renderOperation(result: OperationResult, format: OutputFormat): Uint8Array {
@@ -81,7 +79,7 @@ function renderOperation(result: OperationResult, format: OutputFormat): Uint8Ar
   }
 }
 
-/** Formats a success: a sentence in the readable formats, and the response header in those for scripts. */
+/** Formats the success of a command without other output. The `json` and `fields` formats print the response header, and the other formats print `sentence`. */
 export function renderDone(sentence: string, format: OutputFormat, header: ResponseHeader): Uint8Array {
   if (format === "json") return jsonLine({ header: headerJson(header) });
   return format === "fields" ? fieldLines(headerFields(header)) : textLine(sentence);

@@ -12,7 +12,7 @@ import {
   type OutputFormat,
 } from "./output-format";
 
-// The output is that of etcdctl. JSON and fields begin with the header of the response.
+// The output of the lease commands matches etcdctl's. The `json` and `fields` formats begin with the response header.
 
 export function renderGrant(
   { id, ttlSeconds }: LeaseGrant,
@@ -46,34 +46,34 @@ export function renderTimeToLive(
   format: OutputFormat,
   header: ResponseHeader,
 ): Uint8Array {
-  const remaining = lease?.remainingSeconds ?? -1;
-  const granted = lease?.grantedSeconds ?? 0;
+  const remainingSeconds = lease?.remainingSeconds ?? -1;
+  const grantedSeconds = lease?.grantedSeconds ?? 0;
   const keys = lease?.keys ?? [];
   switch (format) {
     case "json": {
-      const listed = keys.length === 0 ? null : keys.map(base64);
-      return jsonLine({ ...headerJson(header), id, ttl: remaining, "granted-ttl": granted, keys: listed });
+      const base64Keys = keys.length === 0 ? null : keys.map(base64);
+      return jsonLine({ ...headerJson(header), id, ttl: remainingSeconds, "granted-ttl": grantedSeconds, keys: base64Keys });
     }
     case "fields":
       return fieldLines([
         ...headerFields(header),
         ["ID", id],
-        ["TTL", remaining],
-        ["GrantedTTL", granted],
+        ["TTL", remainingSeconds],
+        ["GrantedTTL", grantedSeconds],
         ...keys.map((key): Field => ["Key", Buffer.from(key).toString()]),
       ]);
     case "simple": {
       if (lease === undefined) return textLine(`lease ${leaseText(id)} already expired`);
-      const names = keys.map((key) => Buffer.from(key).toString()).join(" ");
-      const attached = wantsKeys ? `, attached keys([${names}])` : "";
+      const keyNames = keys.map((key) => Buffer.from(key).toString()).join(" ");
+      const attachedKeysText = wantsKeys ? `, attached keys([${keyNames}])` : "";
       return textLine(
-        `lease ${leaseText(id)} granted with TTL(${granted}s), remaining(${remaining}s)${attached}`,
+        `lease ${leaseText(id)} granted with TTL(${grantedSeconds}s), remaining(${remainingSeconds}s)${attachedKeysText}`,
       );
     }
     case "table":
       return table(
         ["LEASE", "GRANTED TTL", "REMAINING", "KEYS"],
-        [[leaseText(id), `${granted}`, `${remaining}`, keys.map((key) => Buffer.from(key).toString())]],
+        [[leaseText(id), `${grantedSeconds}`, `${remainingSeconds}`, keys.map((key) => Buffer.from(key).toString())]],
       );
   }
 }
@@ -98,7 +98,7 @@ export function renderLeases(
   }
 }
 
-/** Returns the id with sixteen digits, as in etcdctl. */
+/** Formats a lease id as 16 hexadecimal digits, as etcdctl does. */
 export function leaseText(id: bigint): string {
   return hexId(id).padStart(16, "0");
 }
@@ -107,10 +107,10 @@ function renderTtl(
   id: bigint,
   ttlSeconds: number,
   format: OutputFormat,
-  simple: string,
+  simpleFormatText: string,
   header: ResponseHeader,
 ): Uint8Array {
-  if (format === "simple") return textLine(simple);
+  if (format === "simple") return textLine(simpleFormatText);
   if (format === "table") return table(["LEASE", "TTL"], [[leaseText(id), `${ttlSeconds}`]]);
   return fieldLines([...headerFields(header), ["ID", id], ["TTL", ttlSeconds]]);
 }

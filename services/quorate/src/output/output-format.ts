@@ -3,10 +3,7 @@ import stringWidth from "fast-string-width";
 import { ToolExit, usageError } from "../terminal/command-error";
 import { goQuoted } from "./go-quote";
 
-/**
- * "simple" is for people and pipes, and "table" for people. "json" and "fields" are for scripts, in etcdctl's
- * format.
- */
+/** The values of `-w`. "simple" is for people and pipes, and "table" is for people. "json" and "fields" are for scripts, and match etcdctl's output. */
 export type OutputFormat = "simple" | "json" | "fields" | "table";
 
 const FORMATS: readonly string[] = ["simple", "json", "fields", "table"] satisfies OutputFormat[];
@@ -22,7 +19,7 @@ export function parseOutputFormat(text = "simple"): OutputFormat {
 }
 
 /**
- * Returns true for `-w json`. It is for commands that print either JSON or readable text.
+ * Returns true for `-w json`. Used by commands that print either JSON or human-readable text.
  *
  * @throws {CommandError} The format is "fields", or unknown.
  */
@@ -38,27 +35,21 @@ export interface JsonObject {
   readonly [name: string]: Json;
 }
 
-/**
- * Writes a line of JSON without `undefined` fields. 64-bit ids are numbers, as in etcdctl, and many JSON
- * readers round them.
- */
+/** Renders a value as one line of JSON, without `undefined` fields. As in etcdctl, 64-bit ids are written as JSON numbers, although many JSON parsers round such numbers. */
 export function jsonLine(value: Json): Uint8Array {
   return textLine(jsonText(value));
 }
 
-/**
- * Like {@link jsonLine}, for an object whose last field `name` is a long list. Only one chunk of the text is
- * in memory at a time.
- */
+/** Like {@link jsonLine}, for an object whose last field (`listFieldName`) is a long list. Only one chunk of the text is in memory at a time. */
 export function* jsonLineChunks<T>(
   fields: JsonObject,
-  name: string,
+  listFieldName: string,
   items: readonly T[],
-  jsonOf: (item: T) => Json,
+  itemToJson: (item: T) => Json,
 ): Generator<Uint8Array, void> {
-  yield jsonLine({ ...fields, [name]: [] }).subarray(0, -"]}\n".length);
+  yield jsonLine({ ...fields, [listFieldName]: [] }).subarray(0, -"]}\n".length);
   yield* renderInChunks(items, (item, index) =>
-    Buffer.from((index > 0 ? "," : "") + printable(jsonText(jsonOf(item)))),
+    Buffer.from((index > 0 ? "," : "") + printable(jsonText(itemToJson(item)))),
   );
   yield textLine("]}");
 }
@@ -72,24 +63,24 @@ export function* renderInChunks<T>(
   items: readonly T[],
   render: (item: T, index: number) => Uint8Array,
 ): Generator<Uint8Array, void> {
-  let chunk: Uint8Array[] = [];
-  let bytes = 0;
+  let chunkParts: Uint8Array[] = [];
+  let chunkBytes = 0;
   for (const [index, item] of items.entries()) {
-    chunk.push(render(item, index));
-    bytes += chunk.at(-1)!.length;
-    if (bytes < CHUNK_BYTES && index < items.length - 1) continue;
-    yield Buffer.concat(chunk);
-    chunk = [];
-    bytes = 0;
+    chunkParts.push(render(item, index));
+    chunkBytes += chunkParts.at(-1)!.length;
+    if (chunkBytes < CHUNK_BYTES && index < items.length - 1) continue;
+    yield Buffer.concat(chunkParts);
+    chunkParts = [];
+    chunkBytes = 0;
   }
 }
 
-/** TypeScript's types lack this function. */
+/** `JSON.rawJSON` exists at runtime, but is missing from TypeScript's type definitions. */
 const { rawJSON } = JSON as JSON & { readonly rawJSON: (text: string) => object };
 
 function jsonText(value: Json): string {
-  return JSON.stringify(value ?? null, (_name, inner: Json) =>
-    typeof inner === "bigint" ? rawJSON(`${inner}`) : inner,
+  return JSON.stringify(value ?? null, (_name, propertyValue: Json) =>
+    typeof propertyValue === "bigint" ? rawJSON(`${propertyValue}`) : propertyValue,
   );
 }
 
@@ -108,7 +99,7 @@ function isList(value: Json): value is readonly Json[] {
 
 export type Field = readonly [name: string, value: string | Uint8Array | number | bigint | boolean];
 
-/** Writes a line for each field, with text in quotes. */
+/** Renders the `-w fields` format: one line for each field, with strings in quotes. */
 export function fieldLines(fields: readonly Field[]): Uint8Array {
   return Buffer.from(fields.map(([name, value]) => `"${name}" : ${fieldText(value)}\n`).join(""), "utf8");
 }
@@ -117,7 +108,7 @@ function fieldText(value: Field[1]): string {
   return typeof value === "string" || value instanceof Uint8Array ? goQuoted(value) : String(value);
 }
 
-/** Writes a result that etcdctl has no form for: a sentence for people, or its numbers for scripts. */
+/** Renders the result of a command that etcdctl doesn't have. The simple format prints `sentence`, and the other formats print `counts`. */
 export function renderCounts(
   sentence: string,
   counts: Readonly<Record<string, number>>,
@@ -138,10 +129,7 @@ export function renderCounts(
   }
 }
 
-/**
- * Formats one line, with all control characters escaped. All readable output goes through here or through
- * {@link table}.
- */
+/** Renders one line of text, with all control characters escaped. All human-readable output goes through this function or through {@link table}. */
 export function textLine(text: string): Uint8Array {
   return textLines([text]);
 }
@@ -153,15 +141,15 @@ export function textLines(lines: readonly string[]): Uint8Array {
 /** A table cell: one line, or several. */
 type Cell = string | readonly string[];
 
-/** Writes rows in a frame. Each column is as wide as its widest line is on a terminal. */
-export function table(head: readonly string[], rows: readonly (readonly Cell[])[]): Uint8Array {
-  const [top, ...body] = [head, ...rows].map((row) => row.map((cell) => [cell].flat().map(printable)));
+/** Renders rows as a table with borders. Each column is as wide as its widest line, measured in terminal columns. */
+export function table(columnTitles: readonly string[], rows: readonly (readonly Cell[])[]): Uint8Array {
+  const [headerRow, ...bodyRows] = [columnTitles, ...rows].map((row) => row.map((cell) => [cell].flat().map(printable)));
   const widths: number[] = [];
-  for (const row of [top!, ...body])
+  for (const row of [headerRow!, ...bodyRows])
     row.forEach((lines, column) => {
-      widths[column] = lines.reduce((widest, line) => Math.max(widest, widthOf(line)), widths[column] ?? 0);
+      widths[column] = lines.reduce((widest, line) => Math.max(widest, displayWidth(line)), widths[column] ?? 0);
     });
-  const rule = (left: string, middle: string, right: string): Uint8Array =>
+  const borderLine = (left: string, middle: string, right: string): Uint8Array =>
     Buffer.from(`${left}${widths.map((width) => "─".repeat(width + 2)).join(middle)}${right}\n`);
   const renderRow = (row: readonly (readonly string[])[]): Uint8Array => {
     let text = "";
@@ -169,20 +157,20 @@ export function table(head: readonly string[], rows: readonly (readonly Cell[])[
       text += `│ ${widths.map((width, column) => padded(row[column]?.[line] ?? "", width)).join(" │ ")} │\n`;
     return Buffer.from(text);
   };
-  const middle = body.length === 0 ? [] : [rule("├", "┼", "┤")];
+  const headerSeparator = bodyRows.length === 0 ? [] : [borderLine("├", "┼", "┤")];
   return Buffer.concat([
-    rule("┌", "┬", "┐"),
-    renderRow(top!),
-    ...middle,
-    ...body.map(renderRow),
-    rule("└", "┴", "┘"),
+    borderLine("┌", "┬", "┐"),
+    renderRow(headerRow!),
+    ...headerSeparator,
+    ...bodyRows.map(renderRow),
+    borderLine("└", "┴", "┘"),
   ]);
 }
 
 function padded(line: string, width: number): string {
-  return line + " ".repeat(width - widthOf(line));
+  return line + " ".repeat(width - displayWidth(line));
 }
 
-function widthOf(line: string): number {
+function displayWidth(line: string): number {
   return /[^ -~]/.test(line) ? stringWidth(line) : line.length;
 }

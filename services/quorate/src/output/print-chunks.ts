@@ -1,10 +1,9 @@
 import type { Writable } from "node:stream";
 
 /**
- * Writes chunks with backpressure. Otherwise they would all be buffered in memory if the reader of a pipe is
- * slow.
+ * Writes chunks with backpressure. Without backpressure, all chunks would be buffered in memory if the reader of a pipe is slow.
  *
- * It doesn't listen for errors, because the program exits when its output is closed.
+ * This function doesn't listen for write errors, because the program exits when its output is closed.
  */
 export async function printChunks(
   chunks: Iterable<Uint8Array>,

@@ -12,14 +12,11 @@ export function timeJson(time: RevisionTime | undefined): { time?: { earliest: s
   };
 }
 
-/**
- * Describes the period in which these changes were made. Returns `undefined` unless the time of each is
- * known.
- */
+/** Describes the period in which these changes were made. Returns `undefined` if the time of any change is unknown. */
 export function periodText(changes: readonly { readonly time?: RevisionTime }[]): string | undefined {
   const times = changes.flatMap(({ time }) => time ?? []);
   if (times.length === 0 || times.length < changes.length) return undefined;
-  const earliest = times.reduce((least, time) => Math.min(least, time.earliest), Infinity);
-  const latest = times.reduce((most, time) => Math.max(most, time.latest), 0);
+  const earliest = times.reduce((earliestSoFar, time) => Math.min(earliestSoFar, time.earliest), Infinity);
+  const latest = times.reduce((latestSoFar, time) => Math.max(latestSoFar, time.latest), 0);
   return `between ${formatUtcSecond(earliest)} and ${formatUtcSecond(Math.ceil(latest / 1000) * 1000)}`;
 }

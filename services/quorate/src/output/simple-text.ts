@@ -28,10 +28,7 @@ export function wantsHex({ hex }: HexFlags): boolean {
   return hex ?? goBoolean(process.env["ETCDCTL_HEX"] ?? "") ?? false;
 }
 
-/**
- * Returns the function that prepares results for the output. As in etcdctl, a pipe gets the bytes of keys and
- * values, and the other formats ignore `--hex`. A terminal gets no control characters.
- */
+/** Returns a function that escapes the keys and values of a result for printing. Only the "simple" format needs that: `--hex` escapes all bytes, and on a terminal control characters are escaped. Otherwise the raw bytes are printed, as in etcdctl. */
 export function resultEscaper(
   flags: HexFlags,
   format: OutputFormat,
@@ -39,47 +36,45 @@ export function resultEscaper(
 ): <T extends AnyResult>(result: T) => T {
   const hex = wantsHex(flags);
   if (format !== "simple" || !(hex || isTerminal)) return (result) => result;
-  return (result) => escapeResult(result, hex ? inHex : forTerminal);
+  return (result) => escapeResult(result, hex ? escapeAsHex : escapeForTerminal);
 }
 
-type Escaping = (kv: KeyValue) => { readonly key: string; readonly value: string };
+type KeyValueEscaper = (kv: KeyValue) => { readonly key: string; readonly value: string };
 
-function escapeResult<T extends AnyResult>(result: T, escaping: Escaping): T {
-  const escapeOne = (kv: KeyValue | undefined): KeyValue | undefined => kv && escapeKeyValue(kv, escaping);
+function escapeResult<T extends AnyResult>(result: T, escaping: KeyValueEscaper): T {
+  const escapeIfPresent = (kv: KeyValue | undefined): KeyValue | undefined => kv && escapeKeyValue(kv, escaping);
   return {
     ...result,
-    ...("keyValue" in result && { keyValue: escapeOne(result.keyValue) }),
-    ...("keyValues" in result && { keyValues: result.keyValues.map(escapeOne) }),
+    ...("keyValue" in result && { keyValue: escapeIfPresent(result.keyValue) }),
+    ...("keyValues" in result && { keyValues: result.keyValues.map(escapeIfPresent) }),
     ...("previous" in result && {
-      previous: isList(result.previous) ? result.previous.map(escapeOne) : escapeOne(result.previous),
+      previous: isList(result.previous) ? result.previous.map(escapeIfPresent) : escapeIfPresent(result.previous),
     }),
-    ...("results" in result && { results: result.results.map((inner) => escapeResult(inner, escaping)) }),
+    ...("results" in result && { results: result.results.map((nestedResult) => escapeResult(nestedResult, escaping)) }),
   };
 }
 
-/** Writes each value on a line. */
+/** Renders only the values of a range result, each on its own line. */
 export function valueLines({ keyValues }: RangeResult): Uint8Array {
   const newline = Buffer.from("\n");
   return Buffer.concat(keyValues.flatMap(({ value }) => [value, newline]));
 }
 
-function escapeKeyValue(kv: KeyValue, escaping: Escaping): KeyValue {
+function escapeKeyValue(kv: KeyValue, escaping: KeyValueEscaper): KeyValue {
   const { key, value } = escaping(kv);
   const { createRevision, modRevision, version, lease } = kv;
   const bytes = { key: Buffer.from(key), value: Buffer.from(value) };
   return new KeyValue({ ...bytes, createRevision, modRevision, version, lease });
 }
 
-/**
- * Escapes control characters for a terminal. A value may be a document, so it keeps its line breaks and tabs.
- */
-const forTerminal: Escaping = ({ keyText, text }) => ({
+/** Escapes control characters for a terminal. Values keep their line breaks and tabs, because a value may be a multi-line document. */
+const escapeForTerminal: KeyValueEscaper = ({ keyText, text }) => ({
   key: printable(keyText),
   value: text.replace(/[^\n\t]+/g, printable),
 });
 
 /** Escapes all bytes as `etcdctl --hex` prints them: `\x61\x62`. */
-const inHex: Escaping = ({ key, value }) => ({ key: hexOf(key), value: hexOf(value) });
+const escapeAsHex: KeyValueEscaper = ({ key, value }) => ({ key: hexOf(key), value: hexOf(value) });
 
 function hexOf(bytes: Uint8Array): string {
   return bytes.toHex().replace(/../g, "\\x$&");

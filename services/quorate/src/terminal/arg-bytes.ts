@@ -3,21 +3,17 @@ import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { usageError } from "./command-error";
 
-// Keys and values are bytes, but command lines are parsed as text. So in an argument, a byte that isn't valid
-// UTF-8 is represented by the lone surrogate U+DC00 + byte, which no valid text has.
+// Keys and values are bytes, but command lines are parsed as text. So within an argument, a byte that isn't valid UTF-8 is represented by the lone surrogate U+DC00 + byte. Valid text never contains a lone surrogate.
 
-const BYTE_BASE = 0xdc00;
+const ESCAPED_BYTE_BASE = 0xdc00;
 const ESCAPED_BYTE = /([\udc80-\udcff])/u;
-const REPLACEMENT = "\ufffd";
+const REPLACEMENT_CHARACTER = "\ufffd";
 
-/**
- * Matches one valid UTF-8 character, a run of printable ASCII, or else a single byte, in a string that has
- * one character for each byte.
- */
+/** Matches one valid UTF-8 sequence, a run of printable ASCII, or else a single byte. The input must be a latin1 string, in which each character stands for one byte. */
 export const UTF8_SEQUENCE =
   /[\x20-\x7e]+|[\xc2-\xdf][\x80-\xbf]|\xe0[\xa0-\xbf][\x80-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]{2}|\xed[\x80-\x9f][\x80-\xbf]|\xf0[\x90-\xbf][\x80-\xbf]{2}|[\xf1-\xf3][\x80-\xbf]{3}|\xf4[\x80-\x8f][\x80-\xbf]{2}|[^]/g;
 
-/** Converts bytes to an argument, from which {@link argToBytes} makes the same bytes again. */
+/** Converts bytes to a command-line argument without loss: {@link argToBytes} restores the same bytes. */
 export function bytesToArg(bytes: Buffer): string {
   if (isUtf8(bytes)) return bytes.toString();
   return bytes
@@ -28,30 +24,29 @@ export function bytesToArg(bytes: Buffer): string {
 }
 
 export function byteToArg(byte: number): string {
-  return String.fromCharCode(byte < 0x80 ? byte : BYTE_BASE + byte);
+  return String.fromCharCode(byte < 0x80 ? byte : ESCAPED_BYTE_BASE + byte);
 }
 
 /** Converts an argument to the bytes of a key or value. */
 export function argToBytes(arg: string): Uint8Array {
   const parts = arg
     .split(ESCAPED_BYTE)
-    .map((part, index) => (index % 2 === 0 ? Buffer.from(part) : Buffer.of(part.charCodeAt(0) - BYTE_BASE)));
+    .map((part, index) => (index % 2 === 0 ? Buffer.from(part) : Buffer.of(part.charCodeAt(0) - ESCAPED_BYTE_BASE)));
   return new Uint8Array(Buffer.concat(parts));
 }
 
 /**
- * Returns the arguments of this process with their original bytes. In `process.argv`, Node has replaced those
- * that aren't UTF-8.
+ * Returns the arguments of this process with their original bytes. In `process.argv`, Node has replaced bytes that aren't valid UTF-8 with U+FFFD.
  *
  * @throws {CommandError} Bytes may have been replaced, and the system doesn't provide the originals.
  */
 export function originalArgs(
-  decoded: readonly string[] = process.argv.slice(2),
+  decodedArgs: readonly string[] = process.argv.slice(2),
   commandLineFile = "/proc/self/cmdline",
 ): readonly string[] {
-  if (!decoded.some((arg) => arg.includes(REPLACEMENT))) return decoded;
-  const originals = readCommandLine(commandLineFile).slice(-decoded.length);
-  if (decoded.every((arg, index) => originals[index]?.toString() === arg)) return originals.map(bytesToArg);
+  if (!decodedArgs.some((arg) => arg.includes(REPLACEMENT_CHARACTER))) return decodedArgs;
+  const rawArgs = readCommandLine(commandLineFile).slice(-decodedArgs.length);
+  if (decodedArgs.every((arg, index) => rawArgs[index]?.toString() === arg)) return rawArgs.map(bytesToArg);
   throw usageError(
     "An argument is not UTF-8, and its bytes can't be read on this system. Give it on standard input, to put or txn.",
   );
@@ -67,10 +62,9 @@ function readCommandLine(commandLineFile: string): Buffer[] {
 }
 
 /**
- * Checks that all text arguments are valid UTF-8, because a name, password or path would otherwise be
- * altered. Keys and values have been converted to bytes by now.
+ * Checks that all text arguments are valid UTF-8, because a name, password or path would otherwise be silently altered. Keys and values aren't affected, because they have already been converted to bytes.
  *
- * @throws {CommandError} One isn't UTF-8.
+ * @throws {CommandError} An argument isn't valid UTF-8.
  */
 export function checkTextArguments(command: Command): void {
   const values = [command.processedArgs as unknown[], Object.values<unknown>(command.opts())].flat(2);

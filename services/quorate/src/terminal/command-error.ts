@@ -5,12 +5,9 @@ export class CommandError extends Error {
   override readonly name = "CommandError";
 
   constructor(
-    /** One line, or several. They may quote untrusted text, so control characters are escaped. */
+    /** The message, as one line or several. The lines may quote untrusted text, so control characters are escaped. */
     message: string | readonly string[],
-    /**
-     * 1: the command failed. 2: a flag or an argument has an invalid value. 5: a snapshot or a watch of
-     * `etcdctl` broke off.
-     */
+    /** The process's exit code. 1: the command failed. 2: a flag or an argument has an invalid value. 5: a snapshot or a watch of `etcdctl` was interrupted. */
     readonly exitCode: 1 | 2 | 5 = 1,
     options?: ErrorOptions,
   ) {
@@ -18,9 +15,7 @@ export class CommandError extends Error {
   }
 }
 
-/**
- * A `CommandError` whose message comes from the cluster, so the advice for that cluster error is printed too.
- */
+/** A `CommandError` that relays an error message of the cluster. The usual advice for that cluster error is printed after the message. */
 export class RelayedError extends CommandError {}
 
 /** The exit codes of etcdctl and etcdutl. */
@@ -33,10 +28,7 @@ export const ToolExit = {
   BAD_ARGUMENTS: 128,
 } as const;
 
-/**
- * An invalid flag or argument. `quorate` always exits with 2 for it, but etcd's tools have several exit
- * codes.
- */
+/** The error for an invalid flag or argument. `quorate` always exits with 2 after it. etcd's tools use several exit codes, and `toolExitCode` says which applies. */
 export class UsageError extends CommandError {
   constructor(
     message: string | readonly string[],

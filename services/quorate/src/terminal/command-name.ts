@@ -9,25 +9,25 @@ export interface CommandEnvironment {
   readonly root: string;
 }
 
-/** Returns how the user calls this program, for hints that can be pasted into the shell. */
+/** Returns the command by which the user runs this program, such as `quorate` or `npx quorate`. Hints use it, so that they can be pasted into the shell. */
 export function commandName(
   { env, root }: CommandEnvironment = { env: process.env, root: programRoot() },
 ): string {
   // npm sets these variables for `npx quorate` and `npm run quorate`.
   if (env.npm_command === "exec") return "npx quorate";
-  // Packages don't contain this file.
+  // Only a source checkout contains this file. Released packages don't.
   const isCheckout = existsSync(join(root, "tsconfig.base.json"));
   if (!isCheckout) return "quorate";
   if (env.npm_lifecycle_event !== undefined) return "npm run -s quorate --";
   return findProgram("quorate", searchedDirectories(env.PATH)) === undefined ? "npx quorate" : "quorate";
 }
 
-/** This program is in `services/quorate/bin` or `services/quorate/dist`. */
+/** Returns the root of the checkout or package. The program's main file is three levels below the root, in `services/quorate/bin` or `services/quorate/dist`. */
 function programRoot(): string {
   return resolve(dirname(require.main?.filename ?? __filename), "../../..");
 }
 
-/** Returns the flag that commander stores under this name: `--data-dir` for `dataDir`. */
+/** Converts the property name of a Commander option to its flag: `dataDir` becomes `--data-dir`. */
 export function flagOf(name: string): string {
   return `--${name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }
@@ -36,7 +36,7 @@ export function flagOf(name: string): string {
 export function shellQuote(value: string): string {
   if (/^[\w./@:+,=-]+$/.test(value)) return value;
   if (!/[\p{Cc}\p{Cf}\p{Cs}]/u.test(value)) return `'${value.replaceAll("'", String.raw`'\''`)}'`;
-  // A terminal doesn't show control characters as they are, so they are escaped in `$'…'` quotes.
+  // A terminal can't display control characters literally, so escape them within the shell's `$'…'` quotes.
   const escaped = Buffer.from(argToBytes(value))
     .toString("latin1")
     .replaceAll(/[^ -&(-[\]-~]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);

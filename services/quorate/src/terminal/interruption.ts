@@ -1,7 +1,7 @@
 import { constants } from "node:os";
 import { QuorateError } from "@quorate/client";
 
-const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /**
  * Runs `action`, and aborts it when the process gets a signal to stop. The process exits only after `action`
@@ -10,21 +10,21 @@ const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
  * @returns The result of `action`; after an abort, 128 plus the number of the signal, as in a shell.
  */
 export async function interruptible(action: (signal: AbortSignal) => Promise<number>): Promise<number> {
-  const abort = new AbortController();
+  const abortController = new AbortController();
   let exitCode = 0;
-  const interrupt = (name: NodeJS.Signals): void => {
-    exitCode = signalExitCode(name);
-    abort.abort();
+  const interrupt = (signalName: NodeJS.Signals): void => {
+    exitCode = signalExitCode(signalName);
+    abortController.abort();
   };
-  for (const name of SIGNALS) process.on(name, interrupt);
+  for (const name of STOP_SIGNALS) process.on(name, interrupt);
   try {
-    return await action(abort.signal);
+    return await action(abortController.signal);
   } catch (error) {
     const isCancelled = error instanceof QuorateError && error.code === "CANCELLED";
-    if (abort.signal.aborted && isCancelled) return exitCode;
+    if (abortController.signal.aborted && isCancelled) return exitCode;
     throw error;
   } finally {
-    for (const name of SIGNALS) process.off(name, interrupt);
+    for (const name of STOP_SIGNALS) process.off(name, interrupt);
   }
 }
 

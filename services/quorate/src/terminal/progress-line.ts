@@ -2,10 +2,10 @@ import { durationText } from "@quorate/inspection";
 
 type Output = Pick<NodeJS.WriteStream, "isTTY" | "write">;
 
-/** Time between two updates of a terminal's line, and between two lines in a log, in milliseconds. */
+/** The minimum time between two progress updates: on a terminal, where one line is overwritten, and in a log, where each update adds a line. */
 const TERMINAL_INTERVAL_MS = 200;
 const LOG_INTERVAL_MS = 10_000;
-/** The time left is estimated only after this long. A shorter sample says too little about the rate. */
+/** The remaining time is estimated only after a step has run this long. A shorter sample says too little about the rate. */
 const ESTIMATE_AFTER_MS = 1000;
 const BAR_WIDTH = 20;
 
@@ -14,20 +14,17 @@ const BAR_WIDTH = 20;
  * in a log.
  */
 export class ProgressBar {
-  #shownAt: number;
-  #isLineOpen = false;
-  /**
-   * The time and progress of the first update in the current step. The estimate of the time left starts
-   * there.
-   */
-  #start: { readonly at: number; readonly fraction: number } | undefined;
-  #fraction = 0;
+  #lastShownAt: number;
+  #isBarOnScreen = false;
+  /** The time and progress of the first update in the current step. The remaining time is estimated from the progress made since then. */
+  #stepStart: { readonly at: number; readonly fraction: number } | undefined;
+  #fractionDone = 0;
 
   constructor(
     private readonly output: Output,
     private readonly now = (): number => performance.now(),
   ) {
-    this.#shownAt = now();
+    this.#lastShownAt = now();
   }
 
   /**
@@ -38,43 +35,43 @@ export class ProgressBar {
   show(label: string, fraction: number): void {
     const { isTTY } = this.output;
     const now = this.now();
-    if (this.#start === undefined || fraction < this.#fraction || this.#fraction === 0)
-      this.#start = { at: now, fraction };
-    const isEnding = fraction >= 1 && this.#fraction < 1 && this.#isLineOpen;
-    this.#fraction = fraction;
-    if (now - this.#shownAt < (isTTY ? TERMINAL_INTERVAL_MS : LOG_INTERVAL_MS) && !isEnding) return;
-    this.#shownAt = now;
-    this.#isLineOpen = isTTY;
+    if (this.#stepStart === undefined || fraction < this.#fractionDone || this.#fractionDone === 0)
+      this.#stepStart = { at: now, fraction };
+    const hasJustCompleted = fraction >= 1 && this.#fractionDone < 1 && this.#isBarOnScreen;
+    this.#fractionDone = fraction;
+    if (now - this.#lastShownAt < (isTTY ? TERMINAL_INTERVAL_MS : LOG_INTERVAL_MS) && !hasJustCompleted) return;
+    this.#lastShownAt = now;
+    this.#isBarOnScreen = isTTY;
     const bar = "#".repeat(Math.floor(fraction * BAR_WIDTH)).padEnd(BAR_WIDTH, "-");
     const percent = String(Math.floor(fraction * 100)).padStart(3);
-    const text = fraction === 0 ? label : `[${bar}] ${percent} % ${label}${this.#timeLeft(now)}`;
+    const text = fraction === 0 ? label : `[${bar}] ${percent} % ${label}${this.#formatTimeLeft(now)}`;
     this.output.write(isTTY ? `\r${text}\x1b[K` : `${text}\n`);
   }
 
-  /** Completes the line. This or {@link clear} must come before other output. */
+  /** Ends the progress line with a newline. Call this or {@link clear} before printing anything else. */
   end(): void {
-    if (this.#isLineOpen) this.output.write("\n");
-    this.#isLineOpen = false;
+    if (this.#isBarOnScreen) this.output.write("\n");
+    this.#isBarOnScreen = false;
   }
 
-  /** Erases the line until the next update. */
+  /** Erases the progress line. The next update draws it again. */
   clear(): void {
-    if (this.#isLineOpen) this.output.write("\r\x1b[K");
-    this.#isLineOpen = false;
+    if (this.#isBarOnScreen) this.output.write("\r\x1b[K");
+    this.#isBarOnScreen = false;
   }
 
-  #timeLeft(now: number): string {
-    const tookMs = now - this.#start!.at;
-    const gained = this.#fraction - this.#start!.fraction;
-    if (tookMs < ESTIMATE_AFTER_MS || gained <= 0 || this.#fraction >= 1) return "";
-    return `, about ${durationText(Math.max(1, (tookMs * (1 - this.#fraction)) / gained / 1000))} left`;
+  #formatTimeLeft(now: number): string {
+    const elapsedMs = now - this.#stepStart!.at;
+    const fractionGained = this.#fractionDone - this.#stepStart!.fraction;
+    if (elapsedMs < ESTIMATE_AFTER_MS || fractionGained <= 0 || this.#fractionDone >= 1) return "";
+    return `, about ${durationText(Math.max(1, (elapsedMs * (1 - this.#fractionDone)) / fractionGained / 1000))} left`;
   }
 }
 
-/** A {@link ProgressBar} for work that can be counted. */
+/** A {@link ProgressBar} that shows a count of items, such as "10 of 50 keys written". */
 export class ProgressLine {
   readonly #bar: ProgressBar;
-  #done = 0;
+  #doneCount = 0;
 
   constructor(
     output: Output,
@@ -84,18 +81,18 @@ export class ProgressLine {
   }
 
   add(label: string, count: number, total: number): void {
-    this.set(label, this.#done + count, total);
+    this.set(label, this.#doneCount + count, total);
   }
 
-  set(label: string, done: number, total: number): void {
-    this.#done = done;
-    this.#bar.show(`${done} of ${total} ${this.unit} ${label}`, total === 0 ? 1 : Math.min(1, done / total));
+  set(label: string, doneCount: number, total: number): void {
+    this.#doneCount = doneCount;
+    this.#bar.show(`${doneCount} of ${total} ${this.unit} ${label}`, total === 0 ? 1 : Math.min(1, doneCount / total));
   }
 
-  /** Completes the line. The next count starts at 0. */
+  /** Ends the progress line with a newline, and resets the count to 0. */
   end(): void {
     this.#bar.end();
-    this.#done = 0;
+    this.#doneCount = 0;
   }
 }
 
@@ -118,7 +115,7 @@ export async function withProgress<T>(onWait: (seconds: number) => void, pending
   }
 }
 
-/** Prints a progress message to standard error, but only if that is a terminal. Scripts don't get it. */
+/** Prints a progress message to standard error, but only if standard error is a terminal, so that scripts don't see the message. */
 export function printIfTerminal(text: string): void {
   if (process.stderr.isTTY) console.error(text);
 }

@@ -6,11 +6,11 @@ export interface Terminal {
   promptSecret(prompt: string): Promise<string>;
 }
 
-const TERMINAL = "/dev/tty";
-const ENTER: ReadonlySet<string> = new Set(["\r", "\n", "\x04"]);
-const ERASE: ReadonlySet<string> = new Set(["\b", "\x7f"]);
-const ERASE_LINE = "\x15";
-const INTERRUPT = "\x03";
+const TERMINAL_PATH = "/dev/tty";
+const ENTER_KEYS: ReadonlySet<string> = new Set(["\r", "\n", "\x04"]);
+const BACKSPACE_KEYS: ReadonlySet<string> = new Set(["\b", "\x7f"]);
+const ERASE_LINE_KEY = "\x15";
+const INTERRUPT_KEY = "\x03";
 
 /**
  * Runs `action` with the terminal of this process, even if standard input and output are redirected.
@@ -18,16 +18,16 @@ const INTERRUPT = "\x03";
  * @returns `undefined` if there is no terminal.
  */
 export async function withTerminal<T>(action: (terminal: Terminal) => Promise<T>): Promise<T | undefined> {
-  let file: number;
+  let terminalDescriptor: number;
   try {
-    file = openSync(TERMINAL, "r+");
+    terminalDescriptor = openSync(TERMINAL_PATH, "r+");
   } catch {
     return undefined;
   }
-  const input = new ReadStream(file);
+  const input = new ReadStream(terminalDescriptor);
   input.setRawMode(true);
   const reader = new SecretReader({
-    write: (text) => void writeSync(file, text),
+    write: (text) => void writeSync(terminalDescriptor, text),
     interrupt: () => {
       input.setRawMode(false);
       process.kill(process.pid, "SIGINT");
@@ -50,8 +50,8 @@ export interface SecretReaderDependencies {
 
 /** Turns keystrokes into lines. Keystrokes that arrive before a prompt are kept for the next prompt. */
 export class SecretReader implements Terminal {
-  #keys: string[] = [];
-  #line: string[] = [];
+  #pendingKeystrokes: string[] = [];
+  #typedCharacters: string[] = [];
   #resolvePrompt: ((secret: string) => void) | undefined;
 
   constructor(private readonly dependencies: SecretReaderDependencies) {}
@@ -60,31 +60,31 @@ export class SecretReader implements Terminal {
     this.dependencies.write(prompt);
     return new Promise((resolve) => {
       this.#resolvePrompt = resolve;
-      this.#read();
+      this.#processKeystrokes();
     });
   }
 
   onInput(text: string): void {
-    for (const key of text) this.#keys.push(key);
-    this.#read();
+    for (const key of text) this.#pendingKeystrokes.push(key);
+    this.#processKeystrokes();
   }
 
-  #read(): void {
-    while (this.#resolvePrompt !== undefined && this.#keys.length > 0) {
-      const key = this.#keys.shift()!;
-      if (ENTER.has(key)) this.#finish();
-      else if (key === INTERRUPT) this.dependencies.interrupt();
-      else if (key === ERASE_LINE) this.#line = [];
-      else if (ERASE.has(key)) this.#line.pop();
-      else this.#line.push(key);
+  #processKeystrokes(): void {
+    while (this.#resolvePrompt !== undefined && this.#pendingKeystrokes.length > 0) {
+      const key = this.#pendingKeystrokes.shift()!;
+      if (ENTER_KEYS.has(key)) this.#finishPrompt();
+      else if (key === INTERRUPT_KEY) this.dependencies.interrupt();
+      else if (key === ERASE_LINE_KEY) this.#typedCharacters = [];
+      else if (BACKSPACE_KEYS.has(key)) this.#typedCharacters.pop();
+      else this.#typedCharacters.push(key);
     }
   }
 
-  #finish(): void {
+  #finishPrompt(): void {
     const resolve = this.#resolvePrompt;
-    const secret = this.#line.join("");
+    const secret = this.#typedCharacters.join("");
     this.#resolvePrompt = undefined;
-    this.#line = [];
+    this.#typedCharacters = [];
     this.dependencies.write("\n");
     resolve?.(secret);
   }

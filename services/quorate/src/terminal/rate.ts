@@ -1,6 +1,6 @@
 import { usageError } from "./command-error";
 
-const UNITS: Readonly<Record<string, number>> = { "": 1, k: 2 ** 10, m: 2 ** 20, g: 2 ** 30 };
+const BYTES_PER_UNIT: Readonly<Record<string, number>> = { "": 1, k: 2 ** 10, m: 2 ** 20, g: 2 ** 30 };
 
 /**
  * Parses `--rate`, and returns bytes per second. "0" means no limit.
@@ -8,11 +8,11 @@ const UNITS: Readonly<Record<string, number>> = { "": 1, k: 2 ** 10, m: 2 ** 20,
  * @throws {CommandError} The value is invalid.
  */
 export function parseRate(text: string): number {
-  const [, number, unit = ""] = /^(\d+(?:\.\d+)?) ?([kmg]?)(?:i?b)?(?:\/s)?$/i.exec(text) ?? [];
-  if (number === undefined)
+  const [, amountText, unit = ""] = /^(\d+(?:\.\d+)?) ?([kmg]?)(?:i?b)?(?:\/s)?$/i.exec(text) ?? [];
+  if (amountText === undefined)
     throw usageError(`--rate "${text}" is no number of bytes, such as 500KiB or 100MiB.`);
-  const rate = Number(number) * UNITS[unit.toLowerCase()]!;
-  if (rate > 0 && rate < UNITS["k"]!)
-    throw usageError(`--rate "${text}" is less than 1KiB. Did you mean ${number}MiB?`);
+  const rate = Number(amountText) * BYTES_PER_UNIT[unit.toLowerCase()]!;
+  if (rate > 0 && rate < BYTES_PER_UNIT["k"]!)
+    throw usageError(`--rate "${text}" is less than 1KiB. Did you mean ${amountText}MiB?`);
   return rate || Infinity;
 }

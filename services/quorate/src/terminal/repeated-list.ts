@@ -1,5 +1,5 @@
-/** Parses a flag that takes a list with commas. A repeated flag adds its new items to the list. */
-export function repeatedList(value: string, earlier: string | undefined): string {
-  const items = earlier?.split(",") ?? [];
+/** Parses a flag whose value is a comma-separated list. If the flag is repeated, new items are appended to the earlier list, without duplicates. */
+export function repeatedList(value: string, earlierList: string | undefined): string {
+  const items = earlierList?.split(",") ?? [];
   return [...items, ...value.split(",").filter((item) => !items.includes(item))].join();
 }

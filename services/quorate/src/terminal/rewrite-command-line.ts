@@ -8,25 +8,25 @@ const URL_FLAG = /^--(?:nats-url|endpoints)(?:=|$)/;
  * Returns a command line with some flags replaced, for the user to run. Passwords are removed.
  *
  * @param args The arguments, without the program.
- * @param dropped The flags to remove. Each takes a value.
+ * @param droppedFlags The flags to remove. Each of them takes a value, which is removed too.
  */
 export function rewriteCommandLine(
   args: readonly string[],
-  dropped: readonly string[],
-  added: readonly string[],
+  droppedFlags: readonly string[],
+  addedArgs: readonly string[],
 ): string {
-  const end = args.includes("--") ? args.indexOf("--") : args.length;
-  const kept: string[] = [];
-  for (let index = 0; index < end; index += 1) {
+  const doubleDashIndex = args.includes("--") ? args.indexOf("--") : args.length;
+  const keptArgs: string[] = [];
+  for (let index = 0; index < doubleDashIndex; index += 1) {
     const arg = args[index]!;
-    const previous = args[index - 1] ?? "";
-    if ([...dropped, "--password"].includes(arg.split("=")[0]!)) index += arg.includes("=") ? 0 : 1;
-    else if (arg.startsWith("--user=") || previous === "--user") kept.push(arg.split(":")[0]!);
-    else if (URL_FLAG.test(arg) || (URL_FLAG.test(previous) && !previous.includes("=")))
-      kept.push(withoutLogins(arg));
-    else if (arg !== "--yes" || !added.includes(arg)) kept.push(arg);
+    const previousArg = args[index - 1] ?? "";
+    if ([...droppedFlags, "--password"].includes(arg.split("=")[0]!)) index += arg.includes("=") ? 0 : 1;
+    else if (arg.startsWith("--user=") || previousArg === "--user") keptArgs.push(arg.split(":")[0]!);
+    else if (URL_FLAG.test(arg) || (URL_FLAG.test(previousArg) && !previousArg.includes("=")))
+      keptArgs.push(withoutLogins(arg));
+    else if (arg !== "--yes" || !addedArgs.includes(arg)) keptArgs.push(arg);
   }
-  return [commandName(), ...[...kept, ...added, ...args.slice(end)].map(shellQuote)].join(" ");
+  return [commandName(), ...[...keptArgs, ...addedArgs, ...args.slice(doubleDashIndex)].map(shellQuote)].join(" ");
 }
 
 /**

@@ -1,18 +1,18 @@
 import { ToolExit, usageError } from "./command-error";
 
 /**
- * Parses a flag or an argument as a whole number. A missing flag counts as 0.
+ * Parses a flag or an argument as an integer. A missing flag counts as 0.
  *
- * @throws {CommandError} It isn't a whole number in the range.
+ * @throws {CommandError} The text isn't an integer between `min` and `max`.
  */
 export function wholeNumber(flag: string, text = "0", { min = 0, max = Infinity } = {}): number {
-  // `Number` reads a blank text as 0, but it most likely comes from a variable that isn't set.
+  // `Number` would read a blank text as 0. Reject blank text instead, because it most likely comes from an unset shell variable.
   const value = text.trim() === "" ? NaN : Number(text);
   if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
-  const lowerBound = min > -Infinity ? ` of at least ${min}` : "";
-  const range = max < Infinity ? ` from ${min} to ${max}` : lowerBound;
+  const lowerBoundText = min > -Infinity ? ` of at least ${min}` : "";
+  const rangeText = max < Infinity ? ` from ${min} to ${max}` : lowerBoundText;
   throw usageError(
-    `${flag} "${text}" is not a whole number${range}.`,
+    `${flag} "${text}" is not a whole number${rangeText}.`,
     flag.startsWith("--") ? ToolExit.FAILED : ToolExit.BAD_ARGUMENTS,
   );
 }

@@ -1,8 +1,4 @@
-/**
- * Decides when the voters get a new object of the witness, when a voter may stop without pausing writes, and
- * when it writes a note. The rules are pure. None of them can lose data, because Raft is safe with any new
- * object and with none (`docs/internals/witness.md`). They only keep the cluster available.
- */
+/** Pure rules for using the witness, an object in an object store that one half of the voters can claim in order to serve without the other half. The rules decide when the voters need a new witness object, when a voter may stop without pausing writes, and when a voter writes its progress note (its last committed entry) to the witness store. No rule can lose data, because Raft is safe with any new witness object and without one (`docs/internals/witness.md`). The rules only keep the cluster available. */
 import { couldBeQuorum, includesMajority, isQuorum, isVoter } from "@quorate/quorum";
 import { isJoint, type EntryId, type MemberId, type RaftStatus } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
@@ -10,55 +6,51 @@ import { NOTE_INTERVAL_MS, splitObjectAddress } from "@quorate/witness";
 
 export type LeaderStatus = Pick<RaftStatus, "memberId" | "configuration" | "peers" | "witness">;
 
-/** The interval between an idle voter's notes, which only show that the store still takes writes. */
-const IDLE_NOTE_MS = 3 * NOTE_INTERVAL_MS;
-/**
- * The leader's head start in the race for a claim. A claim takes three requests, one after the other. The
- * margin is for a busy machine, and for a first attempt that fails.
- */
-const HEAD_START = { requests: 3, marginMs: 300 };
+/** How often an idle voter rewrites its progress note in the witness store. An unchanged note only shows that the store still accepts writes. */
+const IDLE_PROGRESS_NOTE_INTERVAL_MS = 3 * NOTE_INTERVAL_MS;
+/** The parts of the head start that the leader gets when both halves of the voters race to claim the witness object. A claim takes three sequential requests to the store. The margin allows for a busy machine, and for a first attempt that fails. */
+const LEADER_HEAD_START = { requests: 3, marginMs: 300 };
 
 export interface WitnessPlan {
-  /** The address of the store. Empty: the witness is removed. */
+  /** The address of the witness's object store. An empty address removes the witness. */
   readonly address: string;
-  /** The voters have not used this store together yet. */
+  /** True if the voters haven't used this store together yet, so that they must test it first. */
   readonly needsTest: boolean;
   readonly needsObject: boolean;
 }
 
 /**
- * Returns the change after which the voters use the store at `address`, with an object that either half could
- * claim.
+ * Plans the change that makes the voters use the witness store at `address`, with an unclaimed witness object that either half of the voters could claim. Returns `undefined` if no change is needed.
  *
- * @param isHurried A claim ends now, and not only once the other half has kept up for a while.
+ * @param isHurried Replaces the witness object now, which ends any claim. Normally a claim ends only after the other half has kept up for a while.
  */
 export function planWitness(
   address: string,
-  { witness: setting, configuration }: Pick<Membership, "witness" | "configuration">,
-  status: LeaderStatus["witness"],
+  { witness: witnessSetting, configuration }: Pick<Membership, "witness" | "configuration">,
+  witnessStatus: LeaderStatus["witness"],
   isHurried = false,
 ): WitnessPlan | undefined {
   const { incoming, incomingObject } = configuration;
   const needsObject = address !== "" && incoming.length % 2 === 0;
   const hasObject = incomingObject !== undefined && splitObjectAddress(incomingObject).store === address;
-  if (address !== (setting?.address ?? "") || needsObject !== hasObject)
+  if (address !== (witnessSetting?.address ?? "") || needsObject !== hasObject)
     return { address, needsTest: address !== "", needsObject };
-  const isRenewed = hasObject && (isHurried || status?.isRenewalDue === true);
-  return isRenewed ? { address, needsTest: false, needsObject } : undefined;
+  const shouldRenewObject = hasObject && (isHurried || witnessStatus?.isRenewalDue === true);
+  return shouldRenewObject ? { address, needsTest: false, needsObject } : undefined;
 }
 
-/** Whether no voter can need an object that the voters have given up. */
+/** Returns true if witness objects that the voters no longer use may be deleted, because no voter can still need them. */
 export function mayDeleteFormerObjects(
   { address }: NonNullable<Membership["witness"]>,
   { role, witness }: Pick<RaftStatus, "role" | "witness">,
 ): boolean {
-  // Without an address, the former objects belong to a cluster that this one has replaced.
+  // If the cluster has no witness address, the old witness objects belong to an earlier cluster that this cluster has replaced.
   return address === undefined ? role === "leader" : witness?.isChangeFinished === true;
 }
 
-/** Returns the voters that answer the leader, need no snapshot, and have not announced their stop. */
+/** Returns the voters that respond to the leader, need no snapshot, and haven't announced that they are about to stop. */
 export function votersThatAreUp({ memberId, configuration, peers, witness }: LeaderStatus): MemberId[] {
-  // A new leader calls every member active at first, so only an acknowledged entry counts.
+  // A new leader initially marks every member as active, so also require that the member has acknowledged a log entry.
   const isUp = (id: MemberId): boolean =>
     peers.some(
       ({ member, active, state, match }) => member === id && active && match > 0 && state !== "snapshot",
@@ -68,57 +60,44 @@ export function votersThatAreUp({ memberId, configuration, peers, witness }: Lea
   );
 }
 
-/**
- * Returns the voters that can be asked to check a new object. They include those that are about to stop,
- * which may be waiting for that very object.
- */
+/** Returns the voters that can be asked to check a new witness object. The result includes voters that are about to stop, because they may be waiting for that very object. */
 export function responsiveVoters(status: LeaderStatus): MemberId[] {
   return votersThatAreUp({ ...status, witness: undefined });
 }
 
-/**
- * Whether the voters that are up are a majority. A half that serves alone would stop with the removal of its
- * witness.
- */
+/** Returns true if the witness can be removed, which requires that a majority of the voters is up. If only half of the voters serve, with the witness as tie-breaker, removing the witness would stop the cluster. */
 export function mayRemoveWitness(status: LeaderStatus): boolean {
-  const up = votersThatAreUp(status);
-  return includesMajority(status.configuration.incoming, (id) => up.includes(id));
+  const upVoters = votersThatAreUp(status);
+  return includesMajority(status.configuration.incoming, (id) => upVoters.includes(id));
 }
 
 /**
- * Says what must happen before a voter stops.
+ * Decides what must happen before a voter stops.
  *
- * - "go": nothing, because the others go on without it, or because nothing would help them.
- * - "renew": the others can't use the present object.
- * - "wait": a change or a claim is under way.
+ * - "go": nothing, because the other voters can continue without it, or because nothing would help them.
+ * - "renew": the witness object must be replaced, because the other voters can't claim the current object.
+ * - "wait": a configuration change, or a claim of the witness object, is in progress.
  *
- * A leader that may go transfers its leadership, and then asks its successor, which claims for the rest.
+ * A leader that gets "go" transfers its leadership and then asks the new leader again. The new leader claims the witness object for the remaining voters.
  */
-export function decideStop(stopping: MemberId, status: LeaderStatus): "go" | "renew" | "wait" {
+export function decideStop(stoppingVoter: MemberId, status: LeaderStatus): "go" | "renew" | "wait" {
   const { memberId, configuration, witness } = status;
-  const up = votersThatAreUp(status);
-  const stays = (id: MemberId): boolean =>
-    id !== stopping && up.includes(id) && witness?.stopping.includes(id) !== true;
-  if (witness === undefined || !couldBeQuorum(configuration, stays)) return "go";
+  const upVoters = votersThatAreUp(status);
+  const keepsRunning = (id: MemberId): boolean =>
+    id !== stoppingVoter && upVoters.includes(id) && witness?.stopping.includes(id) !== true;
+  if (witness === undefined || !couldBeQuorum(configuration, keepsRunning)) return "go";
   if (isJoint(configuration)) return "wait";
-  if (isQuorum(configuration, stays, witness.claims)) return "go";
+  if (isQuorum(configuration, keepsRunning, witness.claims)) return "go";
   if (witness.object === "claimed" || witness.object === "missing") return "renew";
-  return stopping === memberId && witness.isChangeFinished ? "go" : "wait";
+  return stoppingVoter === memberId && witness.isChangeFinished ? "go" : "wait";
 }
 
-/**
- * Returns how long the other half leaves the object to the leader, so that the leader's side wins a
- * partition.
- */
+/** Returns how long the voters that are cut off from the leader wait before they claim the witness object. The delay lets the leader's side win after a network partition. */
 export function headStartMs(latencyMs: number): number {
-  return HEAD_START.marginMs + HEAD_START.requests * latencyMs;
+  return LEADER_HEAD_START.marginMs + LEADER_HEAD_START.requests * latencyMs;
 }
 
-/**
- * Returns the committed entry for this voter's next progress note, if it may write one. A voter writes only
- * while it follows a leader: an old disk image that starts alone would otherwise replace the note that
- * forbids its claim.
- */
+/** Returns the committed log entry that this voter records in its next progress note in the witness store, or `undefined` if it must not write a note. A voter writes a note only while it knows a leader. Otherwise a voter that starts alone from an old disk image would overwrite the newer note, which is what keeps that voter from claiming the witness. */
 export function entryForNextNote({
   memberId,
   configuration,
@@ -131,12 +110,9 @@ export function entryForNextNote({
     : undefined;
 }
 
-/**
- * Returns the interval between progress notes. It stays short while a voter is missing, because somebody may
- * run `quorate recover` there, and that command waits for the leader's next note.
- */
-export function noteIntervalMs(status: LeaderStatus, isUnchanged: boolean): number {
-  const missesVoter =
+/** Returns the interval between a voter's progress notes in the witness store. The interval stays short while a voter is down, because somebody may run `quorate recover` on that voter, and that command waits for the leader's next note. */
+export function noteIntervalMs(status: LeaderStatus, isNoteUnchanged: boolean): number {
+  const isAnyVoterDown =
     status.witness !== undefined && votersThatAreUp(status).length < status.configuration.incoming.length;
-  return isUnchanged && !missesVoter ? IDLE_NOTE_MS : NOTE_INTERVAL_MS;
+  return isNoteUnchanged && !isAnyVoterDown ? IDLE_PROGRESS_NOTE_INTERVAL_MS : NOTE_INTERVAL_MS;
 }

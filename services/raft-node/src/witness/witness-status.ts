@@ -4,49 +4,48 @@ import { pickWitnessKeys } from "@quorate/quorum";
 import { isJoint, type Configuration, type RaftStatus } from "@quorate/raft";
 import type { WitnessObservation } from "./witness-client";
 
-/** All that a voter knows about the witness. */
+/** What a voter knows about the witness. This is the input for the witness status that the voter reports. */
 export interface WitnessKnowledge {
   readonly address: string;
   readonly configuration: Configuration;
   readonly hasLeader: boolean;
-  /** Raft's status of the witness. Only the leader has it. */
+  /** Raft's view of the witness. It is set only on the leader. */
   readonly leading: RaftStatus["witness"];
-  /** Why the leader can't give the voters a new object. */
+  /** Why the leader has failed to give the voters a new witness object, if it has. */
   readonly changeFailure: string | undefined;
   readonly observationOf: (
     object: string,
   ) => Pick<WitnessObservation, "object" | "missed" | "failure"> | undefined;
 }
 
-/** Returns what a voter reports to health, `doctor` and the metrics. */
+/** Computes the witness status that a voter reports in health checks, to `quorate doctor` and in the metrics. */
 export function computeWitnessStatus(knowledge: WitnessKnowledge): WitnessFacts {
-  const { configuration, hasLeader, observationOf: seen } = knowledge;
-  // A follower that lags is behind the notes for a moment, and then has a leader.
+  const { configuration, hasLeader, observationOf } = knowledge;
+  // Report that this voter lacks entries from the other voters' progress notes only while it has no leader. A follower that merely lags is briefly behind these notes too, but it has a leader.
   const isBehind =
     !hasLeader &&
-    Object.values(pickWitnessKeys(configuration)).some((object) => seen(object)?.missed !== undefined);
-  return { ...computeState(knowledge), ...(isBehind && { isBehind }) };
+    Object.values(pickWitnessKeys(configuration)).some((object) => observationOf(object)?.missed !== undefined);
+  return { ...computeWitnessState(knowledge), ...(isBehind && { isBehind }) };
 }
 
-function computeState({
+function computeWitnessState({
   address,
   configuration,
   leading,
   changeFailure,
-  observationOf: seen,
+  observationOf,
 }: WitnessKnowledge): WitnessFacts {
   const { incoming, incomingObject, outgoingObject } = configuration;
-  // A half that has claimed the outgoing object serves alone until the change has ended. But the change may
-  // have ended without this voter, so a claim of the incoming object comes first.
-  for (const object of [incomingObject, outgoingObject].filter((key) => key !== undefined)) {
-    const { object: stored, failure = changeFailure } = seen(object) ?? {};
-    const half = leading?.claims.get(object) ?? (stored?.kind === "claimed" ? stored.half : undefined);
-    if (half !== undefined) return { address, object, state: "claimed", half: half.map(hexId), failure };
+  // During a joint configuration there are two witness objects. If half of the voters has claimed the outgoing object, that half serves alone until the change ends. But the change may have ended without this voter knowing, so a claim on the incoming object takes precedence.
+  for (const witnessKey of [incomingObject, outgoingObject].filter((key) => key !== undefined)) {
+    const { object: storedObject, failure = changeFailure } = observationOf(witnessKey) ?? {};
+    const claimingVoters = leading?.claims.get(witnessKey) ?? (storedObject?.kind === "claimed" ? storedObject.half : undefined);
+    if (claimingVoters !== undefined) return { address, object: witnessKey, state: "claimed", half: claimingVoters.map(hexId), failure };
   }
   if (incomingObject === undefined)
     return { address, state: incoming.length % 2 === 0 ? "none" : "idle", failure: changeFailure };
-  const { object: stored, failure = changeFailure } = seen(incomingObject) ?? {};
-  const state = stored === undefined || failure !== undefined ? "unknown" : stored.kind;
+  const { object: storedObject, failure = changeFailure } = observationOf(incomingObject) ?? {};
+  const state = storedObject === undefined || failure !== undefined ? "unknown" : storedObject.kind;
   const isChanging = state === "open" && (isJoint(configuration) || leading?.isChangeFinished === false);
   return { address, object: incomingObject, state: isChanging ? "changing" : state, failure };
 }

@@ -28,39 +28,28 @@ import {
 } from "@quorate/wire";
 import { NodeDirectory, type MemberId } from "./node-directory";
 
-/** How often the feed subscription is renewed, which also returns the node's position. */
-const RENEW_MS = 1000;
-/** The timeout of a renewal. After two missing responses in a row another node is followed. */
+/** How often the fan-out renews its subscription to a node's feed of applied events. The response to a renewal also contains the node's current revision. */
+const RENEW_INTERVAL_MS = 1000;
+/** The timeout for renewing the feed subscription. After two timeouts in a row, the fan-out switches to another node. */
 const RENEW_TIMEOUT_MS = 1000;
-/** How often to look for nodes while none is followed. */
-const SEARCH_MS = 200;
-/** How long a failed node is avoided while there are others. */
-const AVOID_MS = 3000;
-/** After this long without any feed, "feed-lost" is reported. */
-const LOST_AFTER_MS = 5000;
-/**
- * The minimum time without a leader after which the fan-out counts as cut off. The node reports that time,
- * but is polled only once a second.
- */
-const CUT_OFF_MS_MIN = 3000;
-/**
- * A node must name a leader for this long before its leaderless time is reset. One that flaps names a leader
- * now and then.
- */
+/** How often the fan-out searches for a raft-node while it isn't subscribed to any. */
+const NODE_SEARCH_INTERVAL_MS = 200;
+/** How long a node that has failed is avoided, if other nodes are available. */
+const AVOID_FAILED_NODE_MS = 3000;
+/** If no node has responded for this long, the fan-out's actor gets a "feed-lost" message. */
+const FEED_LOST_AFTER_MS = 5000;
+/** The minimum time without a leader after which the fan-out counts as cut off from the cluster. The node reports its own threshold, but the fan-out polls the node only once a second, so a shorter threshold is raised to this value. */
+const CUT_OFF_AFTER_MS_MIN = 3000;
+/** A node must report a leader for this long before the time without a leader is reset. Otherwise a flapping node, which reports a leader now and then, would never count as cut off. */
 const STABLE_LEADER_MS = 3000;
-/**
- * The local member counts as stuck if it applies nothing while the leader is ahead in this many responses.
- */
-const STUCK_RESPONSES = 5;
+/** The member in this process counts as stuck if it applies nothing while this many responses from the leader report a later revision. */
+const RESPONSES_UNTIL_STUCK = 5;
 
 export type FeedMessage =
   | { readonly kind: "feed"; readonly batch: FeedBatchMessage; readonly trace?: TraceContext | undefined }
-  /**
-   * `isCutOff`: the followed nodes have known no leader for some seconds, so the cluster may have newer
-   * events.
-   */
+  /** The current revision of the node that sends the feed. `isCutOff` is true if the nodes have known no leader for some seconds, so the cluster may have newer events. */
   | { readonly kind: "position"; readonly position: FeedPosition; readonly isCutOff?: boolean }
-  /** No node has responded for long, so events may be missing. */
+  /** No node has responded for several seconds, so events may be missing. */
   | { readonly kind: "feed-lost" };
 
 export interface FeedFollowerDependencies {
@@ -70,201 +59,180 @@ export interface FeedFollowerDependencies {
   readonly logger: Logger;
   readonly fanout: ActorRef<FeedMessage>;
   readonly statusReport?: () => FeedRequest["note"];
-  /**
-   * Returns the member of this process while the leader is at another site. It is preferred then, because
-   * from the leader each event would cross the link between the sites a second time.
-   */
+  /** Returns the id of the member in this process while the leader is at another site. The fan-out then takes its events from that local member, because events from the leader would cross the link between the sites a second time. */
   readonly preferredLocalMember?: (() => MemberId | undefined) | undefined;
-  /** The member of this process. It answers even while the brokers reconnect to each other. */
+  /** The id of the member that runs in this process. That member is reachable even while the brokers reconnect to each other. */
   readonly homeMember?: MemberId | undefined;
 }
 
 /**
- * Follows the feed of one node at a time. It prefers the leader, which applies entries first. It leaves a
- * node that is gone, does not answer, or knows no leader while another one does. It returns to the leader
- * once that answers again.
+ * Subscribes to the feed (the batches of applied events) of one raft-node at a time. The leader is preferred, because it applies entries first. The fan-out leaves a node that is gone, doesn't respond, or knows no leader while another node does. The fan-out returns to the leader once the leader responds again.
  *
- * Positions and batches of one node arrive on one connection, in the order in which they were sent. So a
- * position after the last batch means that batches were lost.
+ * A node's batches and its position reports (its current revision) arrive on one connection, in the order in which they were sent. So a position that is ahead of the last batch means that batches were lost.
  */
 export class FeedFollower {
-  /**
-   * The arena for feed batches. Nothing else is allocated here, so that the events in the window keep no
-   * other data in memory.
-   */
+  /** The memory arena for received batches of events. Nothing else is allocated in it, so that the cached recent events don't keep unrelated data in memory. */
   readonly #eventMemory = new ByteArena();
-  readonly #directory: NodeDirectory;
-  readonly #status: Subscription;
-  #followed: MemberId | undefined;
-  /** Where the followed node sends its feed. */
+  readonly #nodeDirectory: NodeDirectory;
+  readonly #connectionStatusSubscription: Subscription;
+  #followedNode: MemberId | undefined;
+  /** The NATS inbox to which the followed node sends its batches of events. */
   #inbox: Inbox | undefined;
-  /** The feed for all fan-outs, if the node sends none to {@link #inbox}. */
+  /** The subscription to the subject on which the node publishes its events for all fan-outs. It is used if the node doesn't send them to {@link #inbox}. */
   #sharedFeed: Subscription | undefined;
-  #timer: Timer | undefined;
-  readonly #failedAt = new Map<MemberId, number>();
+  #renewalTimer: Timer | undefined;
+  readonly #lastFailureTimes = new Map<MemberId, number>();
   #missedResponses = 0;
-  #roundRobin = 0;
-  /** The number of the last request. It distinguishes a late response from a current one. */
+  #roundRobinCounter = 0;
+  /** The sequence number of the latest renewal request. It is used to tell a late response from the current response. */
   #lastRequestNumber = 0;
-  /** How many responses of the followed node have named no leader, since it last had a stable one. */
+  /** How many responses of the followed node have reported no leader since that node last had a stable leader. */
   #leaderlessResponses = 0;
-  /**
-   * The time without a leader since the last stable one. It accumulates across nodes, because the next one
-   * may be no better.
-   */
+  /** The total time without a leader since there was last a stable leader. The total isn't reset when the fan-out switches nodes, because the next node may have no leader either. */
   #leaderlessMs = 0;
-  /** Since when all positions have named a leader. `undefined`: the last one named none. */
+  /** The time since which every response of the followed node has reported a leader. `undefined` if the latest response reported none. */
   #hasLeaderSince: number | undefined;
   #wantsEvents = false;
-  #wantsPrevious = false;
-  #lastSeenAt: number;
-  /** The time of the last response with a position. */
-  #positionAt: number | undefined;
-  /** The revision of the local member, and how often the leader has reported a later one since. */
+  #wantsPreviousValues = false;
+  #feedLostTimerStartedAt: number;
+  /** When the followed node last responded with its position (its current revision). */
+  #lastPositionAt: number | undefined;
+  /** The latest revision of the member in this process, and how many times the leader has since reported a later revision. */
   #localProgress = { revision: 0, timesBehind: 0 };
-  #closed = false;
+  #isClosed = false;
 
   constructor(private readonly dependencies: FeedFollowerDependencies) {
     const { transport, subjects, clock } = dependencies;
-    this.#lastSeenAt = clock.now();
-    this.#directory = new NodeDirectory(transport, subjects, () => this.#leaderChanged());
-    this.#status = transport.onStatus((status) => {
-      if (status === "connected") this.#renew();
+    this.#feedLostTimerStartedAt = clock.now();
+    this.#nodeDirectory = new NodeDirectory(transport, subjects, () => this.#onLeaderChanged());
+    this.#connectionStatusSubscription = transport.onStatus((status) => {
+      if (status === "connected") this.#renewSubscription();
     });
-    this.#renew();
+    this.#renewSubscription();
   }
 
-  /** The node to ask for history. `undefined` while none is followed. */
+  /** The node whose events the fan-out is subscribed to, and which it asks for history. `undefined` while there is none. */
   get followed(): MemberId | undefined {
-    return this.#followed;
+    return this.#followedNode;
   }
 
   /** Whether a node is followed and has responded recently. */
   get isReceivingFeed(): boolean {
     const { clock } = this.dependencies;
     return (
-      this.#followed !== undefined &&
-      this.#positionAt !== undefined &&
-      clock.now() - this.#positionAt < LOST_AFTER_MS
+      this.#followedNode !== undefined &&
+      this.#lastPositionAt !== undefined &&
+      clock.now() - this.#lastPositionAt < FEED_LOST_AFTER_MS
     );
   }
 
   /** The current leader, as far as is known. */
   get leader(): MemberId | undefined {
-    return this.#directory.leader;
+    return this.#nodeDirectory.leader;
   }
 
-  /** Called when the known leader does not seem to lead any more. */
+  /** Asks all nodes who the leader is. Call this when the known leader no longer seems to lead. */
   findLeader(): void {
-    this.#directory.requestNotices();
+    this.#nodeDirectory.requestNotices();
   }
 
-  /**
-   * Sets whether there are watchers, and whether one needs previous key-values. The node leaves out what
-   * nobody wants.
-   */
-  setDemand(events: boolean, previous: boolean): void {
-    const needsMore = (events && !this.#wantsEvents) || (previous && !this.#wantsPrevious);
-    this.#wantsEvents = events;
-    this.#wantsPrevious = previous;
-    if (needsMore && this.#followed !== undefined) this.#renew();
+  /** Tells the node whether this fan-out has any watchers, and whether any watcher needs previous key-values. The node leaves out of its feed what no watcher needs. */
+  setDemand(wantsEvents: boolean, wantsPreviousValues: boolean): void {
+    const needsMore = (wantsEvents && !this.#wantsEvents) || (wantsPreviousValues && !this.#wantsPreviousValues);
+    this.#wantsEvents = wantsEvents;
+    this.#wantsPreviousValues = wantsPreviousValues;
+    if (needsMore && this.#followedNode !== undefined) this.#renewSubscription();
   }
 
-  /** Called when `member` has not answered a request for history. Checks at once whether it still runs. */
+  /** Checks immediately whether the followed node is still running. Call this when `member` hasn't responded to a history request. */
   checkNode(member: MemberId): void {
-    if (member === this.#followed && this.#missedResponses === 0) this.#renew();
+    if (member === this.#followedNode && this.#missedResponses === 0) this.#renewSubscription();
   }
 
   close(): void {
-    this.#closed = true;
-    this.#timer?.cancel();
+    this.#isClosed = true;
+    this.#renewalTimer?.cancel();
     this.#unfollow();
-    this.#status.unsubscribe();
-    this.#directory.close();
+    this.#connectionStatusSubscription.unsubscribe();
+    this.#nodeDirectory.close();
   }
 
-  /**
-   * Follows the new leader, unless it has failed recently. The feed of any other node is late by at least one
-   * message, because followers learn from the leader what is committed.
-   */
-  #leaderChanged(): void {
-    const preferred = this.#preferred;
-    if (this.#closed || preferred === undefined || preferred === this.#followed) return;
-    if (this.#followed === undefined || this.#hasNotFailed(preferred)) this.#follow();
+  /** Switches to the new leader's feed, unless that node has failed recently. Any other node delivers events at least one message later, because Raft followers learn from the leader what is committed. */
+  #onLeaderChanged(): void {
+    const preferredNode = this.#preferredNode;
+    if (this.#isClosed || preferredNode === undefined || preferredNode === this.#followedNode) return;
+    if (this.#followedNode === undefined || this.#hasNotFailedRecently(preferredNode)) this.#followBestNode();
   }
 
-  get #preferred(): MemberId | undefined {
-    return this.dependencies.preferredLocalMember?.() ?? this.#directory.leader;
+  get #preferredNode(): MemberId | undefined {
+    return this.dependencies.preferredLocalMember?.() ?? this.#nodeDirectory.leader;
   }
 
-  /** Stops following the current node, and follows another one if there is one. */
-  #follow(): void {
+  /** Unsubscribes from the current node's feed, and subscribes to the best available node, if there is one. */
+  #followBestNode(): void {
     const { transport, logger } = this.dependencies;
     this.#unfollow();
-    const chosen = this.#choose();
+    const chosenNode = this.#chooseNode();
     this.#missedResponses = 0;
     this.#leaderlessResponses = 0;
-    if (chosen === undefined) return this.#search();
-    this.#followed = chosen;
-    logger.info("following the feed of a node", { member: hexId(chosen) });
+    if (chosenNode === undefined) return this.#searchForNodes();
+    this.#followedNode = chosenNode;
+    logger.info("following the feed of a node", { member: hexId(chosenNode) });
     this.#inbox = transport.openInbox(this.#onFeedBatch);
-    this.#renew();
+    this.#renewSubscription();
   }
 
-  /**
-   * Chooses the local member, the leader, the home member, or the next node round robin. Nodes that failed
-   * recently are used only if all have.
-   */
-  #choose(): MemberId | undefined {
-    const { members, leader } = this.#directory;
-    // The leader's own notice may come after that of a follower which names it.
-    const best = [this.#preferred, leader, this.dependencies.homeMember].find(
-      (member) => member !== undefined && this.#hasNotFailed(member),
+  /** Chooses the node to get events from. In order of preference: the local member if the leader is at another site, the leader, the member in this process, and then any node by round robin. Nodes that failed recently are used only if all nodes have failed. */
+  #chooseNode(): MemberId | undefined {
+    const { members, leader } = this.#nodeDirectory;
+    // The leader may not be in `members` yet, because a follower may announce the leader before the leader announces itself.
+    const bestNode = [this.#preferredNode, leader, this.dependencies.homeMember].find(
+      (member) => member !== undefined && this.#hasNotFailedRecently(member),
     );
-    if (best !== undefined) return best;
-    const healthy = members.filter((member) => this.#hasNotFailed(member));
-    const candidates = healthy.length > 0 ? healthy : members;
-    this.#roundRobin += 1;
-    return candidates[this.#roundRobin % Math.max(1, candidates.length)];
+    if (bestNode !== undefined) return bestNode;
+    const healthyNodes = members.filter((member) => this.#hasNotFailedRecently(member));
+    const candidates = healthyNodes.length > 0 ? healthyNodes : members;
+    this.#roundRobinCounter += 1;
+    return candidates[this.#roundRobinCounter % Math.max(1, candidates.length)];
   }
 
-  #hasNotFailed(member: MemberId): boolean {
-    const failedAt = this.#failedAt.get(member);
-    return failedAt === undefined || this.dependencies.clock.now() - failedAt >= AVOID_MS;
+  #hasNotFailedRecently(member: MemberId): boolean {
+    const failedAt = this.#lastFailureTimes.get(member);
+    return failedAt === undefined || this.dependencies.clock.now() - failedAt >= AVOID_FAILED_NODE_MS;
   }
 
   #unfollow(): void {
     this.#inbox?.unsubscribe();
     this.#inbox = undefined;
     this.#unsubscribeFromSharedFeed();
-    this.#followed = undefined;
+    this.#followedNode = undefined;
   }
 
-  #search(): void {
-    this.#checkLost();
-    this.#directory.requestNotices();
-    this.#scheduleRenewal(SEARCH_MS);
+  #searchForNodes(): void {
+    this.#reportIfFeedLost();
+    this.#nodeDirectory.requestNotices();
+    this.#scheduleRenewal(NODE_SEARCH_INTERVAL_MS);
   }
 
   /**
-   * Schedules the next renewal.
+   * Schedules the next renewal of the feed subscription.
    *
-   * @param ms Default: the regular interval.
+   * @param delayMs The delay. Default: the regular interval.
    */
-  #scheduleRenewal(ms?: number): void {
-    this.#timer?.cancel();
-    if (this.#closed) return;
+  #scheduleRenewal(delayMs?: number): void {
+    this.#renewalTimer?.cancel();
+    if (this.#isClosed) return;
     const { clock } = this.dependencies;
-    const renew = (): void => this.#renew();
-    this.#timer = ms === undefined ? setAlignedTimer(clock, RENEW_MS, renew) : clock.setTimer(ms, renew);
+    const renew = (): void => this.#renewSubscription();
+    this.#renewalTimer = delayMs === undefined ? setAlignedTimer(clock, RENEW_INTERVAL_MS, renew) : clock.setTimer(delayMs, renew);
   }
 
-  #renew(): void {
-    if (this.#closed) return;
-    const followed = this.#followed;
-    if (followed === undefined) {
-      if (this.#directory.members.length > 0) return this.#follow();
-      return this.#search();
+  #renewSubscription(): void {
+    if (this.#isClosed) return;
+    const followedNode = this.#followedNode;
+    if (followedNode === undefined) {
+      if (this.#nodeDirectory.members.length > 0) return this.#followBestNode();
+      return this.#searchForNodes();
     }
     const { transport, subjects } = this.dependencies;
 
@@ -274,119 +242,110 @@ export class FeedFollower {
     const statusReport = this.dependencies.statusReport?.();
     const request = encodeFeedRequest({
       events: this.#wantsEvents,
-      withoutPrev: !this.#wantsPrevious,
+      withoutPrev: !this.#wantsPreviousValues,
       ownSubject: this.#inbox?.subject ?? "",
       note: statusReport,
     });
-    transport.request(subjects.node(followed, "feed"), request, { timeoutMs: RENEW_TIMEOUT_MS }, (result) => {
-      if (!this.#closed && followed === this.#followed)
-        this.#onRenewalResult(followed, result, requestNumber);
+    transport.request(subjects.node(followedNode, "feed"), request, { timeoutMs: RENEW_TIMEOUT_MS }, (result) => {
+      if (!this.#isClosed && followedNode === this.#followedNode)
+        this.#onRenewalResult(followedNode, result, requestNumber);
     });
-    if (this.#wantsEvents && followed === this.dependencies.preferredLocalMember?.())
-      this.#compareWithLeader(followed, statusReport);
+    if (this.#wantsEvents && followedNode === this.dependencies.preferredLocalMember?.())
+      this.#compareWithLeader(followedNode, statusReport);
   }
 
-  /**
-   * Leaves the local member if it makes no progress while the leader does, as while it fetches a snapshot.
-   * The request also takes the status report to the leader, where the metrics read it.
-   */
+  /** Asks the leader for its revision, and switches away from the local member if that member makes no progress while the leader does (for example while it fetches a snapshot). The request also carries the fan-out's status report to the leader, which uses it for metrics. */
   #compareWithLeader(localMember: MemberId, statusReport: FeedRequest["note"]): void {
     const { transport, subjects } = this.dependencies;
-    const { leader } = this.#directory;
+    const { leader } = this.#nodeDirectory;
     if (leader === undefined) return;
     const request = encodeFeedRequest({ events: false, ownSubject: "", note: statusReport });
     transport.request(subjects.node(leader, "feed"), request, { timeoutMs: RENEW_TIMEOUT_MS }, (result) => {
       if (
-        this.#closed ||
-        localMember !== this.#followed ||
+        this.#isClosed ||
+        localMember !== this.#followedNode ||
         (decodePosition(result)?.revision ?? 0) <= this.#localProgress.revision
       )
         return;
       this.#localProgress.timesBehind += 1;
-      if (this.#localProgress.timesBehind >= STUCK_RESPONSES) this.#changeNode(localMember);
+      if (this.#localProgress.timesBehind >= RESPONSES_UNTIL_STUCK) this.#abandonFailedNode(localMember);
     });
   }
 
-  #recordProgress({ memberId, revision }: FeedPosition): void {
+  #recordLocalProgress({ memberId, revision }: FeedPosition): void {
     if (memberId === this.dependencies.preferredLocalMember?.() && revision !== this.#localProgress.revision)
       this.#localProgress = { revision, timesBehind: 0 };
   }
 
-  #onRenewalResult(followed: MemberId, result: RequestResult, requestNumber: number): void {
+  #onRenewalResult(followedNode: MemberId, result: RequestResult, requestNumber: number): void {
     const position = decodePosition(result);
     if (position === undefined) {
-      this.#checkLost();
+      this.#reportIfFeedLost();
       if (result.kind === "not-sent") return; // the connection is down, which is not the node's fault
       this.#missedResponses += 1;
       if (result.kind === "no-responders" || this.#missedResponses >= 2) {
-        this.#directory.markUnresponsive(followed);
-        this.#changeNode(followed);
-      } else if (requestNumber === this.#lastRequestNumber) this.#renew();
+        this.#nodeDirectory.markUnresponsive(followedNode);
+        this.#abandonFailedNode(followedNode);
+      } else if (requestNumber === this.#lastRequestNumber) this.#renewSubscription();
       return;
     }
     this.#missedResponses = 0;
-    this.#failedAt.delete(followed);
+    this.#lastFailureTimes.delete(followedNode);
     this.#recordLeader(position);
-    this.#recordProgress(position);
-    this.#positionAt = this.dependencies.clock.now();
-    this.#lastSeenAt = this.#positionAt;
+    this.#recordLocalProgress(position);
+    this.#lastPositionAt = this.dependencies.clock.now();
+    this.#feedLostTimerStartedAt = this.#lastPositionAt;
     if (position.atOwnSubject) this.#unsubscribeFromSharedFeed();
-    else if (this.#sharedFeed === undefined) return this.#subscribeToSharedFeed(followed);
-    const isCutOff = this.#leaderlessMs >= Math.max(CUT_OFF_MS_MIN, position.leaderLostAfterMs);
+    else if (this.#sharedFeed === undefined) return this.#subscribeToSharedFeed(followedNode);
+    const isCutOff = this.#leaderlessMs >= Math.max(CUT_OFF_AFTER_MS_MIN, position.leaderLostAfterMs);
     this.dependencies.fanout.tell({ kind: "position", position, isCutOff });
     if (position.leader === undefined) this.#leaderlessResponses += 1;
-    const { leader } = this.#directory;
-    // The node may be cut off from the others. Then the leader has newer events.
-    if (position.leader !== undefined || this.#leaderlessResponses < 2) return this.#tryPreferred();
-    this.#directory.requestNotices();
-    if (leader !== undefined && leader !== followed) this.#changeNode(followed);
+    const { leader } = this.#nodeDirectory;
+    // A node that repeatedly reports no leader may be cut off from the other nodes. The leader then has newer events, so look for it.
+    if (position.leader !== undefined || this.#leaderlessResponses < 2) return this.#probePreferredNode();
+    this.#nodeDirectory.requestNotices();
+    if (leader !== undefined && leader !== followedNode) this.#abandonFailedNode(followedNode);
   }
 
   #recordLeader({ leader, memberId }: FeedPosition): void {
     const now = this.dependencies.clock.now();
-    if (this.#hasLeaderSince === undefined) this.#leaderlessMs += now - (this.#positionAt ?? now);
+    if (this.#hasLeaderSince === undefined) this.#leaderlessMs += now - (this.#lastPositionAt ?? now);
     this.#hasLeaderSince = leader === undefined ? undefined : (this.#hasLeaderSince ?? now);
-    // A node that leads has a quorum, so there is no need to wait.
+    // A node that is itself the leader has a quorum, so it counts as stable immediately.
     if (leader === memberId || now - (this.#hasLeaderSince ?? now) >= STABLE_LEADER_MS) {
       this.#leaderlessResponses = 0;
       this.#leaderlessMs = 0;
     }
   }
 
-  /**
-   * Switches to the local member, or back to a leader that has failed earlier. That node must respond first,
-   * or one that can't be reached would interrupt the feed again and again.
-   */
-  #tryPreferred(): void {
+  /** Switches to the preferred node: the local member, or a leader that failed earlier. That node must first respond to a probe. Otherwise an unreachable node would interrupt the flow of events again and again. */
+  #probePreferredNode(): void {
     const { transport, subjects, clock } = this.dependencies;
-    const preferred = this.#preferred;
-    if (preferred === undefined || preferred === this.#followed || !this.#hasNotFailed(preferred)) return;
-    this.#failedAt.set(preferred, clock.now()); // until it answers
+    const preferredNode = this.#preferredNode;
+    if (preferredNode === undefined || preferredNode === this.#followedNode || !this.#hasNotFailedRecently(preferredNode)) return;
+    this.#lastFailureTimes.set(preferredNode, clock.now()); // the node counts as failed until it responds
     const request = encodeFeedRequest({ events: false, ownSubject: "" });
     transport.request(
-      subjects.node(preferred, "feed"),
+      subjects.node(preferredNode, "feed"),
       request,
       { timeoutMs: RENEW_TIMEOUT_MS },
       (result) => {
         const position = decodePosition(result);
-        if (position?.leader === undefined || position.leader !== this.#directory.leader) return;
-        this.#recordProgress(position);
-        if (position.leader !== preferred && this.#localProgress.timesBehind >= STUCK_RESPONSES) return;
-        this.#failedAt.delete(preferred);
-        this.#leaderChanged();
+        if (position?.leader === undefined || position.leader !== this.#nodeDirectory.leader) return;
+        this.#recordLocalProgress(position);
+        if (position.leader !== preferredNode && this.#localProgress.timesBehind >= RESPONSES_UNTIL_STUCK) return;
+        this.#lastFailureTimes.delete(preferredNode);
+        this.#onLeaderChanged();
       },
     );
   }
 
-  /**
-   * Subscribes to the node's shared feed. The node offers no inbox feed, because it serves many fan-outs
-   * already.
-   */
-  #subscribeToSharedFeed(followed: MemberId): void {
+  /** Subscribes to the subject on which the node publishes its events for all fan-outs. This is needed when the node already serves too many fan-outs to send the events to this fan-out's own inbox. */
+  #subscribeToSharedFeed(followedNode: MemberId): void {
     const { transport, subjects } = this.dependencies;
-    invariant(followed === this.#followed, "a fan-out hears the feed of one node at a time");
-    this.#sharedFeed = transport.subscribe(subjects.feed(followed), this.#onFeedBatch);
-    this.#renew(); // only a position from after the subscription is valid
+    invariant(followedNode === this.#followedNode, "a fan-out hears the feed of one node at a time");
+    this.#sharedFeed = transport.subscribe(subjects.feed(followedNode), this.#onFeedBatch);
+    this.#renewSubscription(); // ask for the node's revision again, because events before the subscription were missed
   }
 
   #unsubscribeFromSharedFeed(): void {
@@ -394,14 +353,14 @@ export class FeedFollower {
     this.#sharedFeed = undefined;
   }
 
-  #changeNode(failed: MemberId): void {
-    this.#failedAt.set(failed, this.dependencies.clock.now());
-    this.#directory.requestNotices();
+  #abandonFailedNode(failedNode: MemberId): void {
+    this.#lastFailureTimes.set(failedNode, this.dependencies.clock.now());
+    this.#nodeDirectory.requestNotices();
     this.#unfollow();
-    // The pause avoids a loop of requests when all nodes are gone.
+    // If all nodes have failed, wait before the next attempt, to avoid a busy loop of requests.
     this.#missedResponses = 0;
     this.#scheduleRenewal(
-      this.#directory.members.some((member) => !this.#failedAt.has(member)) ? 0 : SEARCH_MS,
+      this.#nodeDirectory.members.some((member) => !this.#lastFailureTimes.has(member)) ? 0 : NODE_SEARCH_INTERVAL_MS,
     );
   }
 
@@ -411,10 +370,10 @@ export class FeedFollower {
     this.dependencies.fanout.tell({ kind: "feed", batch, trace: traceContextOf(message.headers) });
   };
 
-  #checkLost(): void {
+  #reportIfFeedLost(): void {
     const { clock, fanout } = this.dependencies;
-    if (clock.now() - this.#lastSeenAt < LOST_AFTER_MS) return;
-    this.#lastSeenAt = clock.now();
+    if (clock.now() - this.#feedLostTimerStartedAt < FEED_LOST_AFTER_MS) return;
+    this.#feedLostTimerStartedAt = clock.now();
     fanout.tell({ kind: "feed-lost" });
   }
 }

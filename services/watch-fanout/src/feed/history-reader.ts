@@ -9,30 +9,21 @@ import type { FeedFollower } from "./feed-follower";
 import { HistoryRequests } from "./history-requests";
 import type { MemberId } from "./node-directory";
 
-/**
- * The bounds of a read's timeout. It grows while the same node fails, because a chunk may need longer on a
- * slow link.
- */
+/** The minimum and maximum timeout of a history read. The timeout grows while reads from the same node keep timing out, because a chunk may need longer on a slow link. */
 const READ_TIMEOUT_MS = { min: 2000, max: 60_000 };
 
-/**
- * How many empty reads the home member gets to catch up, which is about five seconds. Reads are counted, not
- * time, because this process may have been paused.
- */
+/** How many empty responses the member in this process may give before the reader stops waiting for it to catch up. With 100 ms between reads, that is about five seconds. Reads are counted instead of time, because this process may have been paused. */
 const EMPTY_HOME_READS_MAX = 50;
 
-/**
- * How long the home member is avoided: for the revisions that it has lacked, and for all revisions after a
- * failure.
- */
+/** How long history reads avoid the member in this process. `lacking` applies to revisions that the member hadn't reached yet. `failed` applies to all revisions after a failed read. */
 const AVOID_HOME_MS = { lacking: 1000, failed: 30_000 };
 
-type Compacted = HistoryQuery & { readonly compactRevision: Revision };
+type CompactedHistoryResult = HistoryQuery & { readonly compactRevision: Revision };
 
 export interface HistoryMessage {
   readonly kind: "history";
   /** The events, or the first revision that is not compacted. */
-  readonly read: (HistoryChunk & AuthStamp) | Compacted;
+  readonly read: (HistoryChunk & AuthStamp) | CompactedHistoryResult;
 }
 
 export interface HistoryReaderDependencies {
@@ -40,7 +31,7 @@ export interface HistoryReaderDependencies {
   readonly subjects: Subjects;
   readonly clock: Clock;
   readonly follower: FeedFollower;
-  /** The member of this process, which keeps compacted history for the watchers here. */
+  /** The member that runs in this process. It keeps compacted history for as long as this fan-out's watchers need it. */
   readonly homeMember?: MemberId | undefined;
   readonly fanout: ActorRef<HistoryMessage>;
   readonly nextQuery: () => HistoryQuery | undefined;
@@ -49,25 +40,23 @@ export interface HistoryReaderDependencies {
 }
 
 /**
- * Reads history one chunk at a time, while a watcher needs it. It reads from the home member as far as that
- * has the revisions, because its responses stay in the process, and otherwise from the followed node.
+ * Reads past events one chunk at a time, for as long as a watcher needs them. The reader prefers the home member (the member in this process), because its responses don't cross the network. Revisions that the home member lacks are read from the node whose feed the fan-out follows.
  *
- * Watchers that were synced begin with the followed node, which has announced their events. If that node has
- * compacted them, the home member is tried.
+ * For watchers that were synced and then fell behind, the order is reversed. The followed node is asked first, because it has announced their events. If that node has compacted the events, the home member is tried.
  */
 export class HistoryReader {
   readonly #requests: HistoryRequests;
   #lastRead: { readonly member: MemberId; readonly tookMs: number } | undefined;
-  /** The "compacted" response of the followed node. Set while the read is repeated at the home member. */
-  #compacted: Compacted | undefined;
+  /** The "compacted" response from the node whose feed is followed. It is kept while the read is repeated at the member in this process, which may still have the events. */
+  #deferredCompactedResult: CompactedHistoryResult | undefined;
   #emptyHomeReads = 0;
-  /** Revisions from `from` on are read from the followed node until this time. */
-  #homeMissing = { from: 0, until: -Infinity };
-  /** Set while the running read goes to the home member in place of the followed node. */
-  #isHomeFirst = false;
+  /** The revisions that the member in this process is assumed to lack: those starting at `from`. Until the time `until`, they are read from the followed node. */
+  #homeMemberGap = { from: 0, until: -Infinity };
+  /** True while the current read goes to the member in this process instead of the followed node. */
+  #isTryingHomeMemberFirst = false;
 
   constructor(
-    /** Bytes of events that one read requests. Up to twice as many, if the stream's queue can take them. */
+    /** How many bytes of events one read requests. A read requests up to twice as much if the watch stream's queue has room. */
     private readonly chunkBytes: number,
     private readonly dependencies: HistoryReaderDependencies,
   ) {
@@ -75,47 +64,47 @@ export class HistoryReader {
     this.#requests = new HistoryRequests(transport, subjects, clock, () => this.readNext());
   }
 
-  /** Starts the next read, if history is needed and none is running. */
+  /** Starts the next read, if a watcher needs history and no read is in progress. */
   readNext(): void {
     const { follower, homeMember, clock } = this.dependencies;
-    const defaultMember = this.#compacted === undefined ? follower.followed : homeMember;
-    this.#requests.cancelUnlessAt(this.#isHomeFirst ? homeMember : defaultMember);
+    const defaultMember = this.#deferredCompactedResult === undefined ? follower.followed : homeMember;
+    this.#requests.cancelUnlessAt(this.#isTryingHomeMemberFirst ? homeMember : defaultMember);
     if (!this.#requests.isReady) return;
     const query = this.dependencies.nextQuery();
     if (query === undefined) {
-      this.#compacted = undefined;
+      this.#deferredCompactedResult = undefined;
       this.#emptyHomeReads = 0;
       return;
     }
 
     if (defaultMember === undefined) return this.#requests.pause();
     const member = this.#mayTryHomeFirst(query) ? homeMember! : defaultMember;
-    this.#isHomeFirst = member !== defaultMember;
+    this.#isTryingHomeMemberFirst = member !== defaultMember;
     const sentAt = clock.now();
-    const lastMs = this.#lastRead?.member === member ? this.#lastRead.tookMs : 0;
-    const timeoutMs = Math.min(READ_TIMEOUT_MS.max, Math.max(READ_TIMEOUT_MS.min, 2 * lastMs));
+    const previousReadMs = this.#lastRead?.member === member ? this.#lastRead.tookMs : 0;
+    const timeoutMs = Math.min(READ_TIMEOUT_MS.max, Math.max(READ_TIMEOUT_MS.min, 2 * previousReadMs));
     const options = { timeoutMs, headers: traceHeaders(this.dependencies.trace()) };
     const bytesMax = Math.max(this.chunkBytes, Math.min(2 * this.chunkBytes, query.roomBytes ?? 0));
     this.#requests.send(member, { ...query, bytesMax }, options, (response) => {
       this.#lastRead = { member, tookMs: clock.now() - sentAt };
-      if (this.#isHomeFirst && !this.#acceptHomeResponse(query, response)) return this.readNext();
-      const homeMayRetain = query.wasSynced === true && homeMember !== undefined && member !== homeMember;
-      const earlierCompacted = this.#compacted;
-      this.#compacted =
-        homeMayRetain && response?.kind === "compacted"
+      if (this.#isTryingHomeMemberFirst && !this.#acceptHomeResponse(query, response)) return this.readNext();
+      const mayHomeMemberRetainEvents = query.wasSynced === true && homeMember !== undefined && member !== homeMember;
+      const earlierCompacted = this.#deferredCompactedResult;
+      this.#deferredCompactedResult =
+        mayHomeMemberRetainEvents && response?.kind === "compacted"
           ? { ...query, compactRevision: response.compactRevision }
           : undefined;
-      if (this.#compacted !== undefined) return this.readNext();
+      if (this.#deferredCompactedResult !== undefined) return this.readNext();
       const isRefused = response === undefined && this.#lastRead.tookMs < timeoutMs;
       const isEmpty = response?.kind === "events" && !isAfter(response.next, query.from);
-      if (earlierCompacted !== undefined && this.#givesUpOnHome(isRefused, isEmpty))
+      if (earlierCompacted !== undefined && this.#shouldGiveUpOnHomeMember(isRefused, isEmpty))
         return this.dependencies.fanout.tell({ kind: "history", read: earlierCompacted });
-      // A response from another position would repeat events.
+      // Discard a response that starts at a different event within the revision than requested, because it would repeat events.
       if (response === undefined || (response.kind === "events" && response.fromSub !== query.from.sub)) {
         follower.checkNode(member);
         return this.#requests.pause();
       }
-      const read =
+      const readResult =
         response.kind === "compacted"
           ? { ...query, compactRevision: response.compactRevision }
           : {
@@ -125,35 +114,32 @@ export class HistoryReader {
               skipped: response.skipped,
               authVersion: response.authVersion,
             };
-      this.dependencies.fanout.tell({ kind: "history", read });
-      if ("next" in read && !isAfter(read.next, query.from)) this.#requests.pause(); // the node lags
+      this.dependencies.fanout.tell({ kind: "history", read: readResult });
+      if ("next" in readResult && !isAfter(readResult.next, query.from)) this.#requests.pause(); // no new events, so the node is lagging
     });
   }
 
   #mayTryHomeFirst({ from, wasSynced }: HistoryQuery): boolean {
     const { homeMember, clock } = this.dependencies;
     if (homeMember === undefined || wasSynced === true) return false;
-    return from.main < this.#homeMissing.from || clock.now() >= this.#homeMissing.until;
+    return from.main < this.#homeMemberGap.from || clock.now() >= this.#homeMemberGap.until;
   }
 
-  /** Records which revisions the home member lacks, and returns whether its response makes progress. */
+  /** Handles a response from the member in this process: records which revisions that member lacks, and returns whether the response can be used. */
   #acceptHomeResponse({ from }: HistoryQuery, response: HistoryResponse | undefined): boolean {
     const now = this.dependencies.clock.now();
     if (response?.kind === "compacted") return true;
     if (response?.fromSub !== from.sub) {
-      this.#homeMissing = { from: 0, until: now + AVOID_HOME_MS.failed };
+      this.#homeMemberGap = { from: 0, until: now + AVOID_HOME_MS.failed };
       return false;
     }
     if (response.next.main > response.revision)
-      this.#homeMissing = { from: response.revision + 1, until: now + AVOID_HOME_MS.lacking };
+      this.#homeMemberGap = { from: response.revision + 1, until: now + AVOID_HOME_MS.lacking };
     return isAfter(response.next, from);
   }
 
-  /**
-   * Whether to stop waiting for the home member. It may not serve, as in repair mode, or may be cut off, and
-   * the watchers must not wait for it without end.
-   */
-  #givesUpOnHome(isRefused: boolean, isEmpty: boolean): boolean {
+  /** Decides whether to stop waiting for the member in this process. That member may not be serving (as in repair mode) or may be cut off, and the watchers must not wait for it forever. */
+  #shouldGiveUpOnHomeMember(isRefused: boolean, isEmpty: boolean): boolean {
     this.#emptyHomeReads = isEmpty ? this.#emptyHomeReads + 1 : 0;
     return isRefused || this.#emptyHomeReads > EMPTY_HOME_READS_MAX;
   }

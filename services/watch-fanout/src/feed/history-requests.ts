@@ -10,14 +10,14 @@ import {
 } from "@quorate/wire";
 import type { MemberId } from "./node-directory";
 
-/** The pause after a failed read, or one without events because the node lags. */
-const RETRY_MS = 100;
+/** The delay after a history read that failed, or that returned no events because the node is lagging. */
+const RETRY_DELAY_MS = 100;
 
-/** Reads the history of nodes, one request at a time, with pauses. */
+/** Sends history requests to raft-nodes, one at a time, and lets the caller insert a delay before a retry. */
 export class HistoryRequests {
-  #reading: { readonly member: MemberId } | undefined;
-  #pause: Timer | undefined;
-  #closed = false;
+  #inFlightRead: { readonly member: MemberId } | undefined;
+  #pauseTimer: Timer | undefined;
+  #isClosed = false;
 
   constructor(
     private readonly transport: Transport,
@@ -28,44 +28,44 @@ export class HistoryRequests {
   ) {}
 
   get isReady(): boolean {
-    return this.#reading === undefined && this.#pause === undefined && !this.#closed;
+    return this.#inFlightRead === undefined && this.#pauseTimer === undefined && !this.#isClosed;
   }
 
   /**
-   * Sends a request.
+   * Sends a history request to a member.
    *
-   * @param done Gets `undefined` if no readable response came. It isn't called after {@link close}.
+   * @param onResponse Called with the response, or with `undefined` if no valid response arrived. It isn't called after {@link close}.
    */
   send(
     member: MemberId,
     request: HistoryRequest,
     options: RequestOptions,
-    done: (response: HistoryResponse | undefined) => void,
+    onResponse: (response: HistoryResponse | undefined) => void,
   ): void {
-    const reading = { member };
-    this.#reading = reading;
+    const inFlightRead = { member };
+    this.#inFlightRead = inFlightRead;
     const subject = this.subjects.node(member, "history");
     this.transport.request(subject, encodeHistoryRequest(request), options, (result) => {
-      if (this.#closed || this.#reading !== reading) return;
-      this.#reading = undefined;
-      done(result.kind === "answer" ? tryDecode(decodeHistoryResponse, retainPayload(result)) : undefined);
+      if (this.#isClosed || this.#inFlightRead !== inFlightRead) return;
+      this.#inFlightRead = undefined;
+      onResponse(result.kind === "answer" ? tryDecode(decodeHistoryResponse, retainPayload(result)) : undefined);
     });
   }
 
-  /** Stops waiting for any other node than this one. */
+  /** Abandons the read in progress, unless it was sent to `member`. */
   cancelUnlessAt(member: MemberId | undefined): void {
-    if (this.#reading?.member !== member) this.#reading = undefined;
+    if (this.#inFlightRead?.member !== member) this.#inFlightRead = undefined;
   }
 
   pause(): void {
-    this.#pause = this.clock.setTimer(RETRY_MS, () => {
-      this.#pause = undefined;
+    this.#pauseTimer = this.clock.setTimer(RETRY_DELAY_MS, () => {
+      this.#pauseTimer = undefined;
       this.resume();
     });
   }
 
   close(): void {
-    this.#closed = true;
-    this.#pause?.cancel();
+    this.#isClosed = true;
+    this.#pauseTimer?.cancel();
   }
 }

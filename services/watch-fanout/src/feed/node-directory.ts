@@ -5,14 +5,11 @@ import { decodeLeaderNotice, isStaleNotice, type LeaderNotice, type Subjects } f
 
 export type MemberId = LeaderNotice["sender"];
 
-/** Knows the nodes and the current leader from the leader notices. */
+/** Tracks the raft-nodes and the current leader, using the notices in which each node announces whom it considers the leader. */
 export class NodeDirectory {
   readonly #notices = new Map<MemberId, LeaderNotice>();
-  /**
-   * The nodes that have been unresponsive since their last notice. That notice is ignored, because they can't
-   * withdraw it.
-   */
-  readonly #unresponsive = new Set<MemberId>();
+  /** The nodes that have stopped responding since their last notice about the leader. Their notices are ignored, because an unreachable node can't correct a stale notice. */
+  readonly #unresponsiveNodes = new Set<MemberId>();
   readonly #subscription: Subscription;
 
   constructor(
@@ -24,30 +21,27 @@ export class NodeDirectory {
     this.#subscription = transport.subscribe(subjects.leader, ({ payload }) => this.#onNotice(payload));
   }
 
-  /** All nodes that have ever sent a notice, in the order of their first one. */
+  /** All nodes that have ever sent a notice about the leader, in the order of their first notices. */
   get members(): readonly MemberId[] {
     return [...this.#notices.keys()];
   }
 
-  /**
-   * The leader in the notice with the highest term. A wrong one does no harm, because it is only a
-   * preference.
-   */
+  /** The leader named by the notice with the highest term. A wrong answer does no harm, because the fan-out only prefers the leader and can use any node. */
   get leader(): MemberId | undefined {
-    let newest: LeaderNotice | undefined;
+    let newestNotice: LeaderNotice | undefined;
     for (const notice of this.#notices.values()) {
-      if (this.#unresponsive.has(notice.sender)) continue;
-      if (notice.leader !== undefined && (newest === undefined || notice.term > newest.term)) newest = notice;
+      if (this.#unresponsiveNodes.has(notice.sender)) continue;
+      if (notice.leader !== undefined && (newestNotice === undefined || notice.term > newestNotice.term)) newestNotice = notice;
     }
-    return newest?.leader;
+    return newestNotice?.leader;
   }
 
   /** Marks a member as unresponsive, so that its last notice about the leader is ignored. */
   markUnresponsive(member: MemberId): void {
-    this.#unresponsive.add(member);
+    this.#unresponsiveNodes.add(member);
   }
 
-  /** Asks every node for a new notice. */
+  /** Asks every node to announce the leader again. */
   requestNotices(): void {
     this.transport.publish(this.subjects.leader, EMPTY_BYTES);
   }
@@ -60,9 +54,9 @@ export class NodeDirectory {
     if (payload.length === 0) return; // an empty message is a request for notices
     const notice = tryDecode(decodeLeaderNotice, payload);
     if (notice === undefined || isStaleNotice(notice, this.#notices.get(notice.sender))) return;
-    const before = this.leader;
+    const previousLeader = this.leader;
     this.#notices.set(notice.sender, notice);
-    this.#unresponsive.delete(notice.sender);
-    if (this.leader !== before) this.leaderChanged();
+    this.#unresponsiveNodes.delete(notice.sender);
+    if (this.leader !== previousLeader) this.leaderChanged();
   }
 }

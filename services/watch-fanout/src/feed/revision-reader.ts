@@ -8,15 +8,15 @@ import { HistoryRequests } from "./history-requests";
 
 const QUERY_TIMEOUT_MS = 1000;
 
-/** What a fan-out needs to know from the cluster. */
+/** A fan-out's query for the cluster's current revision and for its users and roles. */
 export interface RevisionQuery {
-  /** The number of the newest watch request that waits for the response. 0: none does. */
+  /** The sequence number of the newest watch request that is waiting for this query's response, or 0 if no request is waiting. */
   readonly requestNumber: number;
-  /** False: the followed node's users and roles will do, so no quorum is needed. */
+  /** False if the users and roles known to the followed node are sufficient, so that the query needs no quorum. */
   readonly linearizable: boolean;
 }
 
-/** The state of the cluster after the watch with this number was requested. */
+/** The cluster's revision, users and roles, as read after the watch request with the number `requestNumber` arrived. */
 export interface RevisionMessage extends UsersResponse {
   readonly kind: "revision";
   readonly revision: Revision;
@@ -28,19 +28,15 @@ export interface RevisionReaderDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
-  /** The node that acknowledges writes. */
+  /** Returns the Raft leader, if it is known. */
   readonly leader: () => MemberId | undefined;
-  /** The node whose feed is followed. It is asked when the leader does not answer. */
+  /** Returns the node whose events the fan-out is subscribed to. That node is queried if the leader doesn't respond. */
   readonly followed: () => MemberId | undefined;
   readonly fanout: ActorRef<RevisionMessage>;
   readonly nextQuery: () => RevisionQuery | undefined;
 }
 
-/**
- * Asks the leader for the revision of the store, for watches that begin now, and for the users and roles. The
- * feed may lag behind writes that are already acknowledged. One query at a time serves all watches that were
- * requested before it.
- */
+/** Asks the leader for the store's current revision, and for the users and roles. A watch that starts "now" needs that revision, because the events received by the fan-out may lag behind writes that are already acknowledged. Only one query is in flight at a time, and it serves all watches that were requested before it was sent. */
 export class RevisionReader {
   readonly #requests: HistoryRequests;
   #hasLeaderFailed = false;
@@ -50,7 +46,7 @@ export class RevisionReader {
     this.#requests = new HistoryRequests(transport, subjects, clock, () => this.readNext());
   }
 
-  /** Sends a query if a watch waits and none is in flight. */
+  /** Sends a query if a watch is waiting for the revision and no other query is in flight. */
   readNext(): void {
     if (!this.#requests.isReady) return;
     const query = this.dependencies.nextQuery();
@@ -78,10 +74,7 @@ export class RevisionReader {
   }
 }
 
-/**
- * A read of history after the last revision. Its response has no events. It comes from the thread that
- * applies writes, so no acknowledged write is newer than the revision in it.
- */
+/** A history request that starts beyond any real revision, so its response has no events and only reports the current revision. The response comes from the thread that applies writes, so no acknowledged write is newer than that revision. */
 const REVISION_ONLY_REQUEST: HistoryRequest = {
   from: { main: Number.MAX_SAFE_INTEGER as Revision, sub: 0 },
   bytesMax: 1,

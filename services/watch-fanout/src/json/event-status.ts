@@ -3,31 +3,25 @@ import { prefixEventsSubject, keyEventsSubject, hasAnyPrefix } from "@quorate/pr
 import type { Subjects } from "@quorate/wire";
 import { JsonRequestError, readJsonRequest, type JsonEncoding } from "./json-request";
 
-/**
- * The response to a subscriber that asks about event subjects: whether they are published, and the subject of
- * a key or of all keys under a prefix.
- */
+/** The response to a client that asks about event subjects (the NATS subjects on which changes of keys are published). It says whether changes are published, and names the subject for a key or for a prefix. */
 export interface EventStatus {
-  /**
-   * Whether event subjects are published. Only fan-outs that may publish them respond. Without one, the
-   * broker responds with "no responders".
-   */
+  /** Whether changes are published on event subjects. Only fan-outs that are configured to publish them respond. If there is no such fan-out, the broker reports "no responders". */
   readonly event_subjects: "on" | "off";
-  /** Why they are off. */
+  /** Why changes aren't published, if `event_subjects` is "off". */
   readonly reason?: string;
   /** The revision up to which events are published. Left out while unknown. */
   readonly published_revision?: string;
   readonly subject: string;
-  /** The subjects of the chosen prefixes within `subject`, if only they are published there. */
+  /** If `--event-prefixes` restricts publishing to a part of `subject`, the subjects of that part. */
   readonly only?: readonly string[];
 }
 
-/** What a fan-out publishes at the moment. */
+/** The current state of a fan-out's publishing of changes as NATS messages. */
 export interface PublishingState {
   readonly subjects: Subjects;
-  /** The revision up to which events are published. 0: unknown. */
+  /** The revision up to which events have been published, or 0 if that is unknown. */
   readonly published: Revision;
-  /** True if publishing is forbidden: authentication is on, and no prefixes are chosen. */
+  /** True if no changes may be published, because authentication is on and `--event-prefixes` isn't set. */
   readonly areForbidden: boolean;
   readonly prefixes?: readonly Uint8Array[] | undefined;
 }
@@ -42,9 +36,9 @@ const AUTH_ON_REASON = "authentication is on, so changes are not published: use 
 const OUTSIDE_PREFIXES_REASON = "only changes below --event-prefixes are published: use a watch";
 
 /**
- * Builds the response to a status request.
+ * Builds the response to a request for the status of event subjects.
  *
- * @param payload `{"key":…}`, with `"prefix":true` for all keys under it. Empty: every key.
+ * @param payload The request: `{"key":…}`, with `"prefix":true` for all keys with that prefix. An empty payload means all keys.
  * @throws {JsonRequestError}
  */
 export function eventStatus(
@@ -53,29 +47,29 @@ export function eventStatus(
   { subjects, published, areForbidden, prefixes }: PublishingState,
 ): EventStatus {
   const range = parseRange(payload, encoding);
-  const subject = range === undefined ? subjects.anyEvent : subjectOf(range, subjects);
+  const subject = range === undefined ? subjects.anyEvent : toEventSubject(range, subjects);
   if (areForbidden) return { event_subjects: "off", reason: AUTH_ON_REASON, subject };
-  const revision = published === 0 ? {} : { published_revision: `${published}` };
-  const on = { event_subjects: "on", ...revision, subject } as const;
-  if (prefixes === undefined || (range !== undefined && hasAnyPrefix(prefixes, range.key))) return on;
-  const only = prefixes
+  const revisionField = published === 0 ? {} : { published_revision: `${published}` };
+  const enabledStatus = { event_subjects: "on", ...revisionField, subject } as const;
+  if (prefixes === undefined || (range !== undefined && hasAnyPrefix(prefixes, range.key))) return enabledStatus;
+  const publishedSubjects = prefixes
     .filter(
       (prefix) => range === undefined || (range.rangeEnd !== undefined && hasAnyPrefix([range.key], prefix)),
     )
     .map((prefix) => prefixEventsSubject(subjects, prefix)!);
-  return only.length > 0
-    ? { ...on, only }
+  return publishedSubjects.length > 0
+    ? { ...enabledStatus, only: publishedSubjects }
     : { event_subjects: "off", reason: OUTSIDE_PREFIXES_REASON, subject };
 }
 
-/** Parses the key range of a status request. Returns `undefined` for every key. */
+/** Parses the key range of a status request. Returns `undefined` if the request is about all keys. */
 function parseRange(payload: Uint8Array, encoding: JsonEncoding): KeyRange | undefined {
   if (payload.length === 0) return undefined;
   const { range } = readJsonRequest(payload, encoding).spec;
   return range.rangeEnd?.length === 1 && range.rangeEnd[0] === 0 ? undefined : range;
 }
 
-function subjectOf({ key, rangeEnd }: KeyRange, subjects: Subjects): string {
+function toEventSubject({ key, rangeEnd }: KeyRange, subjects: Subjects): string {
   if (rangeEnd !== undefined && key.at(-1) !== SLASH)
     throw new JsonRequestError("key: subjects have a wildcard only for keys below a slash, such as jobs/");
   const subject =

@@ -5,13 +5,9 @@ import { JsonMappingError, messageFromJson, parseJson, type JsonValue } from "@q
 import type { WatcherSpec } from "@quorate/watch";
 import { decodeWatchRequest } from "@quorate/wire";
 
-/**
- * The position at which a watch resumes: at `revision`, after the first `events` events of it that the watch
- * has sent. Messages show it as one string, `125` or `125.3`, so that subscribers have only one value to
- * keep.
- */
+/** The position at which a JSON watch resumes: at `revision`, skipping the first `events` events of that revision, which were already sent. Messages encode the position as one string, `125` or `125.3`, so that subscribers have only one value to store. */
 export interface ResumePosition {
-  /** 0: from now on. */
+  /** The revision to resume at. 0 means that only new events are wanted. */
   readonly revision: Revision;
   readonly events: number;
 }
@@ -37,12 +33,12 @@ export function parseResumePosition(text: string): ResumePosition | undefined {
 export interface JsonWatchRequest {
   readonly spec: WatcherSpec;
   readonly from: ResumePosition;
-  /** Repeated in each message. 0: left out. */
+  /** The client's own id for the watch, which is echoed in each message. If it is 0, messages omit it. */
   readonly watchId: bigint;
   readonly encoding: JsonEncoding;
 }
 
-/** The request can't be served, and would be refused again. The text is for its sender. */
+/** A JSON watch request is invalid, so a retry would fail again. The message is sent back to the client. */
 export class JsonRequestError extends Error {
   override readonly name = "JsonRequestError";
   readonly code = "invalid-request";
@@ -53,19 +49,15 @@ export type JsonEncoding = "application/json" | "text/json";
 
 const OPEN_BRACE = 0x7b;
 
-/**
- * Returns the encoding of a request in JSON. `undefined`: it is in protobuf. No WatchOpen begins with a
- * brace.
- */
+/** Returns the JSON encoding of a watch request, or `undefined` if the request is protobuf. A request without a content type is JSON if it begins with a brace, which a protobuf WatchOpen message never does. */
 export function jsonEncodingOf({ payload, headers }: InboundMessage): JsonEncoding | undefined {
-  const type = headerOf(headers, "content-type")?.toLowerCase() ?? "";
-  if (type.startsWith("text/json")) return "text/json";
-  return type.startsWith("application/json") || payload[0] === OPEN_BRACE ? "application/json" : undefined;
+  const contentType = headerOf(headers, "content-type")?.toLowerCase() ?? "";
+  if (contentType.startsWith("text/json")) return "text/json";
+  return contentType.startsWith("application/json") || payload[0] === OPEN_BRACE ? "application/json" : undefined;
 }
 
 /**
- * Reads a WatchCreateRequest of etcd, with two differences: `prefix` takes the place of a `range_end`, and
- * `start_revision` may be the `next_revision` of an earlier message.
+ * Parses etcd's WatchCreateRequest from JSON, with two extensions: `"prefix": true` may replace `range_end`, and `start_revision` may be the `next_revision` of an earlier watch message.
  *
  * @throws {JsonRequestError}
  */
@@ -83,10 +75,10 @@ export function readJsonRequest(payload: Uint8Array, encoding: JsonEncoding): Js
 function toWatchRequest(json: JsonValue, encoding: JsonEncoding): JsonWatchRequest {
   if (typeof json !== "object" || json === null || Array.isArray(json))
     throw new JsonRequestError('Cannot read the request: it must be an object, such as {"key":"Zm9v"}');
-  const { create_request: wrapped } = json;
-  // As it is sent to etcd's HTTP gateway.
-  if (wrapped !== undefined && Object.keys(json).length === 1) return toWatchRequest(wrapped, encoding);
-  const { prefix = false, start_revision: start, ...etcdFields } = json;
+  const { create_request: wrappedRequest } = json;
+  // Also accept the form `{"create_request": …}`, which etcd's HTTP gateway uses.
+  if (wrappedRequest !== undefined && Object.keys(json).length === 1) return toWatchRequest(wrappedRequest, encoding);
+  const { prefix = false, start_revision: startRevision, ...etcdFields } = json;
   if (typeof prefix !== "boolean") throw new JsonRequestError("prefix: it must be true or false");
   const options = { strict: true, text: encoding === "text/json" };
   const bytes = messageFromJson("etcdserverpb.WatchRequest", { create_request: etcdFields }, options);
@@ -98,9 +90,9 @@ function toWatchRequest(json: JsonValue, encoding: JsonEncoding): JsonWatchReque
   const isEveryKey = etcdFields.key === undefined || etcdFields.key === null || etcdFields.key === "";
   const { key } = request.range;
   let { range } = request;
-  if (prefix) range = isEveryKey ? EVERY_KEY : { key, rangeEnd: afterPrefix(key) ?? UNBOUNDED };
+  if (prefix) range = isEveryKey ? EVERY_KEY : { key, rangeEnd: afterPrefix(key) ?? UNBOUNDED_RANGE_END };
   if (isEmptyRange(range)) throw new JsonRequestError("range_end: it must come after key");
-  return { spec: { range, prevKv, noPut, noDelete }, from: parseStartRevision(start), watchId, encoding };
+  return { spec: { range, prevKv, noPut, noDelete }, from: parseStartRevision(startRevision), watchId, encoding };
 }
 
 function parseStartRevision(start: JsonValue | undefined): ResumePosition {
@@ -119,6 +111,6 @@ function describeValue(value: NonNullable<JsonValue>): string {
   return typeof value === "string" ? JSON.stringify(value) : `${value}`;
 }
 
-const UNBOUNDED = Uint8Array.of(0);
+const UNBOUNDED_RANGE_END = Uint8Array.of(0);
 
-const EVERY_KEY: KeyRange = { key: UNBOUNDED, rangeEnd: UNBOUNDED };
+const EVERY_KEY: KeyRange = { key: UNBOUNDED_RANGE_END, rangeEnd: UNBOUNDED_RANGE_END };

@@ -9,29 +9,23 @@ import type { Refusal } from "../watch-permissions";
 export const WATCH_LIMITS = { messageBytes: 256 * 1024, watchBytes: 4 * 1024 * 1024 };
 
 export interface JsonWatchOptions {
-  /** A message ends after the event with which its text reaches this length. */
+  /** The target size of a message. A message ends after the event that makes its text reach this size. */
   readonly messageBytes: number;
-  /**
-   * The watch ends after about this many bytes of messages. Its subscriber then asks for the rest. So one
-   * that reads slowly, or not at all, never has more than this waiting.
-   */
+  /** The watch ends after sending about this many bytes, and the subscriber then requests a new watch for the rest. This limits how much data can pile up for a subscriber that reads slowly or not at all. */
   readonly watchBytes: number;
 }
 
 type EventsItem = Extract<WatchItem, { kind: "events" }>;
 
-/**
- * Turns the items of one watcher into the messages that its subscriber gets: numbered, and each with the
- * position to resume from.
- */
+/** Converts one watcher's events and notifications into JSON messages for its subscriber. Each message has a sequence number and the position to resume from. */
 export class JsonWatch {
   readonly #request: JsonWatchRequest;
   #sequence = 0;
-  #bytes = 0;
+  #sentBytes = 0;
   /** Where the subscriber resumes after the last message. */
   #resumePosition: ResumePosition;
-  /** The revision of the last event, and how many events of it have come. */
-  #lastEvent: ResumePosition = FROM_NOW;
+  /** The revision of the most recent event, and how many events of that revision have arrived so far. */
+  #lastEventPosition: ResumePosition = FROM_NOW;
   #isCreated = false;
 
   constructor(
@@ -47,9 +41,9 @@ export class JsonWatch {
     return this.#isCreated;
   }
 
-  /** Whether the watch has reached its byte limit, so that the subscriber must request the rest anew. */
+  /** Whether the watch has reached its byte limit, so that the subscriber must request a new watch for the remaining events. */
   get isFull(): boolean {
-    return this.#bytes >= this.options.watchBytes;
+    return this.#sentBytes >= this.options.watchBytes;
   }
 
   /** Yields the messages to send for an item, in order. */
@@ -58,10 +52,10 @@ export class JsonWatch {
       case "created":
         this.#isCreated = true;
         if (this.#resumePosition.revision === 0) this.#resumePosition = { revision: item.next, events: 0 };
-        yield this.#message({ created: true }, item.revision, origin);
+        yield this.#buildMessage({ created: true }, item.revision, origin);
         return;
       case "events":
-        return yield* this.#events(item, origin, traces);
+        return yield* this.#eventMessages(item, origin, traces);
       case "compacted":
         yield this.#compactedMessage(item.compactRevision, origin);
         return;
@@ -70,19 +64,16 @@ export class JsonWatch {
     }
   }
 
-  /** Returns a heartbeat message, which shows both sides that the other one is there. */
+  /** Returns a heartbeat message. Heartbeats let the subscriber and the fan-out each detect that the other side is gone. */
   heartbeat(revision: Revision, isBehind: boolean, origin: WatchOrigin): string {
     if (!isBehind && this.#resumePosition.revision <= revision)
       this.#resumePosition = { revision: (revision + 1) as Revision, events: 0 };
-    // While the watch catches up, the header must not pass the events that are still to come.
-    const reached = isBehind ? Math.min(revision, Math.max(0, this.#resumePosition.revision - 1)) : revision;
-    return this.#message({}, reached as Revision, origin);
+    // While the watch is catching up, the revision in the header must stay below the events that haven't been sent yet.
+    const headerRevision = isBehind ? Math.min(revision, Math.max(0, this.#resumePosition.revision - 1)) : revision;
+    return this.#buildMessage({}, headerRevision as Revision, origin);
   }
 
-  /**
-   * Returns the last message of a watch that can be resumed elsewhere. It has no number, so that subscribers
-   * send a new request.
-   */
+  /** Returns the final message of a watch that the subscriber can resume with a new request, possibly at another fan-out. The message has no sequence number, which makes subscribers send that new request. */
   endedMessage(reason: string): string {
     return JSON.stringify({ ended: reason, ...this.#resumeFields });
   }
@@ -101,49 +92,49 @@ export class JsonWatch {
     return this.canceledMessage(reason, { compact_revision: `${compactRevision}`, header });
   }
 
-  *#events(
+  *#eventMessages(
     item: EventsItem,
     origin: WatchOrigin,
     traces: RevisionTraces | undefined,
   ): Generator<string, void> {
-    let texts: string[] = [];
-    let bytes = 0;
+    let eventTexts: string[] = [];
+    let eventTextBytes = 0;
     const { from, encoding } = this.#request;
     const options = { text: encoding === "text/json" };
     for (const event of item.events) {
       const json = messageToJson("mvccpb.Event", event, options);
       const revision = Number((json.kv as { mod_revision: string }).mod_revision) as Revision;
       invariant(
-        revision >= this.#lastEvent.revision,
+        revision >= this.#lastEventPosition.revision,
         "a watcher gets its events in the order of their revisions",
       );
-      const earlier = revision === this.#lastEvent.revision ? this.#lastEvent.events : 0;
-      this.#lastEvent = { revision, events: earlier + 1 };
-      // The subscriber has it from an earlier watch.
-      if (revision === from.revision && earlier < from.events) continue;
-      if (bytes >= this.options.messageBytes) {
-        yield this.#eventsMessage(texts, (revision - 1) as Revision, origin); // this event is still to come
-        texts = [];
-        bytes = 0;
+      const earlierEventsOfRevision = revision === this.#lastEventPosition.revision ? this.#lastEventPosition.events : 0;
+      this.#lastEventPosition = { revision, events: earlierEventsOfRevision + 1 };
+      // Skip events that the subscriber has already received from an earlier watch.
+      if (revision === from.revision && earlierEventsOfRevision < from.events) continue;
+      if (eventTextBytes >= this.options.messageBytes) {
+        yield this.#eventsMessage(eventTexts, (revision - 1) as Revision, origin); // the header has the previous revision, because this event hasn't been sent yet
+        eventTexts = [];
+        eventTextBytes = 0;
       }
-      this.#resumePosition = this.#lastEvent;
+      this.#resumePosition = this.#lastEventPosition;
       const text = JSON.stringify({ type: "PUT", ...json, traceparent: traces?.get(revision) });
-      texts.push(text);
-      bytes += text.length;
+      eventTexts.push(text);
+      eventTextBytes += text.length;
     }
-    // `next` lies within a revision if more of its events follow.
+    // `nextSub` is set if more events of the same revision follow. Otherwise the revision is complete, and the subscriber can resume at the next revision.
     if (item.nextSub === undefined) this.#resumePosition = { revision: item.next, events: 0 };
-    if (texts.length > 0) yield this.#eventsMessage(texts, item.revision, origin);
+    if (eventTexts.length > 0) yield this.#eventsMessage(eventTexts, item.revision, origin);
   }
 
   #eventsMessage(events: readonly string[], revision: Revision, origin: WatchOrigin): string {
-    const message = this.#message({}, revision, origin);
+    const message = this.#buildMessage({}, revision, origin);
     const text = `${message.slice(0, -1)},"events":[${events.join(",")}]}`;
-    this.#bytes += text.length;
+    this.#sentBytes += text.length;
     return text;
   }
 
-  #message(fields: { readonly [name: string]: JsonValue }, revision: Revision, origin: WatchOrigin): string {
+  #buildMessage(fields: { readonly [name: string]: JsonValue }, revision: Revision, origin: WatchOrigin): string {
     this.#sequence += 1;
     const header = toJsonHeader(revision, origin);
     return JSON.stringify({ sequence: this.#sequence, ...fields, ...this.#resumeFields, header });
@@ -151,14 +142,14 @@ export class JsonWatch {
 
   get #resumeFields(): { readonly [name: string]: JsonValue } {
     const { watchId } = this.#request;
-    const id = watchId === 0n ? {} : { watch_id: `${watchId}` };
+    const watchIdField = watchId === 0n ? {} : { watch_id: `${watchId}` };
     return this.#resumePosition.revision === 0
-      ? id
-      : { next_revision: formatResumePosition(this.#resumePosition), ...id };
+      ? watchIdField
+      : { next_revision: formatResumePosition(this.#resumePosition), ...watchIdField };
   }
 }
 
-/** Returns a response header in JSON, as in the responses of the other methods. */
+/** Returns a response header in JSON, in the same form as in the JSON responses of the other API methods. */
 function toJsonHeader(revision: Revision, { clusterId, memberId, term }: WatchOrigin): JsonValue {
   return {
     cluster_id: `${clusterId}`,
@@ -168,7 +159,7 @@ function toJsonHeader(revision: Revision, { clusterId, memberId, term }: WatchOr
   };
 }
 
-/** Returns the only message of a watch that can't begin. */
+/** Returns the message that tells a subscriber that its watch request was refused. */
 export function refusalMessage(request: JsonWatchRequest, { code, text }: Refusal): string {
   const watch = new JsonWatch(request, WATCH_LIMITS);
   return code === GrpcCode.UNAVAILABLE ? watch.endedMessage(text) : watch.canceledMessage(text);

@@ -15,11 +15,11 @@ import type { JsonOpenMessage } from "./json-requests";
 import { JsonWatch, refusalMessage, WATCH_LIMITS } from "./json-watch";
 import type { JsonEncoding } from "./json-request";
 
-/** Messages about JSON watches that the fan-out sends itself. */
+/** Messages about JSON watches that the fan-out's actor sends to itself. */
 export type JsonWatchesMessage =
-  /** The deliveries up to `sequence` have been sent, so the stream's window is free for more. */
+  /** The deliveries up to `sequence` have been published, which frees their space in the stream's flow-control window. */
   | { readonly kind: "json-sent"; readonly stream: StreamId; readonly sequence: number }
-  /** Whether anybody subscribes to the inbox of the watch. */
+  /** The result of a heartbeat: whether anybody still subscribes to the watch's inbox. */
   | { readonly kind: "json-heartbeat"; readonly stream: StreamId; readonly hasSubscriber: boolean };
 
 export interface JsonHeartbeat {
@@ -30,11 +30,11 @@ export interface JsonHeartbeat {
 }
 
 export interface JsonWatchesDependencies {
-  /** Publishes a message without splitting it. Returns false if it is larger than the broker allows. */
+  /** Publishes a payload as one NATS message, without splitting it. Returns false if the payload is larger than the broker allows. */
   readonly publishJson: (inbox: string, payload: Uint8Array, encoding: JsonEncoding) => boolean;
   /** Sends a heartbeat, and reports with "json-heartbeat" whether anybody subscribes to the inbox. */
   readonly sendHeartbeat: (heartbeat: JsonHeartbeat) => void;
-  /** Passes a message to the fan-out in a later turn. */
+  /** Posts a message to the mailbox of the fan-out's actor. */
   readonly tell: (message: JsonWatchesMessage) => void;
 }
 
@@ -44,36 +44,31 @@ interface ActiveWatch {
   readonly inbox: string;
   readonly encoding: JsonEncoding;
   lastHeartbeatAt: number;
-  /** Heartbeats in a row that nobody subscribed to. */
+  /** The number of consecutive heartbeats for which the inbox had no subscriber. */
   missedHeartbeats: number;
 }
 
-const WINDOW_BYTES = 512 * 1024;
-/** The interval of heartbeats. Subscribers send a new request after a few missing ones. */
-const HEARTBEAT_MS = 2000;
-/**
- * A watch ends after this many heartbeats in a row without a subscriber. That leaves a subscriber the time to
- * connect to another broker.
- */
+const FLOW_CONTROL_WINDOW_BYTES = 512 * 1024;
+/** The interval between the heartbeats of a JSON watch. A subscriber that misses a few heartbeats sends a new watch request. */
+const HEARTBEAT_INTERVAL_MS = 2000;
+/** A JSON watch ends after this many consecutive heartbeats without a subscriber. The delay gives a subscriber time to reconnect to another broker. */
 const MISSED_HEARTBEATS_MAX = 3;
-const WATCHER = 1 as WatcherNumber;
-/** How many stream ids are reserved for these watches: more than a fan-out opens during its life. */
-const RESERVED_IDS = 2n ** 32n;
+const ONLY_WATCHER_NUMBER = 1 as WatcherNumber;
+/** How many stream ids are reserved for JSON watches. That is more than a fan-out opens during its lifetime. */
+const RESERVED_STREAM_ID_COUNT = 2n ** 32n;
 
 /**
- * Watches of plain NATS clients, which send one request and then only read. Each is a stream of the hub with
- * one watcher.
+ * Manages the JSON watches of plain NATS clients, which send one request and then only read. In the `WatchHub`, each such watch is a stream with one watcher.
  *
- * The subscriber acknowledges nothing. It notices a lost message by the numbers, and the end of the fan-out
- * by missing heartbeats. The broker reports when nobody subscribes to the inbox any more.
+ * The subscriber sends no acknowledgements. It detects a lost message by a gap in the sequence numbers, and a stopped fan-out by missing heartbeats. The fan-out learns from the broker when nobody subscribes to the inbox any more.
  */
 export class JsonWatches {
   readonly #watches = new Map<StreamId, ActiveWatch>();
 
-  #opened = 0n;
+  #openedWatchCount = 0n;
 
   constructor(
-    /** The fan-out's id: 64 random bits, new at each start. The ids of streams count up from it. */
+    /** The fan-out's id: 64 random bits, new at each start. The stream ids of JSON watches count up from this id. */
     private readonly source: SourceId,
     private readonly dependencies: JsonWatchesDependencies,
   ) {}
@@ -86,15 +81,12 @@ export class JsonWatches {
     return this.#watches.has(stream);
   }
 
-  /**
-   * Whether a stream of {@link open} has this id, or may get it. Others may not use it, because they could
-   * guess it.
-   */
+  /** Returns true if this stream id lies in the range reserved for JSON watches. Other subscribers may not use these ids, because the ids are easy to guess. */
   reserves(stream: StreamId): boolean {
-    return BigInt.asUintN(64, stream - this.source) <= RESERVED_IDS;
+    return BigInt.asUintN(64, stream - this.source) <= RESERVED_STREAM_ID_COUNT;
   }
 
-  /** The sender of each watch. */
+  /** Yields the stream id of each JSON watch, with the application that requested the watch. */
   *applications(): Iterable<readonly [StreamId, Application]> {
     for (const [stream, { application }] of this.#watches) yield [stream, application];
   }
@@ -106,8 +98,8 @@ export class JsonWatches {
     now: number,
     flow?: StreamFlow,
   ): { readonly stream: StreamId; readonly create: WatchCommand } {
-    this.#opened += 1n;
-    const stream = BigInt.asUintN(64, this.source + this.#opened) as StreamId;
+    this.#openedWatchCount += 1n;
+    const stream = BigInt.asUintN(64, this.source + this.#openedWatchCount) as StreamId;
     const watch = new JsonWatch(request, WATCH_LIMITS);
     this.#watches.set(stream, {
       application,
@@ -117,10 +109,10 @@ export class JsonWatches {
       lastHeartbeatAt: now,
       missedHeartbeats: 0,
     });
-    hub.open(stream, WINDOW_BYTES, true, flow);
+    hub.open(stream, FLOW_CONTROL_WINDOW_BYTES, true, flow);
     const { spec, from } = request;
-    const seen = 0 as WatchDelivery["revision"];
-    return { stream, create: { kind: "create", watcher: WATCHER, spec, next: from.revision, seen } };
+    const lastSeenRevision = 0 as WatchDelivery["revision"];
+    return { stream, create: { kind: "create", watcher: ONLY_WATCHER_NUMBER, spec, next: from.revision, seen: lastSeenRevision } };
   }
 
   /** Refuses a watch. With the code UNAVAILABLE, the client should retry, maybe at another fan-out. */
@@ -128,70 +120,70 @@ export class JsonWatches {
     this.#send({ inbox, encoding: request.encoding }, refusalMessage(request, refusal));
   }
 
-  /** Ends a watch whose sender may no longer read the keys. */
+  /** Ends a watch whose subscriber has lost the permission to read the watched keys. */
   cancel(hub: WatchHub, stream: StreamId, { code, text }: Refusal): void {
-    const active = this.#watches.get(stream);
-    if (active === undefined) return;
+    const activeWatch = this.#watches.get(stream);
+    if (activeWatch === undefined) return;
     this.#send(
-      active,
-      code === GrpcCode.UNAVAILABLE ? active.watch.endedMessage(text) : active.watch.canceledMessage(text),
+      activeWatch,
+      code === GrpcCode.UNAVAILABLE ? activeWatch.watch.endedMessage(text) : activeWatch.watch.canceledMessage(text),
     );
     this.close(hub, stream);
   }
 
   deliver(hub: WatchHub, delivery: WatchDelivery, origin: WatchOrigin, traces?: RevisionTraces): void {
     const { stream, items, sequence } = delivery;
-    const active = this.#watches.get(stream);
-    if (active === undefined || items.length === 0) return;
-    const { watch } = active;
+    const activeWatch = this.#watches.get(stream);
+    if (activeWatch === undefined || items.length === 0) return;
+    const { watch } = activeWatch;
     for (const item of items) {
       for (const message of watch.messages(item, origin, traces)) {
-        if (this.#send(active, message)) continue;
-        this.#send(active, watch.canceledMessage(tooLargeReason(message)));
+        if (this.#send(activeWatch, message)) continue;
+        this.#send(activeWatch, watch.canceledMessage(tooLargeReason(message)));
         return this.close(hub, stream);
       }
       if (item.kind === "compacted") return this.close(hub, stream);
     }
     if (!watch.isFull) return this.dependencies.tell({ kind: "json-sent", stream, sequence });
     this.#send(
-      active,
+      activeWatch,
       watch.endedMessage("this watch has sent its share: ask for the rest, from next_revision on"),
     );
     this.close(hub, stream);
   }
 
   tick(hub: WatchHub, now: number, origin: WatchOrigin): void {
-    for (const [stream, active] of this.#watches) {
-      if (now - active.lastHeartbeatAt < HEARTBEAT_MS || !active.watch.isCreated) continue;
-      active.lastHeartbeatAt = now;
+    for (const [stream, activeWatch] of this.#watches) {
+      if (now - activeWatch.lastHeartbeatAt < HEARTBEAT_INTERVAL_MS || !activeWatch.watch.isCreated) continue;
+      activeWatch.lastHeartbeatAt = now;
       const position = hub.position(stream);
       if (position === undefined) continue;
       this.deliver(hub, position, origin);
       if (!this.#watches.has(stream)) continue;
-      const message = active.watch.heartbeat(position.revision, position.behind.length > 0, origin);
-      const { inbox, encoding } = active;
+      const message = activeWatch.watch.heartbeat(position.revision, position.behind.length > 0, origin);
+      const { inbox, encoding } = activeWatch;
       this.dependencies.sendHeartbeat({ stream, inbox, payload: utf8(message), encoding });
     }
   }
 
   receive(hub: WatchHub, message: JsonWatchesMessage): void {
     const { stream } = message;
-    const active = this.#watches.get(stream);
-    if (active === undefined) return;
+    const activeWatch = this.#watches.get(stream);
+    if (activeWatch === undefined) return;
     if (message.kind === "json-sent") return hub.acknowledge(stream, message.sequence);
-    active.missedHeartbeats = message.hasSubscriber ? 0 : active.missedHeartbeats + 1;
-    if (active.missedHeartbeats >= MISSED_HEARTBEATS_MAX) this.close(hub, stream);
+    activeWatch.missedHeartbeats = message.hasSubscriber ? 0 : activeWatch.missedHeartbeats + 1;
+    if (activeWatch.missedHeartbeats >= MISSED_HEARTBEATS_MAX) this.close(hub, stream);
   }
 
   close(hub: WatchHub | undefined, stream: StreamId): void {
     if (this.#watches.delete(stream)) hub?.close(stream);
   }
 
-  /** Ends some watches, or all. Their subscribers then send new requests. */
+  /** Ends the given JSON watches, or by default all of them. Their subscribers then send new watch requests. */
   end(hub: WatchHub | undefined, reason: string, streams = [...this.#watches.keys()]): void {
     for (const stream of streams) {
-      const active = this.#watches.get(stream);
-      if (active !== undefined) this.#send(active, active.watch.endedMessage(reason));
+      const activeWatch = this.#watches.get(stream);
+      if (activeWatch !== undefined) this.#send(activeWatch, activeWatch.watch.endedMessage(reason));
       this.close(hub, stream);
     }
   }

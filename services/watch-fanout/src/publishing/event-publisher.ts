@@ -6,50 +6,43 @@ import type { Headers } from "@quorate/transport";
 import type { StreamId, WatchDelivery, WatcherNumber, WatchHub, WatchItem } from "@quorate/watch";
 import type { Subjects } from "@quorate/wire";
 
-/**
- * The result of the last election: whether this fan-out publishes event subjects, and how far they are
- * published.
- */
+/** The result of the latest election of the fan-out that publishes changes as NATS messages: whether this fan-out was elected, and up to which revision events have been published. */
 export interface PublisherElectionMessage {
   readonly kind: "publisher-election";
   readonly isElected: boolean;
-  /** The revision up to which events are published. 0: unknown. */
+  /** The revision up to which events have been published, or 0 if that is unknown. */
   readonly published: Revision;
 }
 
 export type EventPublisherMessage =
   | PublisherElectionMessage
-  /** `isConfirmed`: the broker has received everything that was published before the flush. */
+  /** The result of flushing the NATS connection. `isConfirmed` is true if the broker has received everything that was published before the flush. */
   | { readonly kind: "flushed"; readonly isConfirmed: boolean };
 
-/** The stream that a fan-out opens for itself. Subscribers use other ids. */
+/** The id of the internal watch stream through which a fan-out receives the events that it publishes as NATS messages. Subscribers use other ids. */
 export const EVENT_STREAM = 0n as StreamId;
-const WATCHER = 1 as WatcherNumber;
+const ONLY_WATCHER_NUMBER = 1 as WatcherNumber;
 const EVERY_KEY: KeyRange = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
 
 interface PublishedPosition {
-  /** The last published delivery, and its last revision. */
+  /** The sequence number of the last delivery that was published. `revision` is the last revision in that delivery. */
   readonly sequence: number;
   readonly revision: Revision;
 }
 
 /**
- * Publishes every event on its event subject, while this fan-out is the elected publisher. It watches all
- * keys like any subscriber, so the hub handles gaps in the feed, changes of the node, and catching up. A
- * confirmation of the broker acknowledges the events.
+ * Publishes every change of a key as a NATS message on the key's event subject, while this fan-out is the elected publisher. The publisher watches all keys like any other subscriber, so the `WatchHub` takes care of missed events, switches between nodes, and catching up. Events are acknowledged to the hub once the broker has confirmed them.
  *
- * Revisions are published in order. After a lost connection, or another publisher, it goes on after the last
- * confirmed revision. So some events may be published twice. None is left out, unless it has been compacted
- * meanwhile.
+ * Revisions are published in order. After a lost connection or a change of publisher, publishing resumes after the last confirmed revision, so some events may be published twice. No event is skipped, unless it has been compacted in the meantime.
  */
 export class EventPublisher {
-  #published = 0 as Revision;
-  /** The lowest revision at which this fan-out has begun to follow a node. */
+  #publishedRevision = 0 as Revision;
+  /** The lowest revision at which this fan-out started to receive events from a node. Publishing starts after this revision if no published revision is known. */
   #firstFollowedRevision: Revision | undefined;
-  #open = false;
-  #sent: PublishedPosition = { sequence: 0, revision: 0 as Revision };
-  /** The position that the running flush will confirm. "void": its stream was closed meanwhile. */
-  #flushing: PublishedPosition | "void" | undefined;
+  #isStreamOpen = false;
+  #sentPosition: PublishedPosition = { sequence: 0, revision: 0 as Revision };
+  /** The position that the flush in progress will confirm. It is "void" if the watch stream was closed during the flush, and `undefined` if no flush is in progress. */
+  #positionBeingFlushed: PublishedPosition | "void" | undefined;
 
   constructor(
     /** Bytes of events that may be published before the broker has confirmed them. */
@@ -62,97 +55,94 @@ export class EventPublisher {
     private readonly prefixes?: readonly Uint8Array[],
   ) {}
 
-  /** Events up to this revision are published. 0: unknown. */
+  /** The revision up to which events have been published, or 0 if that is unknown. */
   get published(): Revision {
-    return this.#published;
+    return this.#publishedRevision;
   }
 
-  /**
-   * Called when a new hub begins at `revision`. The first election takes seconds, and the events of that time
-   * must not be left out.
-   */
+  /** Records the revision at which a new `WatchHub` starts. The first election of a publisher takes seconds, and the events from that time must still be published. */
   hubOpened(revision: Revision): void {
     if (this.#firstFollowedRevision === undefined || revision < this.#firstFollowedRevision)
       this.#firstFollowedRevision = revision;
   }
 
-  /** Stops publishing. The events up to `revision` are not published later either. */
+  /** Stops publishing, and marks the events up to `revision` as done, so that they won't be published later either. */
   suppress(hub: WatchHub | undefined, revision: Revision): void {
     this.onElection(hub, { kind: "publisher-election", isElected: false, published: revision });
   }
 
   onElection(hub: WatchHub | undefined, { isElected, published }: PublisherElectionMessage): void {
-    if (published > this.#published) this.#published = published;
+    if (published > this.#publishedRevision) this.#publishedRevision = published;
     if (hub === undefined) return;
-    if (!isElected) return this.#close(hub);
-    if (!this.#open) this.#begin(hub);
+    if (!isElected) return this.#stopPublishing(hub);
+    if (!this.#isStreamOpen) this.#startPublishing(hub);
   }
 
-  /** The hub was closed, and the stream with it. */
+  /** Called when the `WatchHub` has been discarded, which also closes the publisher's watch stream. */
   hubLost(): void {
-    this.#open = false;
-    if (this.#flushing !== undefined) this.#flushing = "void";
+    this.#isStreamOpen = false;
+    if (this.#positionBeingFlushed !== undefined) this.#positionBeingFlushed = "void";
   }
 
   deliver(hub: WatchHub, { items, sequence }: WatchDelivery): void {
     if (items.length === 0) return;
-    let { revision } = this.#sent;
-    for (const item of items) revision = this.#publish(item, revision);
-    this.#sent = { sequence, revision };
+    let { revision } = this.#sentPosition;
+    for (const item of items) revision = this.#publishItem(item, revision);
+    this.#sentPosition = { sequence, revision };
     if (items.some(({ kind }) => kind === "compacted")) {
-      this.#close(hub); // the next election result opens it again, where history begins
-      this.#published = revision;
+      this.#stopPublishing(hub); // the next election result reopens the stream, at the oldest revision that wasn't compacted
+      this.#publishedRevision = revision;
       return;
     }
     this.#flush();
   }
 
   flushed(hub: WatchHub | undefined, isConfirmed: boolean): void {
-    const confirmed = this.#flushing;
-    this.#flushing = undefined;
-    if (hub === undefined || !this.#open) return;
-    if (confirmed === undefined || confirmed === "void") return this.#flush();
-    // The next election result opens it again, after the last confirmed revision.
-    if (!isConfirmed) return this.#close(hub);
-    this.#published = confirmed.revision;
-    hub.acknowledge(EVENT_STREAM, confirmed.sequence);
-    if (this.#sent.sequence > confirmed.sequence) this.#flush();
+    const flushedPosition = this.#positionBeingFlushed;
+    this.#positionBeingFlushed = undefined;
+    if (hub === undefined || !this.#isStreamOpen) return;
+    if (flushedPosition === undefined || flushedPosition === "void") return this.#flush();
+    // If the flush failed, close the stream. The next election result reopens it after the last confirmed revision.
+    if (!isConfirmed) return this.#stopPublishing(hub);
+    this.#publishedRevision = flushedPosition.revision;
+    hub.acknowledge(EVENT_STREAM, flushedPosition.sequence);
+    if (this.#sentPosition.sequence > flushedPosition.sequence) this.#flush();
   }
 
-  #begin(hub: WatchHub): void {
-    const after = this.#published === 0 ? (this.#firstFollowedRevision ?? hub.revision) : this.#published;
-    const next = (after + 1) as Revision;
-    this.logger.info("publishing event subjects", { from: next });
-    this.#open = true;
-    this.#sent = { sequence: 0, revision: after };
+  #startPublishing(hub: WatchHub): void {
+    const startAfterRevision = this.#publishedRevision === 0 ? (this.#firstFollowedRevision ?? hub.revision) : this.#publishedRevision;
+    const firstRevision = (startAfterRevision + 1) as Revision;
+    this.logger.info("publishing event subjects", { from: firstRevision });
+    this.#isStreamOpen = true;
+    this.#sentPosition = { sequence: 0, revision: startAfterRevision };
     hub.open(EVENT_STREAM, this.windowBytes, true);
     const spec = { range: EVERY_KEY, prevKv: false, noPut: false, noDelete: false };
-    hub.command(EVENT_STREAM, 1, [{ kind: "create", watcher: WATCHER, spec, next, seen: 0 as Revision }]);
+    hub.command(EVENT_STREAM, 1, [{ kind: "create", watcher: ONLY_WATCHER_NUMBER, spec, next: firstRevision, seen: 0 as Revision }]);
   }
 
-  #close(hub: WatchHub): void {
-    if (!this.#open) return;
-    this.logger.info("no longer publishing event subjects", { published: this.#published });
+  #stopPublishing(hub: WatchHub): void {
+    if (!this.#isStreamOpen) return;
+    this.logger.info("no longer publishing event subjects", { published: this.#publishedRevision });
     hub.close(EVENT_STREAM);
     this.hubLost();
   }
 
-  /** Publishes an item, and returns the revision up to which events were sent with it. */
-  #publish(item: WatchItem, sent: Revision): Revision {
+  /** Publishes the events of one watch item, and returns the revision up to which all events have now been sent. */
+  #publishItem(item: WatchItem, sentRevision: Revision): Revision {
     switch (item.kind) {
       case "created":
-        return Math.max(sent, item.next - 1) as Revision;
+        return Math.max(sentRevision, item.next - 1) as Revision;
       case "events":
         for (const event of item.events) this.#publishEvent(event);
         return (item.next - 1) as Revision;
       case "compacted":
         this.logger.warn("event subjects have a gap: the next events have been compacted", {
-          from: sent + 1,
+          from: sentRevision + 1,
           to: item.compactRevision - 1,
         });
         return (item.compactRevision - 1) as Revision;
       case "progress":
-        return sent;
+        return sentRevision;
       default:
         return assertNever(item);
     }
@@ -160,14 +150,14 @@ export class EventPublisher {
 
   #publishEvent(event: Uint8Array): void {
     const message = toEventMessage(event, this.subjects, this.prefixes);
-    // The key is not chosen, or too long for a subject. Clients that need it must use a watch.
+    // Skip a key that is outside `--event-prefixes`, or too long for a NATS subject. Clients that need such a key must use a watch.
     if (message === undefined) return;
     this.publish(message.subject, message.payload, message.headers);
   }
 
   #flush(): void {
-    if (this.#flushing !== undefined || this.#sent.sequence === 0) return;
-    this.#flushing = this.#sent;
+    if (this.#positionBeingFlushed !== undefined || this.#sentPosition.sequence === 0) return;
+    this.#positionBeingFlushed = this.#sentPosition;
     this.flush();
   }
 }

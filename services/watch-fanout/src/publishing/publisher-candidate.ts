@@ -14,13 +14,10 @@ import type { MemberId } from "../feed/node-directory";
 
 export interface PublisherCandidateOptions {
   readonly source: SourceId;
-  /** How often the candidacy is renewed at the leader, in milliseconds. */
+  /** How often the fan-out renews its candidacy for publishing event subjects at the Raft leader, in milliseconds. */
   readonly renewMs: number;
   readonly responseTimeoutMs: number;
-  /**
-   * How long this fan-out goes on publishing without a response. The leader must wait at least as long before
-   * it elects another one, so that there is only one publisher.
-   */
+  /** How long this fan-out keeps publishing without a response from the Raft leader. The leader must wait at least as long before it elects another fan-out, so that there is only one publisher at a time. */
   readonly leaseMs: number;
 }
 
@@ -35,42 +32,39 @@ export interface PublisherCandidateDependencies {
   readonly fanout: ActorRef<PublisherElectionMessage>;
 }
 
-/**
- * Asks the leader regularly to elect this fan-out as the publisher of event subjects. Each request names the
- * revision up to which events are published, so that a new leader learns it.
- */
+/** Regularly asks the Raft leader to elect this fan-out as the one that publishes changes as NATS messages. Each request includes the revision up to which events have been published, so that a new Raft leader learns that revision. */
 export class PublisherCandidate {
-  #timer: Timer | undefined;
+  #renewalTimer: Timer | undefined;
   #leaseExpiresAt = -Infinity;
-  #closed = false;
+  #isClosed = false;
 
   constructor(
     private readonly options: PublisherCandidateOptions,
     private readonly dependencies: PublisherCandidateDependencies,
   ) {
-    this.#renew();
+    this.#renewCandidacy();
   }
 
   close(): void {
-    this.#closed = true;
-    this.#timer?.cancel();
+    this.#isClosed = true;
+    this.#renewalTimer?.cancel();
   }
 
-  #renew(): void {
+  #renewCandidacy(): void {
     const { source, renewMs, responseTimeoutMs: timeoutMs } = this.options;
-    const { transport, subjects, clock, leader: knownLeader, published } = this.dependencies;
-    this.#timer = clock.setTimer(renewMs, () => this.#renew());
-    const leader = knownLeader();
+    const { transport, subjects, clock, leader: getLeader, published } = this.dependencies;
+    this.#renewalTimer = clock.setTimer(renewMs, () => this.#renewCandidacy());
+    const leader = getLeader();
     if (leader === undefined) return this.#onNoResponse();
     const sentAt = clock.now();
-    const holds = sentAt < this.#leaseExpiresAt;
-    const request = encodePublisherElectionRequest({ source, published: published(), holds });
+    const holdsLease = sentAt < this.#leaseExpiresAt;
+    const request = encodePublisherElectionRequest({ source, published: published(), holds: holdsLease });
     transport.request(subjects.node(leader, "seat"), request, { timeoutMs }, (result) => {
-      if (this.#closed) return;
+      if (this.#isClosed) return;
       const response = decodeElectionResult(result);
       if (response?.holder === undefined) return this.#onNoResponse();
       const isElected = response.holder === source;
-      // The lease counts from the request. The leader counts from its arrival, which is later.
+      // This fan-out counts its lease from when it sent the request. The leader counts from when the request arrived, so the lease expires here first.
       this.#leaseExpiresAt = isElected ? sentAt + this.options.leaseMs : -Infinity;
       this.dependencies.fanout.tell({ kind: "publisher-election", isElected, published: response.published });
     });

@@ -2,16 +2,13 @@ import type { Clock } from "@quorate/base";
 import type { MemoryPressure } from "@quorate/memory";
 import type { WatchDelivery, WatchHub } from "@quorate/watch";
 
-/**
- * The pause after a full turn of large deliveries while memory is short or full. In it the sockets free
- * memory, and clients that don't read are disconnected.
- */
-const PAUSE_MS = { short: 30, full: 250 };
+/** How long to pause after a full byte budget of large deliveries has been sent, while memory is low (`short`) or critical (`full`). During the pause the sockets drain and free memory, and clients that don't read are disconnected. */
+const MEMORY_PRESSURE_PAUSE_MS = { short: 30, full: 250 };
 
-/** Takes a hub's large deliveries a few at a time, and slowly while memory is short. */
+/** Paces the sending of large watch deliveries: takes only a limited number of bytes from the `WatchHub` at a time, and pauses in between while memory is low. */
 export class DeliveryPacer {
   #isPaused = false;
-  #hasReadHistory = false;
+  #hasReadHistoryInPause = false;
 
   constructor(
     private readonly turnBytes: number,
@@ -25,18 +22,18 @@ export class DeliveryPacer {
 
   take(hub: WatchHub): readonly WatchDelivery[] {
     const { clock, memory, scheduleTurn } = this.dependencies;
-    const { takenBytes: before } = hub.deliveryScheduler;
+    const { takenBytes: takenBytesBefore } = hub.deliveryScheduler;
     const deliveries = hub.takeDeliveries(this.#isPaused ? 0 : this.turnBytes);
-    const bytes = hub.deliveryScheduler.takenBytes - before;
-    if (bytes === 0) return deliveries;
-    memory.recordAllocation(bytes);
+    const newlyTakenBytes = hub.deliveryScheduler.takenBytes - takenBytesBefore;
+    if (newlyTakenBytes === 0) return deliveries;
+    memory.recordAllocation(newlyTakenBytes);
     if (memory.isUnderPressure) {
       this.#isPaused = true;
       clock.setTimer(
-        Math.ceil(((memory.isCritical ? PAUSE_MS.full : PAUSE_MS.short) * bytes) / this.turnBytes),
+        Math.ceil(((memory.isCritical ? MEMORY_PRESSURE_PAUSE_MS.full : MEMORY_PRESSURE_PAUSE_MS.short) * newlyTakenBytes) / this.turnBytes),
         () => {
           this.#isPaused = false;
-          this.#hasReadHistory = false;
+          this.#hasReadHistoryInPause = false;
           scheduleTurn();
         },
       );
@@ -44,12 +41,12 @@ export class DeliveryPacer {
     return deliveries;
   }
 
-  /** While deliveries wait for memory, history is read once in each pause. More would only wait with them. */
+  /** Returns whether more history may be read. While large deliveries are paused for lack of memory, only one read is allowed per pause, because further events would only queue up behind those deliveries. */
   mayReadHistory(hub: WatchHub): boolean {
-    return !(this.#isPaused && this.#hasReadHistory && hub.deliveryScheduler.hasLarge);
+    return !(this.#isPaused && this.#hasReadHistoryInPause && hub.deliveryScheduler.hasLarge);
   }
 
   historyRead(): void {
-    this.#hasReadHistory = true;
+    this.#hasReadHistoryInPause = true;
   }
 }

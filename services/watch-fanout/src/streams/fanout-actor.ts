@@ -45,21 +45,18 @@ export type FanoutMessage =
   | JsonOpenMessage
   | OpenMessage
   | ControlMessage
-  /** Only starts a turn of the actor, in which the hub replays or delivers more events. */
+  /** A wake-up message without content. It makes the actor run again, so that more events are replayed or delivered. */
   | { readonly kind: "replay" }
   | WatchersCountedMessage
-  /**
-   * The periodic tick, which drops subscribers that were idle for too long, and watchers that stay behind a
-   * compaction.
-   */
+  /** The periodic timer tick. It drops subscribers that have been idle for too long, and watchers that remain behind the compacted revision. */
   | { readonly kind: "tick" };
 
 export interface FanoutActorOptions extends WatchHubOptions, SubscriberStreamsOptions {
-  /** The bytes of large deliveries that are sent in one turn. */
+  /** The maximum bytes of large deliveries to subscribers that the actor sends in one run through its mailbox. */
   readonly deliveryTurnBytes: number;
-  /** Limit for events on event subjects that the broker has not confirmed. */
+  /** The flow-control window for changes that are published as plain NATS messages: the maximum bytes that the broker hasn't confirmed yet. */
   readonly eventWindowBytes: number;
-  /** Only changes below these prefixes are published, whether authentication is on or off. */
+  /** If set, only changes of keys with these prefixes are published as plain NATS messages, whether authentication is on or off. */
   readonly eventPrefixes?: readonly Uint8Array[] | undefined;
 }
 
@@ -71,22 +68,18 @@ export interface FanoutActorDependencies extends Omit<
   readonly memory: MemoryPressure;
   readonly tracer: Tracer;
   readonly subjects: Subjects;
-  /** Asks the broker to confirm all published messages. The response comes as "flushed". */
+  /** Asks the broker to confirm all published messages. The result arrives as a "flushed" message. */
   readonly flush: () => void;
-  /** Passes a message to this actor in a later turn. */
+  /** Posts a message to this actor's own mailbox. */
   readonly tell: (message: FanoutMessage) => void;
-  /** Called after each turn, because a watcher may need history now. */
+  /** Called after each run through the mailbox, so that a history read can start if a watcher now needs one. */
   readonly turnDone: () => void;
 }
 
 /**
- * The actor that owns the hub, which matches events to the streams of all subscribers, and passes the feed to
- * it. Each turn sends at most one message per stream. While no node is followed there is no hub. Then new
- * streams are refused, and existing ones are ended when their subscriber asks, because another fan-out may
- * have a node.
+ * The fan-out's actor. It owns the `WatchHub`, which matches events to the watch streams of all subscribers, and passes the events from a raft-node to that hub. Each run through the mailbox sends at most one message per stream. While the fan-out is connected to no node, there is no hub. New streams are then refused, and subscribers that ask about an existing stream learn that it has ended, so that they can try another fan-out.
  *
- * The hub gets no event that was written under newer users and roles than the known ones. It reads such
- * events as history, after the forbidden watches have ended.
+ * The hub doesn't get events that were written under a newer version of the users and roles than the fan-out knows. It reads such events later as history, after the watches that are no longer permitted have been ended.
  */
 export class FanoutActor implements Actor<FanoutMessage> {
   readonly #streams: SubscriberStreams;
@@ -96,11 +89,11 @@ export class FanoutActor implements Actor<FanoutMessage> {
   readonly #pacer: DeliveryPacer;
   #hub: WatchHub | undefined;
   #origin: Omit<WatchOrigin, "authVersion"> = { clusterId: 0n, memberId: 0n, term: 0 };
-  /** The revision in the last position from the followed node. */
+  /** The revision that the followed raft-node reported in its previous position message. */
   #lastPositionRevision = 0 as Revision;
-  /** True if this fan-out is elected to publish event subjects, but doesn't because authentication is on. */
+  /** True if this fan-out is elected to publish changes as NATS messages, but publishes nothing because authentication is on. */
   #isPublishingSuppressed = false;
-  #isReplayScheduled = false;
+  #isWakeUpScheduled = false;
 
   constructor(
     private readonly options: FanoutActorOptions,
@@ -117,7 +110,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
       permissions: this.#permissions,
       hub: () => this.#hub,
       origin: () => ({ ...this.#origin, ...this.#permissions.stamp }),
-      guard: (id, work) => this.#guard(id, work),
+      guard: (id, work) => this.#runGuarded(id, work),
     });
     this.#eventPublisher = new EventPublisher(
       options.eventWindowBytes,
@@ -129,7 +122,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     );
   }
 
-  /** The history that watchers need, if any. */
+  /** Returns the next range of past events that watchers need, or `undefined` if none should be read now. */
   nextHistoryQuery(): HistoryQuery | undefined {
     const hub = this.#hub;
     if (hub === undefined || this.#permissions.areOutdated || !this.#pacer.mayReadHistory(hub))
@@ -137,7 +130,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     return hub.nextHistoryQuery();
   }
 
-  /** The query that must be sent to the cluster now, if any. */
+  /** The query for the cluster's revision, users and roles that must be sent now, if any. */
   get nextRevisionQuery(): RevisionQuery | undefined {
     if (this.#hub === undefined) return undefined;
     const { areOutdated, needConfirmation } = this.#permissions;
@@ -148,7 +141,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
       : { requestNumber: requestNumber ?? 0, linearizable: true };
   }
 
-  /** With authentication on, only chosen prefixes may be published, because the broker knows no roles. */
+  /** True if changes must not be published as NATS messages. While authentication is on, only the prefixes in `--event-prefixes` may be published, because the broker can't enforce roles. */
   get areEventsForbidden(): boolean {
     return this.options.eventPrefixes === undefined && this.#permissions.isAuthRequired;
   }
@@ -161,7 +154,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     return this.#hub !== undefined && this.#hub.watcherCount > 0;
   }
 
-  /** The revision from which the home member should keep its history. `undefined`: no watcher needs any. */
+  /** Returns the revision from which the member in this process should keep its history, or `undefined` if no watcher needs any. */
   retainFromRevision(): Revision | undefined {
     return this.hasWatchers ? this.#hub?.retainFromRevision() : undefined;
   }
@@ -170,7 +163,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     return this.#hub?.wantsPrevious ?? false;
   }
 
-  /** The revision up to which events are published on event subjects, by any fan-out. 0: unknown. */
+  /** The revision up to which any fan-out has published events as NATS messages, or 0 if that is unknown. */
   get eventsPublished(): Revision {
     return this.#eventPublisher.published;
   }
@@ -196,24 +189,21 @@ export class FanoutActor implements Actor<FanoutMessage> {
     return topWatchers(this.#streams.namedWatchers());
   }
 
-  /** Called before the process ends. Plain clients then ask another fan-out at once. */
+  /** Ends all JSON watches before the process exits, so that their clients switch to another fan-out immediately. */
   stop(): void {
     this.#streams.endJson("the fan-out stops: ask again, from next_revision on");
   }
 
-  /**
-   * Handles a message. An error ends the stream that caused it, or all streams. Subscribers then open theirs
-   * again, and miss no event.
-   */
+  /** Handles a message. An exception ends the watch stream that caused it, or all streams if no single stream is to blame. Subscribers then reopen their streams, and miss no event. */
   receive(message: FanoutMessage): void {
     let stream: StreamId | undefined;
     if (message.kind === "open") stream = message.open.stream;
     else if (message.kind === "control") stream = message.control.stream;
     else if ("stream" in message) stream = message.stream;
-    this.#guard(stream, () => this.#handle(message));
+    this.#runGuarded(stream, () => this.#handleMessage(message));
   }
 
-  #handle(message: FanoutMessage): void {
+  #handleMessage(message: FanoutMessage): void {
     switch (message.kind) {
       case "feed": {
         const { batch, trace } = message;
@@ -233,7 +223,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
       case "feed-lost":
         return this.#onFeedLost();
       case "history":
-        return this.#history(message);
+        return this.#onHistoryRead(message);
       case "revision":
         return this.#onRevision(message);
       case "open":
@@ -253,7 +243,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
       case "json-heartbeat":
         return this.#streams.receiveJson(message);
       case "replay":
-        this.#isReplayScheduled = false;
+        this.#isWakeUpScheduled = false;
         return;
       case "watchers-counted":
         return;
@@ -267,8 +257,8 @@ export class FanoutActor implements Actor<FanoutMessage> {
 
   turnEnded(): void {
     let deliveries: readonly WatchDelivery[] = [];
-    this.#guard(undefined, () => (deliveries = this.#hub === undefined ? [] : this.#pacer.take(this.#hub)));
-    for (const delivery of deliveries) this.#guard(delivery.stream, () => this.#deliver(delivery));
+    this.#runGuarded(undefined, () => (deliveries = this.#hub === undefined ? [] : this.#pacer.take(this.#hub)));
+    for (const delivery of deliveries) this.#runGuarded(delivery.stream, () => this.#deliver(delivery));
     this.#spans.turnEnded(deliveries.length, (id) => this.#hub?.isBehind(id) ?? false);
     if (this.#hub?.isReplaying === true) this.#scheduleTurn();
     this.#streams.respondWithPositions();
@@ -276,8 +266,8 @@ export class FanoutActor implements Actor<FanoutMessage> {
   }
 
   #scheduleTurn(): void {
-    if (this.#isReplayScheduled) return;
-    this.#isReplayScheduled = true;
+    if (this.#isWakeUpScheduled) return;
+    this.#isWakeUpScheduled = true;
     this.dependencies.tell({ kind: "replay" });
   }
 
@@ -293,16 +283,15 @@ export class FanoutActor implements Actor<FanoutMessage> {
       this.#eventPublisher.hubOpened(revision);
       return;
     }
-    // A raft-node in the same process sends positions directly, but its events travel through the broker. So
-    // a position may arrive before its events. Events that are still missing at the next position are lost.
-    const missing = isSameNode ? this.#lastPositionRevision : revision;
+    // A raft-node in the same process sends its position (its current revision) directly, but its events travel through the broker. So a position may arrive before its events. Events count as lost only if they are still missing when the next position arrives.
+    const expectedRevision = isSameNode ? this.#lastPositionRevision : revision;
     this.#lastPositionRevision = revision;
-    if (missing > this.#hub.revision) {
+    if (expectedRevision > this.#hub.revision) {
       this.dependencies.logger.info("the feed has a gap; going on with history", {
         from: this.#hub.revision,
-        to: missing,
+        to: expectedRevision,
       });
-      this.#hub.skipTo(missing);
+      this.#hub.skipTo(expectedRevision);
     }
     this.#hub.compacted(Math.min(compactRevision, this.#hub.revision) as Revision);
   }
@@ -313,7 +302,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
       this.#streams.usersChanged();
       if (this.areEventsForbidden) this.#eventPublisher.suppress(this.#hub, revision);
     }
-    // As in etcd, a cluster without users serves watches without a quorum.
+    // As in etcd, a cluster without users serves watches even without a quorum, so an unconfirmed revision is enough.
     if (isCurrent || !this.#permissions.hasUsers) this.#streams.onLeaderRevision(requestNumber, revision);
   }
 
@@ -340,11 +329,11 @@ export class FanoutActor implements Actor<FanoutMessage> {
     this.#streams.hubLost();
   }
 
-  #history(message: HistoryMessage): void {
+  #onHistoryRead(message: HistoryMessage): void {
     const { read } = message;
     this.#pacer.historyRead();
     if ("compactRevision" in read) return this.#hub?.historyCompacted(read.compactRevision, read);
-    // The chunk may come from a member that lags behind the followed one.
+    // The chunk may come from a member that lags behind the node whose feed is followed. So its older auth version must not hide that the users and roles are outdated.
     if (!this.#permissions.areOutdated) this.#permissions.recordNodeVersion(read);
     if (!this.#permissions.areOutdated) this.#hub?.history(read);
   }
@@ -356,11 +345,11 @@ export class FanoutActor implements Actor<FanoutMessage> {
   }
 
   /**
-   * Runs `work`, and ends streams if it throws.
+   * Runs `work`. If it throws, logs the error and ends the affected watch streams.
    *
-   * @param id The stream to end after an error. `undefined`: all streams.
+   * @param id The stream to end after an error, or `undefined` to end all streams.
    */
-  #guard(id: StreamId | undefined, work: () => void): void {
+  #runGuarded(id: StreamId | undefined, work: () => void): void {
     try {
       work();
     } catch (error) {
@@ -370,7 +359,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
         return this.#discardHub();
       }
       logger.error("a watch stream is ended after an error", { error });
-      this.#guard(undefined, () => this.#streams.close(id));
+      this.#runGuarded(undefined, () => this.#streams.close(id));
       if (id === EVENT_STREAM) this.#eventPublisher.hubLost();
     }
   }

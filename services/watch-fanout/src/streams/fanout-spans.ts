@@ -1,56 +1,50 @@
 import type { Span, TraceContext, Tracer } from "@quorate/telemetry";
 import type { StreamId } from "@quorate/watch";
 
-/**
- * Adds spans to traces. For a watcher: the time from its creation until it has caught up. For a write: the
- * delivery of its batch. While nothing is sampled, this costs one check per turn.
- */
+/** Records the fan-out's tracing spans. A watcher's span lasts from its creation until it has caught up. A write's span covers the delivery of its events. While no request is sampled, the cost is one check per actor turn. */
 export class FanoutSpans {
-  #created: { readonly stream: StreamId | undefined; readonly span: Span }[] = [];
-  #delivering: Span[] = [];
+  #watcherSpans: { readonly stream: StreamId | undefined; readonly span: Span }[] = [];
+  #deliverySpans: Span[] = [];
 
   constructor(private readonly tracer: Tracer) {}
 
-  /** The trace of the watcher that has been catching up longest. */
+  /** The trace context of the watcher that has been catching up for the longest time. */
   get catchingUp(): TraceContext | undefined {
-    return this.#created[0]?.span.context;
+    return this.#watcherSpans[0]?.span.context;
   }
 
-  /**
-   * Watchers were created by the request of `trace`. A watch in JSON has no stream yet, so its span ends with
-   * this turn.
-   */
+  /** Starts a span for watchers that a traced request has created. A JSON watch has no stream id yet, so its span ends with the current actor turn. */
   created(stream: StreamId | undefined, trace: TraceContext | undefined): void {
-    const span = this.#start("watch-fanout create", trace, "server");
-    if (span !== undefined) this.#created.push({ stream, span });
+    const span = this.#startSpan("watch-fanout create", trace, "server");
+    if (span !== undefined) this.#watcherSpans.push({ stream, span });
   }
 
-  /** A feed batch has arrived that holds events of a sampled request. */
+  /** Starts a delivery span for a batch of events from a raft-node that includes a traced write. */
   onFeedBatch(trace: TraceContext): void {
-    const span = this.#start("watch-fanout deliver", trace, "producer");
-    if (span !== undefined) this.#delivering.push(span);
+    const span = this.#startSpan("watch-fanout deliver", trace, "producer");
+    if (span !== undefined) this.#deliverySpans.push(span);
   }
 
   /**
    * Ends the spans whose work is done.
    *
-   * @param streams The number of streams that got a delivery.
+   * @param deliveredStreamCount The number of streams that got a delivery.
    */
-  turnEnded(streams: number, isBehind: (stream: StreamId) => boolean): void {
-    for (const span of this.#delivering) {
-      span.setAttribute("watch.streams", streams);
+  turnEnded(deliveredStreamCount: number, isBehind: (stream: StreamId) => boolean): void {
+    for (const span of this.#deliverySpans) {
+      span.setAttribute("watch.streams", deliveredStreamCount);
       span.end();
     }
-    this.#delivering = [];
-    if (this.#created.length === 0) return;
-    this.#created = this.#created.filter(({ stream, span }) => {
+    this.#deliverySpans = [];
+    if (this.#watcherSpans.length === 0) return;
+    this.#watcherSpans = this.#watcherSpans.filter(({ stream, span }) => {
       if (stream !== undefined && isBehind(stream)) return true;
       span.end();
       return false;
     });
   }
 
-  #start(name: string, trace: TraceContext | undefined, kind: "server" | "producer"): Span | undefined {
+  #startSpan(name: string, trace: TraceContext | undefined, kind: "server" | "producer"): Span | undefined {
     if (trace === undefined) return undefined;
     return this.tracer.startSpan(name, trace, undefined, { kind });
   }

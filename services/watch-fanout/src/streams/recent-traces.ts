@@ -3,44 +3,39 @@ import { revisionOfEvent, type RevisionTraces } from "@quorate/protocol";
 import { guardTelemetry } from "@quorate/telemetry";
 import type { WatchItem } from "@quorate/watch";
 
-/**
- * How many traces are kept. They take about 1.5 MB. A watcher that is further behind gets its events without
- * traces.
- */
+/** The maximum number of write traces that are kept, which take about 1.5 MB. A watcher that is further behind gets its events without trace contexts. */
 export const TRACES_MAX = 10_000;
 
-/** The traces of the newest sampled writes in the feed. History has none. */
+/** Keeps the trace contexts of the most recent traced writes, by revision. Events that are read from history carry no trace context. */
 export class RecentTraces {
-  readonly #byRevision = new Map<number, string>();
+  readonly #traceparentByRevision = new Map<number, string>();
   /** The revisions that have a trace, oldest first. */
   readonly #revisions = new Deque<number>();
-  #newest = 0;
+  #newestRevision = 0;
 
   add(traces: RevisionTraces): void {
     for (const [revision, traceparent] of traces) {
-      if (revision <= this.#newest) continue; // another node has sent it before
-      this.#newest = revision;
-      this.#byRevision.set(revision, traceparent);
+      if (revision <= this.#newestRevision) continue; // already received from another node
+      this.#newestRevision = revision;
+      this.#traceparentByRevision.set(revision, traceparent);
       this.#revisions.push(revision);
-      if (this.#revisions.size > TRACES_MAX) this.#byRevision.delete(this.#revisions.shift()!);
+      if (this.#revisions.size > TRACES_MAX) this.#traceparentByRevision.delete(this.#revisions.shift()!);
     }
   }
 
-  /**
-   * Returns only the traces of these events, since a subscriber may not be allowed to know of other writes.
-   */
+  /** Returns the trace contexts of only the events in `items`, because a subscriber may not be allowed to know about other writes. */
   forItems(items: readonly WatchItem[]): RevisionTraces | undefined {
-    return this.#newest === 0 ? undefined : guardTelemetry("tracing", () => this.#find(items));
+    return this.#newestRevision === 0 ? undefined : guardTelemetry("tracing", () => this.#findTraces(items));
   }
 
-  #find(items: readonly WatchItem[]): RevisionTraces | undefined {
+  #findTraces(items: readonly WatchItem[]): RevisionTraces | undefined {
     let traces: Map<number, string> | undefined;
     for (const item of items) {
       if (item.kind !== "events") continue;
       for (const event of item.events) {
         const revision = revisionOfEvent(event);
-        if (revision > this.#newest) break;
-        const traceparent = this.#byRevision.get(revision);
+        if (revision > this.#newestRevision) break;
+        const traceparent = this.#traceparentByRevision.get(revision);
         if (traceparent !== undefined) (traces ??= new Map()).set(revision, traceparent);
       }
     }

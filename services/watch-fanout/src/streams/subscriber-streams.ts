@@ -40,12 +40,9 @@ import { startingAfter, WaitingRequests } from "./waiting-requests";
 export interface OpenMessage {
   readonly kind: "open";
   readonly open: WatchOpen;
-  /**
-   * The application that sent it. `undefined`: a gateway, which knows what its clients have seen and may
-   * read.
-   */
+  /** The application that sent the request. It is `undefined` if the sender is a gateway, which itself tracks what its clients have seen and may read. */
   readonly application: Application | undefined;
-  /** The subscriber can't join a message that comes in parts. */
+  /** True if the subscriber can't reassemble a message that was split into several NATS messages. */
   readonly needsSingleMessage: boolean;
   readonly reply: string;
   readonly trace: TraceContext | undefined;
@@ -54,28 +51,25 @@ export interface OpenMessage {
 export interface ControlMessage {
   readonly kind: "control";
   readonly control: WatchControl;
-  /** The application that sent it; `undefined` for a gateway. Without a token, the last one still counts. */
+  /** The application that sent the message, or `undefined` if the sender is a gateway. If the message has no token, the stream's previous token stays in effect. */
   readonly application: Application | undefined;
   readonly reply: string | undefined;
   readonly trace: TraceContext | undefined;
 }
 
-/** Watchers were opened between two turns. The turn of this message sends their first deliveries. */
+/** Wakes the actor after an asynchronous quota check has opened watchers, so that the actor sends their first deliveries. */
 export interface WatchersCountedMessage {
   readonly kind: "watchers-counted";
 }
 
 export interface SubscriberStreamsOptions {
-  /** Random 64 bits per start. */
+  /** The fan-out's id: 64 random bits, different at each start. */
   readonly source: SourceId;
   /** How long a subscriber may send nothing before it is dropped, in milliseconds. */
   readonly streamIdleMs: number;
-  /** Streams served at once. Further ones are refused, and subscribers ask another fan-out. */
+  /** The maximum number of watch streams that are served at once. Further streams are refused, and their subscribers try another fan-out. */
   readonly streamsMax: number;
-  /**
-   * Returns the lineage nonce of the cluster that is served, if it has one. Applications notice a restore
-   * when it changes.
-   */
+  /** Returns the nonce that identifies this incarnation of the cluster, if it has one. The nonce changes when the cluster is restored, which lets applications detect a restore. */
   readonly lineageMark?: () => number | undefined;
 }
 
@@ -84,53 +78,53 @@ export interface SubscriberStreamsDependencies extends JsonWatchesDependencies {
   readonly logger: Logger;
   readonly permissions: WatchPermissions;
   readonly quotas?: Pick<WatcherQuotas, "isActive" | "reserve">;
-  /** Default: watchers may take any memory. */
+  /** Limits the memory that watchers may use. If absent, there is no limit. */
   readonly clientMemory?: ClientMemory | undefined;
   readonly publish: (subject: string, payload: Payload, headers?: Headers) => void;
-  /** Publishes a message without splitting it. Returns false if it is larger than the broker allows. */
+  /** Publishes a payload as one NATS message, without splitting it. Returns false if the payload is larger than the broker allows. */
   readonly publishUnsplit: (subject: string, payload: Uint8Array) => boolean;
   readonly tell: (message: JsonWatchesMessage | WatchersCountedMessage) => void;
   readonly refuse: (reply: string, refusal: Refusal) => void;
-  /** Returns the hub, or `undefined` while no node is followed. */
+  /** Returns the `WatchHub`, or `undefined` while the fan-out receives events from no raft-node. */
   readonly hub: () => WatchHub | undefined;
   readonly origin: () => WatchOrigin;
-  /** Runs `work`. An error ends this stream, or all streams if none is given. */
+  /** Runs `work`. If it throws, the given stream is ended, or all streams if `stream` is `undefined`. */
   readonly guard: (stream: StreamId | undefined, work: () => void) => void;
 }
 
-interface Stream {
+interface SubscriberStream {
   readonly deliver: string;
-  /** The reply subject of the request that opened the stream. It identifies the connection. */
+  /** The reply subject of the request that opened the stream. The subject identifies the subscriber's NATS connection. */
   readonly reply: string;
-  /** The subscriber can't join a message that comes in parts. */
+  /** True if the subscriber can't reassemble a message that was split into several NATS messages. */
   readonly needsSingleMessage: boolean;
-  /** `undefined`: the subscriber is a gateway, which checks its clients itself. */
+  /** The subscribing application. It is `undefined` if the subscriber is a gateway, which checks its clients' permissions itself. */
   application: Application | undefined;
   lastSeenAt: number;
-  /** True while new watchers wait for the quota of their user. */
+  /** True while the quota check for the stream's new watchers is in progress. */
   isAdmitting?: boolean;
 }
 
 interface CommandRequest {
   readonly id: StreamId;
-  /** The number of the first command. */
+  /** The sequence number of the first of `commands`. */
   readonly first: number;
   readonly commands: readonly WatchCommand[];
 }
 
-/** A request for the position of a stream. `stream` is `undefined` if the sender has no such stream. */
+/** A subscriber's request for the position (the revision reached) of its watch stream. `stream` is `undefined` if the sender has no such stream. */
 interface PositionRequest {
   readonly id: StreamId;
-  readonly stream: Stream | undefined;
+  readonly stream: SubscriberStream | undefined;
   readonly reply: string;
 }
 
-const NO_NODE: Refusal = {
+const NO_NODE_REFUSAL: Refusal = {
   code: GrpcCode.UNAVAILABLE,
   name: "no-fanout",
   text: "no node is followed yet: ask again in a moment",
 };
-const CUT_OFF: Refusal = {
+const CUT_OFF_REFUSAL: Refusal = {
   code: GrpcCode.UNAVAILABLE,
   name: "no-fanout",
   text: "the fan-out reaches no member that knows a leader: ask again, from next_revision on",
@@ -141,33 +135,28 @@ const STREAM_ID_IN_USE: Refusal = {
   text: "the id of the stream is taken: use another one",
 };
 
-/**
- * A stream that is opened while the fan-out is cut off lasts at least this long, so that a heartbeat tells it
- * its position.
- */
-const CUT_OFF_STREAM_MS = 3000;
+/** A watch stream that is opened while the fan-out is cut off from the leader is kept for at least this long. That is enough for a heartbeat to tell the subscriber the stream's position. */
+const CUT_OFF_STREAM_LIFETIME_MS = 3000;
 
-/** The memory of a waiting request without its watchers. */
-const REQUEST_BYTES = 1024;
+/** The approximate memory of a request that waits for the leader, not counting its watchers. */
+const WAITING_REQUEST_BYTES = 1024;
 
-/** Limits for the window that a subscriber may ask for. */
+/** The bounds for the flow-control window that a subscriber may request for its stream. */
 const STREAM_WINDOW_BYTES = { min: 1024, max: 16 * 1024 * 1024 };
 
 /**
- * The streams of gateways and applications, and what applications may watch.
+ * Manages the watch streams of gateways and applications, and enforces what applications may watch.
  *
- * Each kind of sender has subjects of its own, and the broker lets only gateways use theirs. Gateways have
- * checked their clients. Applications are checked here, by the users that a linearizable read finds after the
- * request.
+ * Gateways and applications send to different NATS subjects, and the broker lets only gateways use the gateway subjects. Gateways have already checked their clients' permissions. Applications are checked here, against the users and roles from a linearizable read made after their request arrived.
  */
 export class SubscriberStreams {
-  readonly #streams = new Map<StreamId, Stream>();
-  readonly #json: JsonWatches;
-  readonly #waiting = new WaitingRequests();
+  readonly #streams = new Map<StreamId, SubscriberStream>();
+  readonly #jsonWatches: JsonWatches;
+  readonly #requestsAwaitingLeader = new WaitingRequests();
   #traces = new RecentTraces();
-  /** The position requests of this turn. They get their responses after the deliveries of their streams. */
+  /** The requests for stream positions that arrived in the current actor turn. They are answered at the end of the turn, after the deliveries of their streams. */
   #positionRequests: PositionRequest[] = [];
-  /** Set while the fan-out is cut off: when each of the newest streams was opened. */
+  /** While the fan-out is cut off from the leader, the opening time of each recently opened stream. `undefined` while the fan-out isn't cut off. */
   #openedWhileCutOff: Map<StreamId, number> | undefined;
   #knowsLeader = true;
 
@@ -175,27 +164,24 @@ export class SubscriberStreams {
     private readonly options: SubscriberStreamsOptions,
     private readonly dependencies: SubscriberStreamsDependencies,
   ) {
-    this.#json = new JsonWatches(options.source, dependencies);
+    this.#jsonWatches = new JsonWatches(options.source, dependencies);
   }
 
   get size(): number {
-    return this.#streams.size + this.#json.size;
+    return this.#streams.size + this.#jsonWatches.size;
   }
 
-  /**
-   * True if the fan-out is cut off, and its node names no leader yet. Once the node does, events usually flow
-   * again.
-   */
+  /** True if the fan-out has been without a leader for some seconds, and its raft-node still reports none. Once the node reports a leader, events usually flow again. */
   get isCutOffWithoutLeader(): boolean {
     return this.#openedWhileCutOff !== undefined && !this.#knowsLeader;
   }
 
-  /** The number of the newest request that waits for the store's revision and the users from the leader. */
+  /** The sequence number of the newest request that is waiting for the leader to report the current revision, users and roles. */
   get waitingForLeader(): number | undefined {
-    return this.#waiting.newest;
+    return this.#requestsAwaitingLeader.newest;
   }
 
-  /** Counts the watchers of applications. Gateways count those of their clients. */
+  /** Counts the watchers of applications, by user. Gateways count their clients' watchers themselves. */
   watchersByUser(): Map<string, number> {
     const counts = new Map<string, number>();
     for (const { application, watchers } of this.#applicationStreams()) {
@@ -205,17 +191,17 @@ export class SubscriberStreams {
     return counts;
   }
 
-  /** One item for each stream of an application. */
+  /** Yields the service name and the number of watchers for each watch stream of an application. */
   *namedWatchers(): Iterable<NamedWatchers> {
     for (const { application, watchers } of this.#applicationStreams())
       yield { name: application.service ?? UNNAMED_CLIENTS, watchers };
   }
 
   *#applicationStreams(): Iterable<{ readonly application: Application; readonly watchers: number }> {
-    const count = (id: StreamId): number => this.dependencies.hub()?.rangeCountOf(id) ?? 0;
+    const countWatchers = (id: StreamId): number => this.dependencies.hub()?.rangeCountOf(id) ?? 0;
     for (const [id, { application }] of this.#streams)
-      if (application !== undefined) yield { application, watchers: count(id) };
-    for (const [id, application] of this.#json.applications()) yield { application, watchers: count(id) };
+      if (application !== undefined) yield { application, watchers: countWatchers(id) };
+    for (const [id, application] of this.#jsonWatches.applications()) yield { application, watchers: countWatchers(id) };
   }
 
   addTraces(traces: RevisionTraces): void {
@@ -223,12 +209,10 @@ export class SubscriberStreams {
   }
 
   onLeaderRevision(requestNumber: number, revision: Revision): void {
-    this.#waiting.executeUpTo(requestNumber, revision);
+    this.#requestsAwaitingLeader.executeUpTo(requestNumber, revision);
   }
 
-  /**
-   * Ends the watches of applications that may no longer read their keys, and tells gateways to check theirs.
-   */
+  /** Called when the users or roles have changed. Ends the watches of applications that may no longer read their keys, and tells gateways to recheck their own clients' watches. */
   usersChanged(): void {
     const { permissions } = this.dependencies;
     const hub = this.dependencies.hub();
@@ -242,16 +226,13 @@ export class SubscriberStreams {
       )
         this.close(id);
     }
-    for (const [id, application] of this.#json.applications()) {
+    for (const [id, application] of this.#jsonWatches.applications()) {
       const refusal = permissions.checkOpenWatch(application, hub.rangesOf(id));
-      if (refusal !== undefined) this.#json.cancel(hub, id, refusal);
+      if (refusal !== undefined) this.#jsonWatches.cancel(hub, id, refusal);
     }
   }
 
-  /**
-   * While the fan-out is cut off, it ends the streams of applications that have all its events. Without new
-   * events they would look like a store without changes. Gateways are notified, and decide for their clients.
-   */
+  /** Sets whether the fan-out is cut off from the leader. While it is cut off, the streams of applications that have caught up are ended, because a silent stream would look like a store without changes. Gateways are only notified, and decide for their own clients. */
   setCutOff(isCutOff: boolean, knowsLeader: boolean): void {
     this.#knowsLeader = knowsLeader;
     const { hub, clock, logger } = this.dependencies;
@@ -261,26 +242,26 @@ export class SubscriberStreams {
     const recentlyOpened = this.#openedWhileCutOff;
     if (recentlyOpened === undefined) return;
     for (const [id, openedAt] of recentlyOpened)
-      if (clock.now() - openedAt >= CUT_OFF_STREAM_MS) recentlyOpened.delete(id);
+      if (clock.now() - openedAt >= CUT_OFF_STREAM_LIFETIME_MS) recentlyOpened.delete(id);
     const shouldEnd = (id: StreamId): boolean => !recentlyOpened.has(id) && hub()?.isBehind(id) !== true;
     for (const [id, { application }] of this.#streams)
       if (application !== undefined && shouldEnd(id)) this.close(id);
-    for (const [id] of this.#json.applications())
-      if (shouldEnd(id)) this.#json.end(hub(), CUT_OFF.text, [id]);
+    for (const [id] of this.#jsonWatches.applications())
+      if (shouldEnd(id)) this.#jsonWatches.end(hub(), CUT_OFF_REFUSAL.text, [id]);
   }
 
   open(message: OpenMessage): void {
     const { open, application, reply } = message;
     const refusal = this.#checkNewStream(open.stream);
     if (refusal !== undefined) return this.dependencies.refuse(reply, refusal);
-    if (application === undefined) return this.#serve(message);
-    if (this.#waiting.isFull) return this.dependencies.refuse(reply, TOO_MANY_STREAMS);
-    const starts = open.commands.flatMap((command) => (command.kind === "create" ? [command.next] : []));
-    if (this.#hasNothingFor(starts)) return this.dependencies.refuse(reply, CUT_OFF);
+    if (application === undefined) return this.#openCheckedStream(message);
+    if (this.#requestsAwaitingLeader.isFull) return this.dependencies.refuse(reply, TOO_MANY_STREAMS);
+    const startRevisions = open.commands.flatMap((command) => (command.kind === "create" ? [command.next] : []));
+    if (this.#isCutOffWithNoEventsFor(startRevisions)) return this.dependencies.refuse(reply, CUT_OFF_REFUSAL);
     const ranges = createdRanges(open.commands);
-    this.#afterLeader(open.stream, ranges, (revision) => {
-      this.#admit(open.stream, { application, reply }, ranges, (admissionRefusal) => {
-        if (admissionRefusal === undefined) this.#serve(message, revision);
+    this.#runAfterLeaderResponds(open.stream, ranges, (revision) => {
+      this.#checkNewWatchers(open.stream, { application, reply }, ranges, (admissionRefusal) => {
+        if (admissionRefusal === undefined) this.#openCheckedStream(message, revision);
         else this.dependencies.refuse(reply, admissionRefusal);
       });
     });
@@ -288,25 +269,25 @@ export class SubscriberStreams {
 
   openJson(message: JsonOpenMessage): void {
     const { request, application } = message;
-    if (this.dependencies.hub() === undefined) return this.#json.refuse(message, NO_NODE);
-    if (this.#isFull || this.#waiting.isFull) return this.#json.refuse(message, TOO_MANY_STREAMS);
-    if (this.#hasNothingFor([request.from.revision])) return this.#json.refuse(message, CUT_OFF);
+    if (this.dependencies.hub() === undefined) return this.#jsonWatches.refuse(message, NO_NODE_REFUSAL);
+    if (this.#isAtStreamLimit || this.#requestsAwaitingLeader.isFull) return this.#jsonWatches.refuse(message, TOO_MANY_STREAMS);
+    if (this.#isCutOffWithNoEventsFor([request.from.revision])) return this.#jsonWatches.refuse(message, CUT_OFF_REFUSAL);
     const ranges = [request.spec.range];
-    this.#afterLeader(undefined, ranges, (revision) => {
-      this.#admit(undefined, { application, reply: message.inbox }, ranges, (forbidden) => {
-        if (forbidden === undefined) this.#serveJson(message, revision);
-        else this.#json.refuse(message, forbidden);
+    this.#runAfterLeaderResponds(undefined, ranges, (revision) => {
+      this.#checkNewWatchers(undefined, { application, reply: message.inbox }, ranges, (admissionRefusal) => {
+        if (admissionRefusal === undefined) this.#openCheckedJsonWatch(message, revision);
+        else this.#jsonWatches.refuse(message, admissionRefusal);
       });
     });
   }
 
   receiveJson(message: JsonWatchesMessage): void {
     const hub = this.dependencies.hub();
-    if (hub !== undefined) this.#json.receive(hub, message);
+    if (hub !== undefined) this.#jsonWatches.receive(hub, message);
   }
 
   control({ control, application, reply }: ControlMessage): void {
-    const { stream: id, ack, firstCommand: first, commands, close } = control;
+    const { stream: id, ack, firstCommand: firstCommandNumber, commands, close } = control;
     const stream = this.#findStream(id, application);
     if (stream !== undefined) {
       stream.lastSeenAt = this.dependencies.clock.now();
@@ -315,7 +296,7 @@ export class SubscriberStreams {
         this.dependencies.hub()?.acknowledge(id, ack);
         if (application?.token !== undefined && application.token !== stream.application?.token)
           this.#changeToken(id, stream, application);
-        this.#command({ id, first, commands }, stream);
+        this.#handleCommands({ id, first: firstCommandNumber, commands }, stream);
       }
     }
     if (reply !== undefined && !close) this.#positionRequests.push({ id, stream, reply });
@@ -323,12 +304,12 @@ export class SubscriberStreams {
 
   deliver(hub: WatchHub, delivery: WatchDelivery): void {
     const origin = this.#origin;
-    if (this.#json.has(delivery.stream))
-      return this.#json.deliver(hub, delivery, origin, this.#traces.forItems(delivery.items));
+    if (this.#jsonWatches.has(delivery.stream))
+      return this.#jsonWatches.deliver(hub, delivery, origin, this.#traces.forItems(delivery.items));
     const stream = this.#streams.get(delivery.stream);
     if (stream === undefined) return;
     const { source } = this.options;
-    // etcd's events have no place for a trace, so gateways get none.
+    // etcd's watch events have no field for a trace context, so trace contexts are sent only to applications, not to gateways.
     const traces = stream.application && this.#traces.forItems(delivery.items);
     const message = packDelivery({ kind: "delivery", source, origin, delivery, traces });
     const { publish, publishUnsplit, logger } = this.dependencies;
@@ -339,7 +320,7 @@ export class SubscriberStreams {
     this.close(delivery.stream);
   }
 
-  /** Responds to the position requests. Called after the deliveries of a turn. */
+  /** Responds to the subscribers' requests for their stream positions. Called at the end of an actor turn, after its deliveries. */
   respondWithPositions(): void {
     const requests = this.#positionRequests;
     this.#positionRequests = [];
@@ -350,79 +331,76 @@ export class SubscriberStreams {
   tick(): void {
     const { clock, hub, origin } = this.dependencies;
     const now = clock.now();
-    const current = hub();
-    if (current !== undefined) this.#json.tick(current, now, origin());
+    const currentHub = hub();
+    if (currentHub !== undefined) this.#jsonWatches.tick(currentHub, now, origin());
     const idleBefore = now - this.options.streamIdleMs;
     for (const [id, { lastSeenAt }] of this.#streams) if (lastSeenAt < idleBefore) this.close(id);
   }
 
   close(id: StreamId): void {
     const hub = this.dependencies.hub();
-    this.#json.end(hub, "the watch has failed: ask again, from next_revision on", [id]);
+    this.#jsonWatches.end(hub, "the watch has failed: ask again, from next_revision on", [id]);
     hub?.close(id);
     this.#streams.delete(id);
   }
 
-  /** Ends all watches in JSON. Other subscribers notice the end by themselves. */
+  /** Ends all JSON watches with a final message. Other subscribers detect the end of their streams by themselves. */
   endJson(reason: string): void {
-    this.#json.end(this.dependencies.hub(), reason);
+    this.#jsonWatches.end(this.dependencies.hub(), reason);
   }
 
-  /** Called when the hub is gone, and all streams with it. */
+  /** Called when the `WatchHub` has been discarded, which ends all watch streams. */
   hubLost(): void {
     this.endJson("the fan-out has lost the store: ask again, from next_revision on");
-    this.#waiting.clear();
+    this.#requestsAwaitingLeader.clear();
     this.#streams.clear();
-    this.#traces = new RecentTraces(); // after a restore, the same revisions come again
+    this.#traces = new RecentTraces(); // forget the traces, because a restored cluster reuses revisions
   }
 
   /**
-   * Opens an admitted stream.
+   * Opens a watch stream whose request has passed the permission and quota checks.
    *
-   * @param revision The revision of the store, if the leader has reported it after the request.
+   * @param revision The store's revision, if the leader reported it after the request arrived.
    */
-  #serve({ open, application, needsSingleMessage, reply }: OpenMessage, revision?: Revision): void {
+  #openCheckedStream({ open, application, needsSingleMessage, reply }: OpenMessage, revision?: Revision): void {
     const { publish, refuse, clock, hub, permissions } = this.dependencies;
     const { stream: id, deliver, windowBytes, parts, commands } = open;
-    const refusal = this.#checkNewStream(id); // the request may have waited
+    const refusal = this.#checkNewStream(id); // check again, because the request may have waited for the leader
     if (refusal !== undefined) return refuse(reply, refusal);
     const { min, max } = STREAM_WINDOW_BYTES;
-    // Only a gateway may name the client. A stream without a client's name gets a flow of its own.
+    // Choose the stream's flow in the fair queue. Only a gateway may name the flow of its client. A stream without a named flow gets its own.
     const flow = application === undefined ? open.share : permissions.flowOf(application, reply);
     hub()?.open(id, Math.max(min, Math.min(max, windowBytes)), parts, flow ?? ["", deliver]);
     this.#streams.set(id, { deliver, reply, needsSingleMessage, application, lastSeenAt: clock.now() });
     this.#openedWhileCutOff?.set(id, clock.now());
-    this.#execute({ id, first: 1, commands }, revision);
+    this.#executeCommands({ id, first: 1, commands }, revision);
     publish(reply, encodeWatchOpened(this.options.source));
   }
 
-  #serveJson(message: JsonOpenMessage, revision: Revision): void {
+  #openCheckedJsonWatch(message: JsonOpenMessage, revision: Revision): void {
     const { hub, clock, permissions } = this.dependencies;
-    const current = hub();
-    if (current === undefined) return this.#json.refuse(message, NO_NODE);
+    const currentHub = hub();
+    if (currentHub === undefined) return this.#jsonWatches.refuse(message, NO_NODE_REFUSAL);
     const flow = permissions.flowOf(message.application, message.inbox);
-    const { stream: id, create } = this.#json.open(current, message, clock.now(), flow);
+    const { stream: id, create } = this.#jsonWatches.open(currentHub, message, clock.now(), flow);
     this.#openedWhileCutOff?.set(id, clock.now());
-    this.#execute({ id, first: 1, commands: [create] }, revision);
+    this.#executeCommands({ id, first: 1, commands: [create] }, revision);
   }
 
-  /**
-   * True if the fan-out is cut off, and all watchers start after its last revision. So does a stream that was
-   * ended for that reason.
-   */
-  #hasNothingFor(starts: readonly Revision[]): boolean {
+  /** Returns true if the fan-out is cut off from the leader, and all requested watchers start after the fan-out's latest revision. That is also the case when a subscriber reopens a stream that was ended because of the cut-off. */
+  #isCutOffWithNoEventsFor(startRevisions: readonly Revision[]): boolean {
     const revision = this.dependencies.hub()?.revision ?? 0;
     return (
-      this.#openedWhileCutOff !== undefined && starts.length > 0 && starts.every((next) => next > revision)
+      this.#openedWhileCutOff !== undefined && startRevisions.length > 0 && startRevisions.every((next) => next > revision)
     );
   }
 
-  /** Returns why there can't be a new stream with this id. */
+  /** Returns the reason why a new stream with this id can't be opened, or `undefined` if it can. */
   #checkNewStream(id: StreamId): Refusal | undefined {
     const hub = this.dependencies.hub();
-    if (hub === undefined) return NO_NODE;
-    if (id === EVENT_STREAM || this.#json.reserves(id) || hub.has(id)) return STREAM_ID_IN_USE;
-    return this.#isFull ? TOO_MANY_STREAMS : undefined;
+    if (hub === undefined) return NO_NODE_REFUSAL;
+    if (id === EVENT_STREAM || this.#jsonWatches.reserves(id) || hub.has(id)) return STREAM_ID_IN_USE;
+    return this.#isAtStreamLimit ? TOO_MANY_STREAMS : undefined;
   }
 
   get #origin(): WatchOrigin {
@@ -434,79 +412,71 @@ export class SubscriberStreams {
     };
   }
 
-  get #isFull(): boolean {
-    return Math.max(this.size, this.#waiting.size) >= this.options.streamsMax;
+  get #isAtStreamLimit(): boolean {
+    return Math.max(this.size, this.#requestsAwaitingLeader.size) >= this.options.streamsMax;
   }
 
   /**
-   * Carries out a request of an application once the leader has reported the revision of the store, and the
-   * users. If too many requests wait, this one is dropped: subscribers repeat their commands and their token.
+   * Defers an application's request until the leader has reported the store's revision, users and roles. If too many requests are waiting, the request is dropped. That is safe, because subscribers resend their commands and their token.
    *
-   * @param ranges Those of the watchers that the request creates.
+   * @param ranges The key ranges of the watchers that the request creates.
    */
-  #afterLeader(
+  #runAfterLeaderResponds(
     id: StreamId | undefined,
     ranges: readonly KeyRange[],
     execute: (revision: Revision) => void,
   ): void {
-    if (this.#waiting.isFull) return;
-    this.#waiting.add(REQUEST_BYTES + totalWatcherBytes(ranges), (revision) =>
+    if (this.#requestsAwaitingLeader.isFull) return;
+    this.#requestsAwaitingLeader.add(WAITING_REQUEST_BYTES + totalWatcherBytes(ranges), (revision) =>
       this.dependencies.guard(id, () => execute(revision)),
     );
   }
 
-  /**
-   * A new watch of an application waits for the leader: the application may have written anywhere, and its
-   * user may have changed.
-   */
-  #command(request: CommandRequest, stream: Stream): void {
+  /** Handles the watch commands of a stream. If an application creates a watcher, the commands first wait for the leader's revision, users and roles. The application may have written through any gateway, and its user's permissions may have changed. */
+  #handleCommands(request: CommandRequest, stream: SubscriberStream): void {
     const { id, first, commands } = request;
     const ranges = stream.application === undefined ? [] : createdRanges(commands);
-    if (ranges.length === 0) return this.#execute(request);
-    this.#afterLeader(id, ranges, (revision) => {
-      // The subscriber repeats its commands until they are confirmed. A watcher must count for the quota only
-      // once.
+    if (ranges.length === 0) return this.#executeCommands(request);
+    this.#runAfterLeaderResponds(id, ranges, (revision) => {
+      // The subscriber resends its commands until they are confirmed. Skip such repeats, so that a watcher is counted against the quota only once.
       if (this.#streams.get(id) !== stream || stream.isAdmitting === true) return;
       const executedCount = this.dependencies.hub()?.commandCountOf(id) ?? 0;
       const newRanges = createdRanges(commands.slice(Math.max(0, executedCount + 1 - first)));
-      if (newRanges.length === 0) return this.#execute(request, revision);
+      if (newRanges.length === 0) return this.#executeCommands(request, revision);
       stream.isAdmitting = true;
-      this.#admit(id, { application: stream.application!, reply: stream.reply }, newRanges, (forbidden) => {
+      this.#checkNewWatchers(id, { application: stream.application!, reply: stream.reply }, newRanges, (admissionRefusal) => {
         stream.isAdmitting = false;
         if (this.#streams.get(id) !== stream) return;
-        // The subscriber opens the stream again, and is told why it may not.
-        if (forbidden !== undefined) this.close(id);
-        else this.#execute(request, revision);
+        // Close the stream on a refusal. The subscriber then reopens the stream, and gets the reason in the response.
+        if (admissionRefusal !== undefined) this.close(id);
+        else this.#executeCommands(request, revision);
       });
     });
   }
 
-  /**
-   * Checks the permissions for new watchers, the memory and the user's quota. The first two are checked again
-   * afterwards, because they may change during the quota check.
-   */
-  #admit(
+  /** Checks whether an application may add watchers: its permissions, the memory limit, and its user's quota. The quota check is asynchronous, so permissions and memory are checked again after it. */
+  #checkNewWatchers(
     id: StreamId | undefined,
     { application, reply }: { readonly application: Application; readonly reply: string },
     ranges: readonly KeyRange[],
-    done: (refusal: Refusal | undefined) => void,
+    onChecked: (refusal: Refusal | undefined) => void,
   ): void {
     const { permissions, quotas, guard, tell } = this.dependencies;
-    const refusal = (): Refusal | undefined =>
+    const findRefusal = (): Refusal | undefined =>
       permissions.checkNewWatch(application, ranges) ??
       this.#checkMemory(permissions.flowOf(application, reply), ranges);
-    const forbidden = refusal();
+    const initialRefusal = findRefusal();
     const user =
-      forbidden === undefined && quotas?.isActive === true ? permissions.userOf(application) : undefined;
-    if (user === undefined || ranges.length === 0) return done(forbidden);
-    quotas!.reserve(user, ranges.length, (quota) => {
-      const overQuota: Refusal | undefined = quota && {
+      initialRefusal === undefined && quotas?.isActive === true ? permissions.userOf(application) : undefined;
+    if (user === undefined || ranges.length === 0) return onChecked(initialRefusal);
+    quotas!.reserve(user, ranges.length, (exceededQuota) => {
+      const quotaRefusal: Refusal | undefined = exceededQuota && {
         code: GrpcCode.RESOURCE_EXHAUSTED,
-        text: quotaRefusalText(quota, ranges.length),
+        text: quotaRefusalText(exceededQuota, ranges.length),
         name: "quota-exceeded",
-        details: quotaDetails(quota),
+        details: quotaDetails(exceededQuota),
       };
-      guard(id, () => done(refusal() ?? overQuota));
+      guard(id, () => onChecked(findRefusal() ?? quotaRefusal));
       tell({ kind: "watchers-counted" });
     });
   }
@@ -519,26 +489,26 @@ export class SubscriberStreams {
   }
 
   /**
-   * Passes commands to the hub.
+   * Passes watch commands to the `WatchHub`.
    *
-   * @param revision Watches of new events start after it.
+   * @param revision The store's current revision. Watchers that want only new events start after this revision.
    */
-  #execute({ id, first, commands }: CommandRequest, revision?: Revision): void {
-    const started =
+  #executeCommands({ id, first, commands }: CommandRequest, revision?: Revision): void {
+    const adjustedCommands =
       revision === undefined ? commands : commands.map((command) => startingAfter(command, revision));
-    this.dependencies.hub()?.command(id, first, started);
+    this.dependencies.hub()?.command(id, first, adjustedCommands);
   }
 
-  /** Finds a sender's stream. An application can't use the stream of a gateway, even if it knows the id. */
-  #findStream(id: StreamId, sender: Application | undefined): Stream | undefined {
+  /** Finds the stream that a control message refers to. An application can't control a gateway's stream, even if it knows the stream's id. */
+  #findStream(id: StreamId, sender: Application | undefined): SubscriberStream | undefined {
     const stream = this.#streams.get(id);
     const isSameSenderKind = (stream?.application === undefined) === (sender === undefined);
     return isSameSenderKind ? stream : undefined;
   }
 
-  /** Replaces a stream's token. The old token counts until the new one is checked. */
-  #changeToken(id: StreamId, stream: Stream, application: Application): void {
-    this.#afterLeader(id, [], () => {
+  /** Replaces the authentication token of a stream. The old token stays in effect until the new token has been checked. */
+  #changeToken(id: StreamId, stream: SubscriberStream, application: Application): void {
+    this.#runAfterLeaderResponds(id, [], () => {
       const hub = this.dependencies.hub();
       if (hub === undefined || this.#streams.get(id) !== stream) return;
       if (this.dependencies.permissions.checkNewWatch(application, hub.rangesOf(id)) !== undefined)

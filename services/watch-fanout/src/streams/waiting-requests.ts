@@ -4,36 +4,31 @@ import type { WatchCommand } from "@quorate/watch";
 interface WaitingRequest {
   readonly requestNumber: number;
   readonly bytes: number;
-  /** Executes the request, given the revision that the store had reached after it arrived. */
+  /** Executes the request. `revision` is the store's revision, as read after the request arrived. */
   readonly execute: (revision: Revision) => void;
 }
 
-/**
- * The memory limit for waiting requests. Without a quorum none completes, and every subscriber repeats its
- * request each second.
- */
+/** The memory limit for watch requests that wait for the leader. Without a quorum no request completes, and every subscriber resends its request each second. */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
 
-/**
- * Requests of applications that wait for the leader, which reports the current revision and who may watch.
- */
+/** A queue of applications' watch requests that wait until the leader has reported the current revision, users and roles. */
 export class WaitingRequests {
-  #waiting: WaitingRequest[] = [];
+  #requests: WaitingRequest[] = [];
   #lastRequestNumber = 0;
-  #bytes = 0;
+  #totalBytes = 0;
 
-  /** The number of the newest request that waits. */
+  /** The sequence number of the newest waiting request, or `undefined` if the queue is empty. */
   get newest(): number | undefined {
-    return this.#waiting.at(-1)?.requestNumber;
+    return this.#requests.at(-1)?.requestNumber;
   }
 
   get size(): number {
-    return this.#waiting.length;
+    return this.#requests.length;
   }
 
   /** True if no further request may wait. */
   get isFull(): boolean {
-    return this.#bytes >= WAITING_BYTES_MAX;
+    return this.#totalBytes >= WAITING_BYTES_MAX;
   }
 
   /**
@@ -43,21 +38,21 @@ export class WaitingRequests {
    */
   add(bytes: number, execute: (revision: Revision) => void): void {
     this.#lastRequestNumber += 1;
-    this.#bytes += bytes;
-    this.#waiting.push({ requestNumber: this.#lastRequestNumber, bytes, execute });
+    this.#totalBytes += bytes;
+    this.#requests.push({ requestNumber: this.#lastRequestNumber, bytes, execute });
   }
 
-  /** Executes all requests up to this number. */
+  /** Executes and removes all waiting requests whose sequence number is at most `requestNumber`. */
   executeUpTo(requestNumber: number, revision: Revision): void {
-    const due = this.#waiting.filter((waiting) => waiting.requestNumber <= requestNumber);
-    this.#waiting = this.#waiting.filter((waiting) => waiting.requestNumber > requestNumber);
-    for (const { bytes } of due) this.#bytes -= bytes;
-    for (const { execute } of due) execute(revision);
+    const dueRequests = this.#requests.filter((request) => request.requestNumber <= requestNumber);
+    this.#requests = this.#requests.filter((request) => request.requestNumber > requestNumber);
+    for (const { bytes } of dueRequests) this.#totalBytes -= bytes;
+    for (const { execute } of dueRequests) execute(revision);
   }
 
   clear(): void {
-    this.#waiting = [];
-    this.#bytes = 0;
+    this.#requests = [];
+    this.#totalBytes = 0;
   }
 }
 

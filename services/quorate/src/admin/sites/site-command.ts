@@ -12,15 +12,15 @@ interface SiteFlags extends OutputFlags {
   readonly yes?: boolean;
 }
 
-const POLL_MS = 300;
+const POLL_INTERVAL_MS = 300;
 const FINISH_TIMEOUT_MS = 90_000;
 
-/** `quorate site`: moves the votes to a site of standbys. */
+/** Builds `quorate site`, which moves the cluster's votes to a site (such as a data center) whose members are standbys. */
 export function siteCommand(): Command {
   return (
     new Command("site")
       .description("switch over or fail over to a standby site")
-      // A wrong format must be refused before anything is changed.
+      // Reject an invalid `--write-out` format before the command changes anything.
       .hook("preAction", (_site, command) => void parseOutputFormat(command.opts<SiteFlags>().writeOut))
       .addCommand(
         clusterCommand("switch")
@@ -29,7 +29,7 @@ export function siteCommand(): Command {
           )
           .argument("<site...>", "one or several, as --site names them")
           .option("--dry-run", "only show what would be done")
-          .action(switchTo),
+          .action(switchToSites),
       )
       .addCommand(
         clusterCommand("failover")
@@ -44,12 +44,12 @@ export function siteCommand(): Command {
   );
 }
 
-async function switchTo(sites: readonly string[], flags: SiteFlags): Promise<void> {
-  const move = await withClient(flags, ({ membership }) =>
+async function switchToSites(sites: readonly string[], flags: SiteFlags): Promise<void> {
+  const siteMove = await withClient(flags, ({ membership }) =>
     membership.switchSite({ site: sites.join(), dryRun: flags.dryRun }),
   );
-  printLines(flags, ...move.notes);
-  await finish(move, flags);
+  printLines(flags, ...siteMove.notes);
+  await finishSiteMove(siteMove, flags);
 }
 
 async function failOver(site: string | undefined, flags: SiteFlags): Promise<void> {
@@ -58,79 +58,78 @@ async function failOver(site: string | undefined, flags: SiteFlags): Promise<voi
   const needsConfirmation = flags.yes !== true && flags.dryRun !== true;
   const plan = await requestFailover({ site, dryRun: needsConfirmation || flags.dryRun });
   printLines(flags, ...plan.notes);
-  if (!needsConfirmation) return await finish(plan, flags);
+  if (!needsConfirmation) return await finishSiteMove(plan, flags);
   if (plan.source === "")
     throw new CommandError(
       "The cluster lives, so nothing was changed. `quorate site switch` moves the votes without a loss.",
     );
   await confirm(`Is the other site lost, and shall site ${plan.site} take over? Type yes: `);
-  const move = await requestFailover({ site: plan.site, source: plan.source });
-  // Members may have joined or left while the prompt was open, so print the remarks that are new.
-  printLines(flags, ...move.notes.filter((remark) => !plan.notes.includes(remark)));
-  await finish(move, flags);
+  const siteMove = await requestFailover({ site: plan.site, source: plan.source });
+  // Members may have joined or left while the confirmation prompt was open, so print the remarks that the plan didn't have.
+  printLines(flags, ...siteMove.notes.filter((remark) => !plan.notes.includes(remark)));
+  await finishSiteMove(siteMove, flags);
 }
 
-async function finish(move: SiteMove, flags: SiteFlags): Promise<void> {
+async function finishSiteMove(siteMove: SiteMove, flags: SiteFlags): Promise<void> {
   if (flags.dryRun === true) printLines(flags, "This was a dry run. Nothing was changed.");
-  else await awaitVotes(move, flags);
+  else await waitUntilVotesMoved(siteMove, flags);
   if (flags.writeOut === "json")
-    process.stdout.write(`${JSON.stringify({ ...move, clusterId: hexId(move.clusterId) })}\n`);
+    process.stdout.write(`${JSON.stringify({ ...siteMove, clusterId: hexId(siteMove.clusterId) })}\n`);
 }
 
-async function awaitVotes(move: SiteMove, flags: SiteFlags): Promise<void> {
+async function waitUntilVotesMoved(siteMove: SiteMove, flags: SiteFlags): Promise<void> {
   printLines(
     flags,
-    `Waiting for ${move.source || `site ${move.site}`} to serve. The change goes on if you stop this command.`,
+    `Waiting for ${siteMove.source || `site ${siteMove.site}`} to serve. The change goes on if you stop this command.`,
   );
   const deadline = systemClock.now() + FINISH_TIMEOUT_MS;
-  let hasServed = false;
-  let obstacle = "";
-  for (; systemClock.now() < deadline; await pause(POLL_MS)) {
+  let hasReportedServing = false;
+  let waitReason = "";
+  for (; systemClock.now() < deadline; await pause(POLL_INTERVAL_MS)) {
     // After a failover the members restart, so each poll needs a new connection.
-    const progress = await checkProgress(move, flags).catch(messageOf);
+    const progress = await checkProgress(siteMove, flags).catch(messageOf);
     if (typeof progress === "string") {
-      obstacle = progress;
+      waitReason = progress;
       continue;
     }
-    if (!hasServed) printLines(flags, `Site ${move.site} serves, at revision ${progress.revision}.`);
-    hasServed = true;
+    if (!hasReportedServing) printLines(flags, `Site ${siteMove.site} serves, at revision ${progress.revision}.`);
+    hasReportedServing = true;
     if (progress.waiting.length === 0)
       return printLines(flags, `Done. The voters are ${progress.voters.join(", ")}.`);
-    obstacle = `these members have no vote yet: ${progress.waiting.join(", ")}`;
+    waitReason = `these members have no vote yet: ${progress.waiting.join(", ")}`;
   }
   throw new CommandError(
-    `The change has begun, but has not finished within ${FINISH_TIMEOUT_MS / 1000} s (${obstacle}). \`quorate doctor\` and the logs of the members say why. ` +
-      (move.source === ""
+    `The change has begun, but has not finished within ${FINISH_TIMEOUT_MS / 1000} s (${waitReason}). \`quorate doctor\` and the logs of the members say why. ` +
+      (siteMove.source === ""
         ? "If a site was lost in the middle of the switch, run `quorate site failover` at the other one."
-        : `If ${move.source} has stopped, start it. If it is lost, run this command again.`),
+        : `If ${siteMove.source} has stopped, start it. If it is lost, run this command again.`),
   );
 }
 
 /**
- * Checks how far the move of the votes has got.
+ * Checks how far the switchover or failover has progressed.
  *
- * @returns The voters and those still waiting, or a text that says why the site doesn't serve yet.
+ * @returns The current voters and the members that still wait for a vote, or a text that says why the new site doesn't serve yet.
  */
 function checkProgress(
-  move: SiteMove,
+  siteMove: SiteMove,
   flags: SiteFlags,
 ): Promise<string | (Record<"voters" | "waiting", string[]> & { readonly revision: number })> {
   return withClient(flags, async (client) => {
-    // A linearizable read shows that the cluster serves. Unlike the status, it doesn't need the gateway's own
-    // member.
+    // A linearizable read shows that the cluster serves requests. Unlike a status request, a read doesn't depend on the gateway's home member (the member whose id the gateway reports).
     const { clusterId, revision } = (await client.range("site", { countOnly: true })).header;
-    if (clusterId !== move.clusterId) return "the former cluster still answers";
+    if (clusterId !== siteMove.clusterId) return "the former cluster still answers";
     const members = await client.members();
     const voters = members
       .filter(({ isLearner }) => !isLearner)
       .map(({ name }) => name)
       .sort();
-    const isSwitch = move.source === "";
-    if (isSwitch && voters.some((name) => !move.voters.includes(name))) return "the former voters still vote";
-    const waiting = move.voters.filter((name) => !voters.includes(name));
-    // The source of a failover may be at the old site.
-    if (waiting.length === 0 && voters.includes(move.source) && !move.voters.includes(move.source))
-      return `${move.source} still votes`;
+    const isSwitch = siteMove.source === "";
+    if (isSwitch && voters.some((name) => !siteMove.voters.includes(name))) return "the former voters still vote";
+    const waiting = siteMove.voters.filter((name) => !voters.includes(name));
+    // The source of a failover (the member whose data the new cluster starts from) may be at the old site, and must then lose its vote.
+    if (waiting.length === 0 && voters.includes(siteMove.source) && !siteMove.voters.includes(siteMove.source))
+      return `${siteMove.source} still votes`;
     return { revision, voters, waiting };
   });
 }

@@ -10,13 +10,10 @@ import { interruptible } from "../../terminal/interruption";
 import { ProgressBar } from "../../terminal/progress-line";
 import { exitCodeOf, parseFindingsFormat, renderFindings } from "../check/check-output";
 
-const SAME_OPTIONS = "It takes the flags, ETCD_* variables or --config-file of the etcd on this machine.";
-/**
- * How much the preparation lowers its CPU priority, so that etcd comes first. With an even lower priority, a
- * starting member would wait for this process on a busy machine.
- */
-const NICENESS = 5;
-const DIRECTORY_FLAGS = ["name", "data-dir", "wal-dir"];
+const ETCD_OPTIONS_HELP = "It takes the flags, ETCD_* variables or --config-file of the etcd on this machine.";
+/** How much `takeover prepare` raises its nice value, so that the running etcd gets the CPU first. With an even lower priority, a starting member would have to wait for this process on a busy machine. */
+const NICE_INCREMENT = 5;
+const DATA_DIRECTORY_FLAGS = ["name", "data-dir", "wal-dir"];
 
 interface DirectoryFlags {
   readonly dataDir?: string;
@@ -29,19 +26,19 @@ interface PrepareFlags extends DirectoryFlags {
   readonly hashKv?: boolean;
 }
 
-/** Builds `quorate takeover`. Its own options may appear anywhere among those of etcd. */
+/** Builds `quorate takeover`, which prepares the migration from a running etcd. The command's own options may appear anywhere among etcd's flags. */
 export function takeoverProgram(): Command {
   const program = new Command("takeover").description("prepare the migration from a running etcd");
   program
     .command("check")
     .summary("tell what a takeover would refuse, need and cost; changes nothing")
-    .description(`Tells what a takeover would refuse, need and cost. Changes nothing. ${SAME_OPTIONS}`)
+    .description(`Tells what a takeover would refuse, need and cost. Changes nothing. ${ETCD_OPTIONS_HELP}`)
     .option("-o, --output <format>", "table or json", "table")
-    .action(check);
+    .action(runCheckCommand);
   program
     .command("prepare")
     .summary("convert the data while etcd runs, so that the switch takes seconds")
-    .description(`Converts the data while etcd runs, or adds what is new since the last run. ${SAME_OPTIONS}`)
+    .description(`Converts the data while etcd runs, or adds what is new since the last run. ${ETCD_OPTIONS_HELP}`)
     .option(
       "--rate <bytes>",
       "how much of etcd's data is read per second, such as 500KiB or 100MiB; KB, MB and GB mean KiB, MiB and GiB here; 0: no limit (default: 32MiB, and less while etcd writes on a small machine)",
@@ -51,7 +48,7 @@ export function takeoverProgram(): Command {
       "--hash-kv",
       "compare with etcd's HashKV also above 256 MiB; etcd holds back writes while it hashes",
     )
-    .action(prepare);
+    .action(runPrepareCommand);
   for (const command of program.commands)
     command
       .option("--data-dir <directory>", "as for etcd")
@@ -61,7 +58,7 @@ export function takeoverProgram(): Command {
   return program;
 }
 
-function flagsOfEtcd(args: readonly string[], { dataDir, configFile }: DirectoryFlags): string[] {
+function toEtcdArgs(args: readonly string[], { dataDir, configFile }: DirectoryFlags): string[] {
   return [
     ...(dataDir === undefined ? [] : [`--data-dir=${dataDir}`]),
     ...(configFile === undefined ? [] : [`--config-file=${configFile}`]),
@@ -69,87 +66,84 @@ function flagsOfEtcd(args: readonly string[], { dataDir, configFile }: Directory
   ];
 }
 
-async function check(
+async function runCheckCommand(
   args: readonly string[],
   flags: DirectoryFlags & { readonly output: string },
 ): Promise<void> {
   const format = parseFindingsFormat(flags.output);
-  const { parsed, isPartial, findings } = optionsToCheck(flagsOfEtcd(args, flags));
-  const checked = parsed === undefined ? [] : await checkTakeover(parsed.options);
-  const unchecked = warning("certificates", {
+  const { parsed, isPartial, findings } = parseFlagsLeniently(toEtcdArgs(args, flags));
+  const takeoverFindings = parsed === undefined ? [] : await checkTakeover(parsed.options);
+  const certificatesUncheckedWarning = warning("certificates", {
     text: "they were not checked",
     remedy: "Correct the flags first.",
   });
-  const all = [
+  const allFindings = [
     ...findings,
-    ...checked.map((finding) => (isPartial && finding.subject === unchecked.subject ? unchecked : finding)),
+    ...takeoverFindings.map((finding) => (isPartial && finding.subject === certificatesUncheckedWarning.subject ? certificatesUncheckedWarning : finding)),
   ];
-  process.stdout.write(renderFindings(all, format));
-  process.exitCode = exitCodeOf(all);
+  process.stdout.write(renderFindings(allFindings, format));
+  process.exitCode = exitCodeOf(allFindings);
 }
 
-/**
- * Parses etcd's flags as a member would. Flags that a member rejects become findings. The other checks then
- * continue without them, so that one run reports everything.
- */
-function optionsToCheck(args: readonly string[]): {
+/** Parses etcd's flags as a Quorate member would. Each flag that a member would reject becomes a finding. The other checks then continue without the rejected flags, so that one run reports all problems. */
+function parseFlagsLeniently(args: readonly string[]): {
   readonly parsed: ReturnType<typeof parseMemberOptions> | undefined;
   /** True if only the flags that name the data directory could be used. */
   readonly isPartial: boolean;
   readonly findings: readonly Finding[];
 } {
-  const refused: string[] = [];
-  const rejectedSources = new Set<string>();
+  const rejectionMessages: string[] = [];
+  const rejectedFlagSources = new Set<string>();
   const tryParse = (includesFlag: Parameters<typeof parseMemberOptions>[2], isQuiet = false) =>
     withUsageErrors(() => {
       try {
         return parseMemberOptions(args, process.env, includesFlag);
       } catch (error) {
         if (!(error instanceof ConfigurationError)) throw error;
-        if (!isQuiet) for (const line of error.message.split("\n").slice(1)) refused.push(line.trim());
-        for (const { source } of error.problems) rejectedSources.add(source);
-        const unknown = /unknown option '([^=']+)/.exec(error.message)?.[1];
-        if (unknown !== undefined) rejectedSources.add(unknown);
+        if (!isQuiet) for (const line of error.message.split("\n").slice(1)) rejectionMessages.push(line.trim());
+        for (const { source } of error.problems) rejectedFlagSources.add(source);
+        const unknownFlag = /unknown option '([^=']+)/.exec(error.message)?.[1];
+        if (unknownFlag !== undefined) rejectedFlagSources.add(unknownFlag);
         return undefined;
       }
     });
   const isAccepted = ({ source, name }: { source: string; name: string }): boolean =>
-    !rejectedSources.has(source) && !rejectedSources.has(`--${name}`);
+    !rejectedFlagSources.has(source) && !rejectedFlagSources.has(`--${name}`);
   // The parser checks flag names first, then their values, and then their combination. So parse repeatedly,
   // each time without the flags rejected so far.
-  let parsed = tryParse(undefined);
-  for (let rejectedCount = 0; parsed === undefined && rejectedSources.size > rejectedCount;) {
-    rejectedCount = rejectedSources.size;
-    parsed = tryParse(isAccepted);
+  let parsedOptions = tryParse(undefined);
+  for (let rejectedCount = 0; parsedOptions === undefined && rejectedFlagSources.size > rejectedCount;) {
+    rejectedCount = rejectedFlagSources.size;
+    parsedOptions = tryParse(isAccepted);
   }
-  const isPartial = parsed === undefined;
-  parsed ??= tryParse(({ name }) => DIRECTORY_FLAGS.includes(name), true);
+  const isPartial = parsedOptions === undefined;
+  parsedOptions ??= tryParse(({ name }) => DATA_DIRECTORY_FLAGS.includes(name), true);
   const findings = [
-    ...[...new Set(refused)].map((text) =>
+    ...[...new Set(rejectionMessages)].map((text) =>
       failure("flags", { text: text.replace(/\.$/, ""), remedy: "A member doesn't start with this." }),
     ),
-    ...(parsed?.warnings ?? []).map((text) =>
+    ...(parsedOptions?.warnings ?? []).map((text) =>
       warning("flags", { text: text.replace(/\.$/, ""), remedy: "The member starts all the same." }),
     ),
   ];
   return {
-    parsed,
+    parsed: parsedOptions,
     isPartial,
     findings: findings.length > 0 ? findings : [ok("flags", "all of them have their effect")],
   };
 }
 
-async function prepare(args: readonly string[], flags: PrepareFlags): Promise<void> {
+async function runPrepareCommand(args: readonly string[], flags: PrepareFlags): Promise<void> {
   const settings = {
     bytesPerSecond: flags.rate === undefined ? undefined : parseRate(flags.rate),
     follows: flags.follow === true,
     forcesHashCheck: flags.hashKv === true,
   };
-  const { options } = withUsageErrors(() => parseMemberOptions(flagsOfEtcd(args, flags), process.env));
-  setPriority(Math.min(getPriority() + NICENESS, constants.priority.PRIORITY_LOW));
-  const bar = new ProgressBar(process.stderr);
+  const { options } = withUsageErrors(() => parseMemberOptions(toEtcdArgs(args, flags), process.env));
+  setPriority(Math.min(getPriority() + NICE_INCREMENT, constants.priority.PRIORITY_LOW));
+  const progressBar = new ProgressBar(process.stderr);
   const print = (text: string): void => {
-    bar.end();
+    progressBar.end();
     console.log(printable(text));
   };
   try {
@@ -158,7 +152,7 @@ async function prepare(args: readonly string[], flags: PrepareFlags): Promise<vo
       const isComplete = await prepareTakeover(options, settings, {
         print,
         signal,
-        progress: (label, fraction) => bar.show(label, fraction),
+        progress: (label, fraction) => progressBar.show(label, fraction),
       });
       if (!isComplete)
         throw new CommandError(
@@ -169,7 +163,7 @@ async function prepare(args: readonly string[], flags: PrepareFlags): Promise<vo
   } catch (error) {
     throw error instanceof StoredMemberError ? new CommandError(error.message) : error;
   } finally {
-    bar.end();
+    progressBar.end();
   }
 }
 

@@ -1,45 +1,42 @@
 /**
- * Decides whether a restored CronJob would repeat a run.
+ * Decides whether a Kubernetes CronJob that is restored to an old value would repeat a run.
  *
- * Kubernetes starts the newest scheduled run that is later than the last one in the `status`. If that run
- * became due after the deletion, the CronJob just continues its schedule. But if it happened before the
- * deletion, the old `status` doesn't record it, and it would run again.
+ * Kubernetes starts the newest scheduled run that is later than the last run recorded in the CronJob's `status`. If that run became due after the CronJob was deleted, the CronJob just continues its schedule. But if the run happened before the deletion, the old `status` doesn't record it, and Kubernetes would start it again.
  */
 import { cronSchedule } from "@quorate/backup-agent";
 import { equalBytes } from "@quorate/base";
 import { decodeObject, textAt, valueAt, type Json } from "@quorate/kubernetes";
 
 /**
- * Returns true if restoring the value `old` of a CronJob may repeat a run.
+ * Returns true if restoring a CronJob to `oldValue` may repeat a run.
  *
- * @param time Now, in milliseconds since 1970.
- * @param deleted The value that the CronJob had when it was deleted, if that is known.
+ * @param nowMs The current time, in milliseconds since 1970.
+ * @param valueAtDeletion The value that the CronJob had when it was deleted, if that is known.
  */
-export function mayRepeatRun(old: Uint8Array, time: number, deleted?: Uint8Array): boolean {
-  if (deleted !== undefined && equalBytes(old, deleted)) return false;
-  const cronJob = decodeObject(old);
-  const last = deleted && decodeObject(deleted);
+export function mayRepeatRun(oldValue: Uint8Array, nowMs: number, valueAtDeletion?: Uint8Array): boolean {
+  if (valueAtDeletion !== undefined && equalBytes(oldValue, valueAtDeletion)) return false;
+  const cronJob = decodeObject(oldValue);
+  const cronJobAtDeletion = valueAtDeletion && decodeObject(valueAtDeletion);
   const spec = valueAt(cronJob, "spec");
   if (valueAt(spec, "suspend") === true) return false;
-  const earliestStart = time - Number(valueAt(spec, "startingDeadlineSeconds") ?? Infinity) * 1000;
+  const earliestStart = nowMs - Number(valueAt(spec, "startingDeadlineSeconds") ?? Infinity) * 1000;
   const timeZone = textAt(spec, "timeZone");
-  // Without a time zone, a CronJob uses that of kube-controller-manager: UTC in a container, and otherwise
-  // most likely this machine's.
+  // A CronJob without a time zone uses the zone of kube-controller-manager. That is UTC in a container, and otherwise most likely this machine's zone.
   const zones =
     timeZone === undefined ? ["UTC", new Intl.DateTimeFormat().resolvedOptions().timeZone] : [timeZone];
   try {
     return zones.some((zone) => {
       const schedule = cronSchedule(textAt(spec, "schedule") ?? "", zone);
-      const isDue = (state: Json | undefined): boolean =>
-        (schedule.after(Math.max(lastRunOf(state), earliestStart)) ?? Infinity) <= time;
-      return isDue(cronJob) && (last === undefined || !isDue(last));
+      const isDue = (cronJobVersion: Json | undefined): boolean =>
+        (schedule.after(Math.max(lastScheduleTimeMs(cronJobVersion), earliestStart)) ?? Infinity) <= nowMs;
+      return isDue(cronJob) && (cronJobAtDeletion === undefined || !isDue(cronJobAtDeletion));
     });
   } catch {
-    return true; // It is encrypted, or only Kubernetes understands its schedule.
+    return true; // The CronJob is encrypted, or its schedule has a syntax that only Kubernetes understands.
   }
 }
 
-function lastRunOf(cronJob: Json | undefined): number {
+function lastScheduleTimeMs(cronJob: Json | undefined): number {
   const text =
     textAt(cronJob, "status", "lastScheduleTime") ?? textAt(cronJob, "metadata", "creationTimestamp");
   return text === undefined ? 0 : Date.parse(text);

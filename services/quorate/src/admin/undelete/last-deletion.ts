@@ -1,4 +1,4 @@
-/** Selects the keys of the last deletion, and reads the values that they had. */
+/** Finds the keys that the most recent deletion removed, and reads the values that these keys had before. */
 import { binaryString, pushAll, successorOf } from "@quorate/base";
 import {
   between,
@@ -18,16 +18,15 @@ import { keyCountText } from "./undo-step";
 
 type Client = Pick<QuorateClient, "get" | "range" | "pages" | "deletedKeys">;
 
-/** How many single reads are made concurrently. The client library sends them in one message. */
+/** How many single-key reads run concurrently. The client library batches concurrent reads into one message. */
 const CONCURRENT_READS = 200;
-/** The search for the last deletion starts with this many recent revisions, and widens by this factor. */
+/** The search for the most recent deletion first covers this many `revisions`. Each further attempt multiplies the window by `factor`. */
 const SEARCH_WINDOW = { revisions: 1000, factor: 16 };
 
 /**
- * Finds the deleted keys of a range, with the values that they had.
+ * Finds the deleted keys of a range, with the values that they had before the deletion.
  *
- * @param afterRevision All deletions after this revision count. Default: only the last one, even if its keys
- *   are back, so that a repeated command doesn't undo an earlier deletion.
+ * @param afterRevision Selects all deletions after this revision. By default only the most recent deletion is selected, even if its keys exist again, so that repeating the command doesn't undo an earlier deletion.
  * @throws {CommandError} There is no such deletion.
  */
 export async function lastDeletion(
@@ -40,14 +39,14 @@ export async function lastDeletion(
     afterRevision,
     client,
   );
-  const after = afterRevision ?? Math.max(lastRevision - 1, 0);
+  const cutoffRevision = afterRevision ?? Math.max(lastRevision - 1, 0);
   const warnings: string[] = [];
   if (compactRevision > 0)
     warnings.push(
       `What was deleted up to revision ${compactRevision} is unknown: the history was compacted.`,
       "--from looks in the backups, or in a snapshot.",
     );
-  if (lastRevision <= after) {
+  if (lastRevision <= cutoffRevision) {
     const hint =
       range.end === undefined
         ? " Only this one key was looked for. Add --prefix for all keys that begin with it."
@@ -57,78 +56,75 @@ export async function lastDeletion(
       ...warnings,
     ]);
   }
-  const chosen = keys.filter(({ revision }) => revision > after);
-  const earlier = keys.find(({ revision }) => revision <= after)?.revision;
-  if (earlier !== undefined)
+  const selectedDeletions = keys.filter(({ revision }) => revision > cutoffRevision);
+  const earlierDeletionRevision = keys.find(({ revision }) => revision <= cutoffRevision)?.revision;
+  if (earlierDeletionRevision !== undefined)
     warnings.unshift(
-      `Others were deleted earlier, the last one at revision ${earlier}. --rev ${earlier - 1} adds it.`,
+      `Others were deleted earlier, the last one at revision ${earlierDeletionRevision}. --rev ${earlierDeletionRevision - 1} adds it.`,
     );
   else if (afterRevision === undefined && searchedAfter > 0 && compactRevision === 0)
     warnings.unshift(
       `Deletions up to revision ${searchedAfter} were not looked for. An earlier --rev adds them.`,
     );
-  const period = periodText(chosen);
+  const period = periodText(selectedDeletions);
   if (period !== undefined) warnings.unshift(`Deleted ${period}.`);
   const gaps: string[] = [];
-  if (more && earlier === undefined)
+  if (more && earlierDeletionRevision === undefined)
     gaps.push(
       "More keys were deleted than one call can bring back. Repeat it with a longer prefix for the rest.",
     );
   if (afterRevision !== undefined && afterRevision < compactRevision)
     gaps.push(`The deletions between the revisions ${afterRevision} and ${compactRevision} are compacted.`);
   async function* pages(): AsyncGenerator<KeyPage> {
-    let lost = chosen.length;
-    yield { revision: after, keyValues: [] };
-    for await (const keyValues of lastValues(chosen, client)) {
-      lost -= keyValues.length;
-      yield { revision: after, keyValues };
+    let compactedCount = selectedDeletions.length;
+    yield { revision: cutoffRevision, keyValues: [] };
+    for await (const keyValues of readValuesBeforeDeletion(selectedDeletions, client)) {
+      compactedCount -= keyValues.length;
+      yield { revision: cutoffRevision, keyValues };
     }
-    if (lost > 0)
+    if (compactedCount > 0)
       gaps.push(
-        `${keyCountText(lost)} can't come back, because the values were compacted. A backup may have them.`,
+        `${keyCountText(compactedCount)} can't come back, because the values were compacted. A backup may have them.`,
       );
   }
-  const deletions = new Map(chosen.map((deleted) => [binaryString(deleted.key), deleted]));
+  const deletions = new Map(selectedDeletions.map((deleted) => [binaryString(deleted.key), deleted]));
   return { source: "history", pages: pages(), warnings, gaps, deletions };
 }
 
-/**
- * Searches the history backwards in growing windows, and stops at the first that has a deletion. Each search
- * is expensive, because the store reads the changes of all keys.
- */
+/** Searches the history backwards in growing windows of revisions, and stops at the first window that contains a deletion. Each search is expensive, because the store reads the changes of all keys. */
 async function findDeletions(
   range: KeyRange,
   afterRevision: number | undefined,
   client: Client,
 ): Promise<DeletedKeys & { readonly searchedAfter: number }> {
   const { revision } = await currentHeader({ range }, client);
-  for (let span = SEARCH_WINDOW.revisions; ; span *= SEARCH_WINDOW.factor) {
-    const after = afterRevision ?? (2 * span > revision ? 0 : revision - span);
+  for (let windowRevisions = SEARCH_WINDOW.revisions; ; windowRevisions *= SEARCH_WINDOW.factor) {
+    const after = afterRevision ?? (2 * windowRevisions > revision ? 0 : revision - windowRevisions);
     const result = await client.deletedKeys(range, { ...DELETION_SEARCH_OPTIONS, times: true, after });
-    const isLast = afterRevision !== undefined || after === 0 || result.compactRevision > 0;
-    if (isLast || result.lastRevision > 0) return { ...result, searchedAfter: after };
+    const isLastWindow = afterRevision !== undefined || after === 0 || result.compactRevision > 0;
+    if (isLastWindow || result.lastRevision > 0) return { ...result, searchedAfter: after };
   }
 }
 
-/** Yields the values that the keys had before their deletion, except those that are compacted. */
-async function* lastValues(
-  chosen: readonly DeletedKey[],
+/** Yields the values that the keys had before their deletion. Values that have been compacted are left out. */
+async function* readValuesBeforeDeletion(
+  selectedDeletions: readonly DeletedKey[],
   client: Client,
 ): AsyncGenerator<KeyPage["keyValues"]> {
-  const scattered: DeletedKey[] = [];
-  for (const [deletedAt, deletedTogether] of Map.groupBy(chosen, (deleted) => deleted.revision)) {
+  const keysToReadSingly: DeletedKey[] = [];
+  for (const [deletedAt, deletedTogether] of Map.groupBy(selectedDeletions, (deleted) => deleted.revision)) {
     const revision = deletedAt - 1;
-    const range = await rangeAround(deletedTogether, revision, client);
+    const range = await findCoveringRange(deletedTogether, revision, client);
     if (range === undefined) {
-      pushAll(scattered, deletedTogether);
+      pushAll(keysToReadSingly, deletedTogether);
       continue;
     }
     const deletedKeys = new Set(deletedTogether.map(({ key }) => binaryString(key)));
     for await (const { keyValues } of client.pages(range, { revision, timeoutMs: CALL_TIMEOUT_MS }))
       yield keyValues.filter(({ key }) => deletedKeys.has(binaryString(key)));
   }
-  for (let offset = 0; offset < scattered.length; offset += CONCURRENT_READS) {
-    const reads = scattered
+  for (let offset = 0; offset < keysToReadSingly.length; offset += CONCURRENT_READS) {
+    const reads = keysToReadSingly
       .slice(offset, offset + CONCURRENT_READS)
       .map(({ key, revision }) => versionAt(key, revision - 1, client));
     yield (await Promise.all(reads)).flatMap((keyValue) => keyValue ?? []);
@@ -136,12 +132,11 @@ async function* lastValues(
 }
 
 /**
- * Returns one range that covers many keys, because a range read costs half as much as single reads. Returns
- * `undefined` if most keys in that range at that revision are unrelated.
+ * Returns one range that covers all the given keys, because a range read costs half as much as reading each key separately. Returns `undefined` if there are few keys, or if most keys in that range at `revision` are unrelated.
  *
- * @param keys In key order.
+ * @param keys The deleted keys, sorted by key.
  */
-async function rangeAround(
+async function findCoveringRange(
   keys: readonly DeletedKey[],
   revision: number,
   client: Client,

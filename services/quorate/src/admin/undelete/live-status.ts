@@ -1,10 +1,7 @@
 /**
- * Keeps an object's live `status` through an undo. The status records what controllers have seen and done, so
- * an old one would make them do it again.
+ * Preserves the current `status` of a Kubernetes object when an undo restores its old value. The status records what controllers have seen and done, so an old status would make them repeat their work.
  *
- * The live status is spliced into the old value. Decoding and encoding the whole object instead could lose
- * fields that this build doesn't know, or digits of a number. The generation is incremented too, because a
- * controller ignores a generation that it has already observed.
+ * The current status is spliced into the bytes of the old value. Decoding and re-encoding the whole object could lose fields that this build doesn't know, or digits of a number. `metadata.generation` is incremented too, because a controller ignores a generation that it has already observed.
  */
 import { concatBytes, decodeUtf8, utf8 } from "@quorate/base";
 import {
@@ -21,15 +18,12 @@ import {
 } from "@quorate/kubernetes";
 import { Writer } from "protobufjs/minimal";
 
-const MAGIC_BYTES = "k8s\0".length;
-/**
- * Protobuf field numbers: of the object in its envelope, of the metadata in any object, and of the generation
- * in the metadata.
- */
-const FIELD = { object: 2, metadata: 1, generation: 7 };
+const MAGIC_PREFIX_LENGTH = "k8s\0".length;
+/** Field numbers in Kubernetes' protobuf encoding: `object` is a field of the envelope, `metadata` a field of every object, and `generation` a field of the metadata. */
+const FIELD_NUMBER = { object: 2, metadata: 1, generation: 7 };
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},:]/g;
 
-/** True if two values are objects that differ at most in their status and in the API server's bookkeeping. */
+/** Returns true if both values are Kubernetes objects that differ only in `status`, or in metadata that the API server maintains (`generation`, `managedFields`, `resourceVersion`). */
 export function differOnlyInStatus(a: Uint8Array, b: Uint8Array): boolean {
   const withoutStatus = (object: JsonObject): JsonObject => ({
     ...object,
@@ -48,10 +42,7 @@ export function differOnlyInStatus(a: Uint8Array, b: Uint8Array): boolean {
   );
 }
 
-/**
- * Returns `past` with the status of `live`; `undefined` if one is encrypted, or their formats allow no
- * splice.
- */
+/** Returns the old value `past` with the `status` of the current value `live` spliced in. Returns `undefined` if either value is encrypted, or if their formats don't allow the splice. */
 export function withLiveStatus(past: Uint8Array, live: Uint8Array): Uint8Array | undefined {
   const old = decodeValue(past);
   const current = decodeValue(live);
@@ -62,52 +53,52 @@ export function withLiveStatus(past: Uint8Array, live: Uint8Array): Uint8Array |
   const generation = Number(valueAt(current.object, "metadata", "generation") ?? 0);
   if (hasSameFormat && old.format === "json")
     return spliceJson(decodeUtf8(past), decodeUtf8(live), generation);
-  const status = fieldNumberOf(apiVersion, textAt(current.object, "kind")!, "status");
-  // A kind that the schema lacks has its fields by number, and any of them may be the status.
-  const isUnknown = Object.keys(current.object).some((name) => name.startsWith("#"));
-  if (hasSameFormat && old.format === "protobuf" && (status !== undefined || !isUnknown))
-    return spliceProtobuf(past, live, status, generation);
-  const isSame = equalJson(old.object["status"] ?? null, current.object["status"] ?? null);
-  return isSame && !isUnknown ? past : undefined;
+  const statusFieldNumber = fieldNumberOf(apiVersion, textAt(current.object, "kind")!, "status");
+  // If the schema doesn't know the object's kind, the decoder names fields by number (`#1`). Any such field may be the status.
+  const hasUnknownFields = Object.keys(current.object).some((name) => name.startsWith("#"));
+  if (hasSameFormat && old.format === "protobuf" && (statusFieldNumber !== undefined || !hasUnknownFields))
+    return spliceProtobuf(past, live, statusFieldNumber, generation);
+  const hasSameStatus = equalJson(old.object["status"] ?? null, current.object["status"] ?? null);
+  return hasSameStatus && !hasUnknownFields ? past : undefined;
 }
 
 /**
  * Puts the live status and the next generation into an old protobuf value.
  *
- * @param status The number of the status field, if the kind has one.
+ * @param statusFieldNumber The number of the status field, if the kind has one.
  * @param generation The live generation; 0 if the kind has none.
  */
 function spliceProtobuf(
   past: Uint8Array,
   live: Uint8Array,
-  status: number | undefined,
+  statusFieldNumber: number | undefined,
   generation: number,
 ): Uint8Array {
-  const envelope = past.subarray(MAGIC_BYTES);
-  const liveObject = fieldOf(live.subarray(MAGIC_BYTES), FIELD.object)!;
-  let object = fieldOf(envelope, FIELD.object)!;
-  if (status !== undefined) object = withField(object, status, fieldOf(liveObject, status));
-  const metadata = fieldOf(object, FIELD.metadata);
+  const envelope = past.subarray(MAGIC_PREFIX_LENGTH);
+  const liveObject = findFieldBytes(live.subarray(MAGIC_PREFIX_LENGTH), FIELD_NUMBER.object)!;
+  let object = findFieldBytes(envelope, FIELD_NUMBER.object)!;
+  if (statusFieldNumber !== undefined) object = withField(object, statusFieldNumber, findFieldBytes(liveObject, statusFieldNumber));
+  const metadata = findFieldBytes(object, FIELD_NUMBER.metadata);
   if (generation > 0 && metadata !== undefined)
-    object = withField(object, FIELD.metadata, withField(metadata, FIELD.generation, generation + 1));
-  return concatBytes([past.subarray(0, MAGIC_BYTES), withField(envelope, FIELD.object, object)]);
+    object = withField(object, FIELD_NUMBER.metadata, withField(metadata, FIELD_NUMBER.generation, generation + 1));
+  return concatBytes([past.subarray(0, MAGIC_PREFIX_LENGTH), withField(envelope, FIELD_NUMBER.object, object)]);
 }
 
-function fieldOf(message: Uint8Array, fieldNumber: number): Uint8Array | undefined {
+function findFieldBytes(message: Uint8Array, fieldNumber: number): Uint8Array | undefined {
   return protobufFields(message)?.find(({ number }) => number === fieldNumber)?.bytes;
 }
 
-/** Replaces, adds or removes one field. All others keep their bytes and their order. */
+/** Replaces, adds or removes one field of a protobuf message. All other fields keep their bytes and their order. */
 function withField(
   message: Uint8Array,
   fieldNumber: number,
   value: Uint8Array | number | undefined,
 ): Uint8Array {
-  const old = protobufFields(message)?.find(({ number }) => number === fieldNumber);
+  const existingField = protobufFields(message)?.find(({ number }) => number === fieldNumber);
   const writer = new Writer();
   if (typeof value === "number") writer.uint32(fieldNumber * 8 + WIRE_TYPE.varint).int64(value);
   else if (value !== undefined) writer.uint32(fieldNumber * 8 + WIRE_TYPE.lengthDelimited).bytes(value);
-  const { start = message.length, end = message.length } = old ?? {};
+  const { start = message.length, end = message.length } = existingField ?? {};
   return concatBytes([message.subarray(0, start), writer.finish(), message.subarray(end)]);
 }
 
@@ -127,17 +118,17 @@ function withProperty(object: string, name: string, value: string | undefined): 
   return `{${[...properties].map((property) => property.join(":")).join(",")}}`;
 }
 
-/** Splits a valid JSON object into the texts of its names and values. */
+/** Splits the text of a valid JSON object into a map from each quoted property name to the raw text of its value. */
 function splitProperties(object: string): Map<string, string> {
   const properties = new Map<string, string>();
   let depth = 0;
   let name: string | undefined;
-  let start = 0;
+  let valueStart = 0;
   for (const { 0: token, index } of object.matchAll(JSON_TOKEN)) {
     if (depth === 1 && token.startsWith('"')) name ??= token;
-    if (depth === 1 && token === ":") start = index + 1;
+    if (depth === 1 && token === ":") valueStart = index + 1;
     if (depth === 1 && name !== undefined && (token === "," || token === "}")) {
-      properties.set(name, object.slice(start, index));
+      properties.set(name, object.slice(valueStart, index));
       name = undefined;
     }
     if (token === "{" || token === "[") depth += 1;

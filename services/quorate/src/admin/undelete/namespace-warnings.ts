@@ -3,15 +3,12 @@ import { kubernetesObjectOf } from "./kubernetes-objects";
 import { isWrite, type UndoStep } from "./undo-step";
 
 export interface KubernetesNamespace {
-  /** The API server's key prefix. It ends with a slash. */
+  /** The Kubernetes API server's key prefix, with a trailing slash. */
   readonly prefix: string;
   readonly name: string;
 }
 
-/**
- * Returns warnings for the undo of a namespace: what restoring its keys doesn't bring back, and what may
- * block it.
- */
+/** Returns the warnings to print before the keys of a Kubernetes namespace are restored: what the undo doesn't bring back, and what may make it fail. */
 export async function namespaceWarnings(
   { prefix, name }: KubernetesNamespace,
   steps: readonly UndoStep[],
@@ -27,17 +24,17 @@ export async function namespaceWarnings(
     warnings.push(
       "A claim gets its volume back only if that still exists, as with the reclaim policy Retain. Otherwise the claim is Lost.",
     );
-  for (const definition of new Set(
+  for (const crdName of new Set(
     objects.flatMap(({ resource, group }) => (group ? `${resource}.${group}` : [])),
   )) {
-    const key = `${prefix}apiextensions.k8s.io/customresourcedefinitions/${definition}`;
+    const key = `${prefix}apiextensions.k8s.io/customresourcedefinitions/${crdName}`;
     if ((await client.get(key)) === undefined)
       warnings.push(
-        `There is no definition of ${definition}. If that is a custom resource, put the key ${key} back first.`,
+        `There is no definition of ${crdName}. If that is a custom resource, put the key ${key} back first.`,
       );
   }
-  const current = await client.get(`${prefix}namespaces/${name}`);
-  if (current !== undefined && kubernetesObjectOf(current, prefix)?.isBeingDeleted === true)
+  const liveNamespace = await client.get(`${prefix}namespaces/${name}`);
+  if (liveNamespace !== undefined && kubernetesObjectOf(liveNamespace, prefix)?.isBeingDeleted === true)
     warnings.push(
       `Kubernetes is still deleting ${name}, and may delete what comes back. Wait until the namespace is gone, and plan again.`,
     );

@@ -1,8 +1,4 @@
-/**
- * The name of an undo plan pins both of its revisions, because the history loses the times of old revisions.
- * It also has a checksum of the request and the cluster and, for an age such as 10m, the time that this age
- * meant.
- */
+/** A dry run prints a name for its undo plan, which the user passes to `--plan`. The name contains the revision to go back to and the revision at which the plan was made, because the history forgets the times of old revisions. The name also contains a checksum of the request and the cluster. If `--as-of` was an age such as 10m, the name contains the absolute time that the age stood for. */
 import { crc32, utf8 } from "@quorate/base";
 import type { KeyRange } from "@quorate/client";
 import { usageError } from "../../terminal/command-error";
@@ -13,11 +9,11 @@ export interface PlanIdentity {
   readonly source: PastKeys["source"];
   readonly pastRevision: number;
   readonly plannedAt: number;
-  /** True for a plan that leaves uncertain keys alone. It must still do so after an interruption. */
+  /** True for a plan that nobody reviewed in a dry run, and that therefore skips keys whose old value is uncertain. The plan must still skip those keys when it is resumed after an interruption. */
   readonly isUnreviewed: boolean;
 }
 
-/** The arguments that must be the same when a plan is carried out. */
+/** The arguments that must be the same when an undo plan is shown and when it is carried out with `--plan`. */
 export interface UndoPlanRequest {
   readonly range: KeyRange;
   readonly namespace: string | undefined;
@@ -27,7 +23,7 @@ export interface UndoPlanRequest {
   readonly clusterId: bigint;
 }
 
-const PLAN_NAME =
+const PLAN_NAME_PATTERN =
   /^(?<source>history|backups|snapshot)-(?<past>[1-9]\d{0,15})-(?<plannedAt>[1-9]\d{0,15})-(?<checksum>[0-9a-f]{4})(?:-(?<time>\d{1,15}))?(?<unseen>-unseen)?$/;
 
 export function planName(
@@ -35,12 +31,12 @@ export function planName(
   request: UndoPlanRequest,
 ): string {
   const { moment } = request;
-  const instant = "age" in moment ? `-${moment.time}` : "";
-  return `${source}-${pastRevision}-${plannedAt}-${checksumOf(request)}${instant}${isUnreviewed ? "-unseen" : ""}`;
+  const timeSuffix = "age" in moment ? `-${moment.time}` : "";
+  return `${source}-${pastRevision}-${plannedAt}-${checksumOf(request)}${timeSuffix}${isUnreviewed ? "-unseen" : ""}`;
 }
 
 /**
- * Resolves an age to the same time as when the named plan was shown.
+ * If `moment` is an age such as 10m, replaces its time with the absolute time that is recorded in the plan's name. So the age means the same time as when the plan was shown.
  *
  * @throws {CommandError} `name` isn't the name of a plan.
  */
@@ -69,7 +65,7 @@ export function parsePlanName(name: string, request: UndoPlanRequest): PlanIdent
 }
 
 function planNameParts(name: string): Readonly<Record<string, string | undefined>> {
-  const parts = PLAN_NAME.exec(name)?.groups;
+  const parts = PLAN_NAME_PATTERN.exec(name)?.groups;
   if (parts === undefined)
     throw usageError(`"${name}" is not the name of a plan. Run the command without --plan to get one.`);
   return parts;
@@ -82,7 +78,7 @@ function checksumOf({ range, namespace, moment, replaced, rerun, clusterId }: Un
     namespace,
     moment,
     ...replaced,
-    ...rerun.map((start) => [start]),
+    ...rerun.map((keyPrefix) => [keyPrefix]),
     `${clusterId}`,
   ];
   return (crc32(utf8(JSON.stringify(fields))) & 0xffff).toString(16).padStart(4, "0");

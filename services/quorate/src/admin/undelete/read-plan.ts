@@ -1,4 +1,4 @@
-/** Reads the past and the live cluster, and gives the planner what it needs. It decides nothing itself. */
+/** Reads the old and the current versions of the keys, and passes them to the undo planner, which makes all decisions. */
 import { binaryString, compareBytes, minOf, successorOf } from "@quorate/base";
 import { between, prefix, type KeyValue, type QuorateClient } from "@quorate/client";
 import { CALL_TIMEOUT_MS, forEachConcurrently, withRetries } from "../../connection/retries";
@@ -25,7 +25,7 @@ import type { ValueSpool } from "./value-spool";
 
 export interface PlanReadRequest extends UndoRequest {
   readonly selection: KeySelection;
-  /** The `plannedAt` revision of an earlier plan that the user has reviewed. */
+  /** With `--plan`: the cluster's revision when that earlier plan was made. */
   readonly earlierPlanAt: number | undefined;
 }
 
@@ -33,30 +33,25 @@ export interface PlanReadRequest extends UndoRequest {
 export interface DetailedUndoPlan extends UndoPlan {
   /** The revision to which the keys go back. */
   readonly pastRevision: number;
-  /** True if later revisions may also be from before the given time. */
+  /** True if the time given with `--as-of` couldn't be mapped to an exact revision: revisions after `pastRevision` may also be older than that time. */
   readonly isInexact: boolean;
-  /** No key that has changed after this revision is written. */
+  /** The cluster's revision when the plan was made. The undo doesn't write keys that have changed after this revision. */
   readonly plannedAt: number;
-  /** The revision before the first write of this undo, also of an attempt that was interrupted. */
+  /** The revision just before the undo's first write. Writes of an earlier, interrupted attempt count too. */
   readonly revisionBefore: number;
   /** The number of keys that still have their old values. */
   readonly unchanged: number;
-  /** The number of keys that exist now and didn't then. An undo deletes nothing. */
+  /** The number of keys that exist now but didn't exist at `pastRevision`. An undo doesn't delete them. */
   readonly newer: number;
-  /**
-   * True if an earlier plan's revision is compacted, so that it is unknown which keys were deleted after it.
-   */
+  /** True if the revision of the plan named by `--plan` has been compacted. It is then unknown which keys were deleted after that plan was made. */
   readonly missesDeletions: boolean;
-  /** The keys that an interrupted attempt at the same plan has written. */
+  /** The steps that an earlier, interrupted attempt at the same plan has already written. */
   readonly resumed: readonly UndoStep[];
-  /** The prefixes of `--replace` and `--rerun` with which no key of the past begins. */
+  /** The prefixes given with `--replace` or `--rerun` that match none of the old keys. */
   readonly unmatched: readonly string[];
 }
 
-/**
- * The limits of one undo. Its keys stay in memory until they are written, and their values in a
- * {@link ValueSpool}.
- */
+/** The size limits of one undo. They are needed because the keys stay in memory until they are written, and the values stay in a {@link ValueSpool}. */
 export const UNDO_LIMITS = { keys: 100_000, bytes: 512 * 1024 * 1024 };
 export const DELETION_SEARCH_OPTIONS = { limit: UNDO_LIMITS.keys, timeoutMs: 300_000, keysOnly: true };
 
@@ -75,63 +70,62 @@ export async function readPlan(
 ): Promise<DetailedUndoPlan> {
   const { selection, earlierPlanAt, onlyMissing } = request;
   const steps: UndoStep[] = [];
-  const resumed: UndoStep[] = [];
-  const restored = new Set<string>();
+  const alreadyWrittenSteps: UndoStep[] = [];
+  const earlierRestoredKeys = new Set<string>();
   const counts = { unchanged: 0, existing: 0, bytes: 0 };
-  // The undo of the last deletion has no byte limit, because the history has already limited its keys.
-  const isFull = (): boolean =>
+  // The byte limit doesn't apply when the most recent deletion is undone, because the search of the history has already limited the number of keys.
+  const exceedsUndoLimits = (): boolean =>
     steps.length > UNDO_LIMITS.keys || (counts.bytes > UNDO_LIMITS.bytes && !past.deletions);
-  let unmatched = [...request.replaced, ...request.rerun];
+  let unmatchedPrefixes = [...request.replaced, ...request.rerun];
   let pastRevision = 0;
-  let latestRevision = 0;
+  let latestCandidateRevision = 0;
   let liveRevision = 0;
-  let deletedLater: ReadonlySet<string> | undefined;
+  let keysDeletedAfterPlan: ReadonlySet<string> | undefined;
   for await (const page of past.pages) {
-    // The live revision is read only after the first page, because that page may take so long to come from a
-    // backup that an earlier revision would be compacted.
+    // Read the cluster's current revision only after the first page of old keys has arrived. A page from a backup may take so long that a revision read earlier would have been compacted by then.
     if (liveRevision === 0) {
       liveRevision = (await currentHeader(selection, client)).revision;
       if ((earlierPlanAt ?? 0) > liveRevision)
         throw new CommandError(
           "That plan was made for another cluster, or before a restore. Leave --plan out.",
         );
-      if (earlierPlanAt !== undefined) deletedLater = await deletedAfter(earlierPlanAt, selection, client);
+      if (earlierPlanAt !== undefined) keysDeletedAfterPlan = await readKeysDeletedAfter(earlierPlanAt, selection, client);
     }
     pastRevision = page.revision;
-    // A user who has reviewed the plan has accepted its revision.
-    const isAccepted = onlyMissing || (earlierPlanAt !== undefined && !request.isUnreviewed);
-    latestRevision = isAccepted ? pastRevision : (page.latestRevision ?? liveRevision);
-    const common = {
+    // A user who has reviewed the plan in a dry run has accepted the revision that the plan goes back to, so that revision counts as exact.
+    const isPastRevisionAccepted = onlyMissing || (earlierPlanAt !== undefined && !request.isUnreviewed);
+    latestCandidateRevision = isPastRevisionAccepted ? pastRevision : (page.latestRevision ?? liveRevision);
+    const revisionBounds = {
       plannedAt: earlierPlanAt ?? liveRevision,
-      uncertainUntil: latestRevision > pastRevision ? latestRevision : undefined,
+      uncertainUntil: latestCandidateRevision > pastRevision ? latestCandidateRevision : undefined,
     };
     const reads = page.keyValues.map(async (pastKeyValue): Promise<KeyVersions> => ({
-      ...common,
+      ...revisionBounds,
       ...(past.deletions
         ? { live: undefined }
-        : await liveVersions(pastKeyValue, liveRevision, common.plannedAt, request, client)),
+        : await readLiveVersions(pastKeyValue, liveRevision, revisionBounds.plannedAt, request, client)),
       past: pastKeyValue,
-      wasDeletedLater: deletedLater?.has(binaryString(pastKeyValue.key)) === true,
+      wasDeletedLater: keysDeletedAfterPlan?.has(binaryString(pastKeyValue.key)) === true,
     }));
     for (const versions of await Promise.all(reads)) {
       const step = stepFor(versions, request);
-      unmatched = unmatched.filter((start) => !versions.past.keyText.startsWith(start));
+      unmatchedPrefixes = unmatchedPrefixes.filter((keyPrefix) => !versions.past.keyText.startsWith(keyPrefix));
       if (versions.live !== undefined) counts.existing += 1;
-      const spooled = step && {
+      const spooledStep = step && {
         ...step,
         past: spool.store(step.past),
         live: step.live && spool.store(step.live),
       };
-      if (spooled !== undefined && spooled.writtenAt === undefined) {
-        steps.push(spooled);
+      if (spooledStep !== undefined && spooledStep.writtenAt === undefined) {
+        steps.push(spooledStep);
         counts.bytes += versions.past.value.length;
         continue;
       }
-      if (spooled !== undefined) resumed.push(spooled);
+      if (spooledStep !== undefined) alreadyWrittenSteps.push(spooledStep);
       counts.unchanged += 1;
-      if (versions.live!.createRevision > pastRevision && !onlyMissing) restored.add(versions.past.keyText);
+      if (versions.live!.createRevision > pastRevision && !onlyMissing) earlierRestoredKeys.add(versions.past.keyText);
     }
-    if (!isFull()) continue;
+    if (!exceedsUndoLimits()) continue;
     if (!onlyMissing)
       throw new CommandError(
         "More than 100,000 keys or 512 MiB differ. Nothing was changed. Put them back in parts, with longer prefixes.",
@@ -140,33 +134,30 @@ export async function readPlan(
     break;
   }
   steps.sort((a, b) => compareBytes(a.past.key, b.past.key));
-  const newer = onlyMissing ? 0 : (await countKeys(selection, liveRevision, client)) - counts.existing;
-  const surroundings = {
-    ...(await readSurroundings(steps, client)),
-    proven: await provenSteps(steps, past, latestRevision),
+  const newerKeyCount = onlyMissing ? 0 : (await countKeys(selection, liveRevision, client)) - counts.existing;
+  const undoContext = {
+    ...(await readUndoContext(steps, client)),
+    proven: await findProvenSteps(steps, past, latestCandidateRevision),
     deletedCronJobs: await deletedCronJobs(steps, pastRevision, client),
-    restored,
+    restored: earlierRestoredKeys,
     pastRevision,
   };
   return {
-    ...planUndo(steps, surroundings, request),
+    ...planUndo(steps, undoContext, request),
     pastRevision,
-    isInexact: latestRevision > pastRevision,
+    isInexact: latestCandidateRevision > pastRevision,
     plannedAt: earlierPlanAt ?? liveRevision,
-    revisionBefore: minOf([liveRevision, ...resumed.map(({ writtenAt }) => writtenAt! - 1)]),
+    revisionBefore: minOf([liveRevision, ...alreadyWrittenSteps.map(({ writtenAt }) => writtenAt! - 1)]),
     unchanged: counts.unchanged,
-    newer,
-    missesDeletions: earlierPlanAt !== undefined && deletedLater === undefined,
-    resumed,
-    unmatched,
+    newer: newerKeyCount,
+    missesDeletions: earlierPlanAt !== undefined && keysDeletedAfterPlan === undefined,
+    resumed: alreadyWrittenSteps,
+    unmatched: unmatchedPrefixes,
   };
 }
 
-/**
- * Reads the live version of a key. Its earlier versions are read only for a Kubernetes object that was
- * recreated, or has changed since the plan.
- */
-async function liveVersions(
+/** Reads the current version of a key. For a Kubernetes object that was recreated, or that has changed since the plan was made, also reads the version at its creation or at the plan's revision. */
+async function readLiveVersions(
   past: KeyValue,
   liveRevision: number,
   plannedAt: number,
@@ -175,14 +166,14 @@ async function liveVersions(
 ): Promise<Pick<KeyVersions, "live" | "first" | "planned">> {
   const live = await withRetries((options) => client.get(past.key, { ...options, revision: liveRevision }));
   if (live === undefined || onlyMissing) return { live };
-  const isLater = live.modRevision > plannedAt;
+  const hasChangedSincePlan = live.modRevision > plannedAt;
   const isRecreated = live.createRevision !== past.createRevision;
-  if (!(isLater || isRecreated) || kubernetesObjectOf(past, kubernetesPrefix) === undefined) return { live };
-  const first = isRecreated ? await firstVersionOf(live, client) : undefined;
-  return { live, first, planned: isLater ? await versionAt(past.key, plannedAt, client) : undefined };
+  if (!(hasChangedSincePlan || isRecreated) || kubernetesObjectOf(past, kubernetesPrefix) === undefined) return { live };
+  const firstVersion = isRecreated ? await firstVersionOf(live, client) : undefined;
+  return { live, first: firstVersion, planned: hasChangedSincePlan ? await versionAt(past.key, plannedAt, client) : undefined };
 }
 
-/** Returns a key as it was created; `undefined` if that is compacted. */
+/** Returns the first version of a key, or `undefined` if that version has been compacted. */
 export async function firstVersionOf(
   live: KeyValue,
   client: Pick<Client, "get">,
@@ -190,60 +181,57 @@ export async function firstVersionOf(
   return live.version === 1 ? live : await versionAt(live.key, live.createRevision, client);
 }
 
-async function readSurroundings(
+async function readUndoContext(
   steps: readonly UndoStep[],
   client: Client,
 ): Promise<Pick<UndoContext, "endedLeases" | "live" | "services" | "usedEncryptionKeys">> {
-  const live = new Map<string, KeyValue | undefined>();
+  const liveOwners = new Map<string, KeyValue | undefined>();
   await forEachConcurrently(otherOwnerKeys(steps), async (key) => {
     await ignoreErrorCode(
       "PERMISSION_DENIED",
-      withRetries((options) => client.get(key, options)).then((keyValue) => live.set(key, keyValue)),
+      withRetries((options) => client.get(key, options)).then((keyValue) => liveOwners.set(key, keyValue)),
     );
   });
   const objects = steps.filter(isWrite).flatMap(({ object }) => object ?? []);
-  const usedKeys = new Set<string>();
-  for (const [keyUse, [object]] of Map.groupBy(objects, encryptionKeyUsageId)) {
-    if (keyUse === undefined) continue;
-    const users = await ignoreErrorCode(
+  const usedEncryptionKeys = new Set<string>();
+  for (const [keyUsageId, [object]] of Map.groupBy(objects, encryptionKeyUsageId)) {
+    if (keyUsageId === undefined) continue;
+    const objectsUsingKey = await ignoreErrorCode(
       "PERMISSION_DENIED",
-      liveObjects(object!, client, (other) => encryptionKeyUsageId(other) === keyUse, 1),
+      findLiveObjects(object!, client, (other) => encryptionKeyUsageId(other) === keyUsageId, 1),
     );
-    if (users?.length === 1) usedKeys.add(keyUse);
+    if (objectsUsingKey?.length === 1) usedEncryptionKeys.add(keyUsageId);
   }
   const service = objects.find(({ path }) => path === "services/specs");
   const services = service
     ? await ignoreErrorCode(
         "PERMISSION_DENIED",
-        liveObjects(service, client, () => true),
+        findLiveObjects(service, client, () => true),
       )
     : [];
-  return { live, usedEncryptionKeys: usedKeys, services, endedLeases: await endedLeases(steps, client) };
+  return { live: liveOwners, usedEncryptionKeys, services, endedLeases: await endedLeases(steps, client) };
 }
 
-/**
- * Returns the last values of the deleted CronJobs. The history is read only if a missing CronJob may repeat a
- * run.
- */
+/** Returns the values that deleted CronJobs had when they were deleted, by key. Reads the history only if restoring a deleted CronJob might repeat a run. */
 async function deletedCronJobs(
   steps: readonly UndoStep[],
-  after: number,
+  afterRevision: number,
   client: Client,
 ): Promise<Map<string, Uint8Array>> {
-  const doubtful = steps.filter(
+  const riskyCronJobSteps = steps.filter(
     ({ action, object, live }) => action === "rerun" && object!.path === "cronjobs" && live === undefined,
   );
-  if (doubtful.length === 0) return new Map();
-  const range = between(doubtful[0]!.past.key, successorOf(doubtful.at(-1)!.past.key));
-  const read = client.deletedKeys(range, { ...DELETION_SEARCH_OPTIONS, keysOnly: false, after });
-  const keys = (await ignoreErrorCode("PERMISSION_DENIED", read))?.keys ?? [];
+  if (riskyCronJobSteps.length === 0) return new Map();
+  const range = between(riskyCronJobSteps[0]!.past.key, successorOf(riskyCronJobSteps.at(-1)!.past.key));
+  const pendingSearch = client.deletedKeys(range, { ...DELETION_SEARCH_OPTIONS, keysOnly: false, after: afterRevision });
+  const keys = (await ignoreErrorCode("PERMISSION_DENIED", pendingSearch))?.keys ?? [];
   return new Map(
     keys.flatMap(({ previous }) => (previous ? [[previous.keyText, previous.value] as const] : [])),
   );
 }
 
-/** Searches the live objects of a resource in all namespaces. */
-async function liveObjects(
+/** Returns up to `limit` existing Kubernetes objects that satisfy `matches` and belong to the same resource as `example`. Searches all namespaces. */
+async function findLiveObjects(
   example: KubernetesObject,
   client: Client,
   matches: (object: KubernetesObject) => boolean,
@@ -267,30 +255,27 @@ export async function endedLeases(
 ): Promise<Set<bigint>> {
   const leases = new Set(steps.filter(isWrite).map(({ past }) => past.lease));
   leases.delete(0n);
-  const ended = new Set<bigint>();
+  const endedLeaseIds = new Set<bigint>();
   await forEachConcurrently(leases, async (lease) => {
-    if ((await client.timeToLive(lease)) === undefined) ended.add(lease);
+    if ((await client.timeToLive(lease)) === undefined) endedLeaseIds.add(lease);
   });
-  return ended;
+  return endedLeaseIds;
 }
 
-/**
- * Returns the uncertain steps whose old value turns out to be certain. That is so if the key was unchanged at
- * `latest`, the last revision that may be from before the given time.
- */
-async function provenSteps(
+/** A step is uncertain if its key might have had a newer value at the time given with `--as-of`. Returns the uncertain steps for which this can be ruled out: the key still had its old value at `latestCandidateRevision`, the last revision that may be older than that time. */
+async function findProvenSteps(
   steps: readonly UndoStep[],
   past: PastKeys,
-  latest: number,
+  latestCandidateRevision: number,
 ): Promise<Set<UndoStep>> {
-  const uncertain = steps.filter(
-    ({ isUncertain, live }) => isUncertain === true && live!.modRevision > latest,
+  const uncertainSteps = steps.filter(
+    ({ isUncertain, live }) => isUncertain === true && live!.modRevision > latestCandidateRevision,
   );
-  const byKey = new Map(uncertain.map((step) => [binaryString(step.past.key), step]));
+  const byKey = new Map(uncertainSteps.map((step) => [binaryString(step.past.key), step]));
   const proven = new Set<UndoStep>();
-  if (uncertain.length === 0 || past.pagesAt === undefined) return proven;
+  if (uncertainSteps.length === 0 || past.pagesAt === undefined) return proven;
   try {
-    for await (const { keyValues } of await past.pagesAt(latest))
+    for await (const { keyValues } of await past.pagesAt(latestCandidateRevision))
       for (const { key, modRevision } of keyValues) {
         const step = byKey.get(binaryString(key));
         if (step?.past.modRevision === modRevision) proven.add(step);
@@ -301,11 +286,8 @@ async function provenSteps(
   return proven;
 }
 
-/**
- * Returns the keys that were deleted after a revision, as binary strings. Returns `undefined` if the history
- * doesn't have all of them.
- */
-async function deletedAfter(
+/** Returns the keys that were deleted after a revision, as binary strings. Returns `undefined` if the list would be incomplete, for example after a compaction. */
+async function readKeysDeletedAfter(
   revision: number,
   selection: KeySelection,
   client: Client,

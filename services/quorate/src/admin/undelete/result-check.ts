@@ -1,4 +1,4 @@
-/** Checks that Kubernetes has left the objects of an undo in place. */
+/** Checks that Kubernetes hasn't deleted or replaced the objects that an undo has just restored. */
 import { pause } from "@quorate/base";
 import type { KeyValue, QuorateClient } from "@quorate/client";
 import { forEachConcurrently, withRetries } from "../../connection/retries";
@@ -7,16 +7,13 @@ import { CommandError } from "../../terminal/command-error";
 import { kubernetesObjectOf } from "./kubernetes-objects";
 import { isWrite, keyCountText, type UndoStep } from "./undo-step";
 
-/** The garbage collector and most controllers act within this many milliseconds. */
-const SETTLE_MS = 5000;
-const REMEDY =
+/** How long to wait before the check. Kubernetes' garbage collector and most controllers act within this time. */
+const CONTROLLER_WAIT_MS = 5000;
+const OBJECT_LOSS_ADVICE =
   "Run the command without --plan and --yes for a new plan. If the objects were marked for deletion, give --as-of a time before that. " +
   "Before you remove a replacement, check what belongs to it: a claim may take its volume with it.";
 
-/**
- * Describes what has happened to a key since the undo wrote it. Returns `undefined` if it is still the same
- * object.
- */
+/** Describes how a restored Kubernetes object was lost after the undo wrote it. Returns `undefined` if the key still holds the same object. */
 export function describeObjectLoss(
   { writtenAt = Infinity, object }: UndoStep,
   current: KeyValue | undefined,
@@ -34,21 +31,21 @@ export function describeObjectLoss(
  * @throws {CommandError} An object was deleted or replaced.
  */
 export async function checkResult(
-  done: readonly UndoStep[],
+  finishedSteps: readonly UndoStep[],
   client: Pick<QuorateClient, "get">,
 ): Promise<void> {
   // Keys with a lease are skipped: a Kubernetes event is deleted when its lease expires.
-  const objects = done.filter((step) => isWrite(step) && step.object !== undefined && step.past.lease === 0n);
-  if (objects.length === 0) return;
-  process.stderr.write(textLine(`Waiting ${SETTLE_MS / 1000} s to see whether Kubernetes keeps them ...`));
-  await pause(SETTLE_MS);
+  const writtenObjectSteps = finishedSteps.filter((step) => isWrite(step) && step.object !== undefined && step.past.lease === 0n);
+  if (writtenObjectSteps.length === 0) return;
+  process.stderr.write(textLine(`Waiting ${CONTROLLER_WAIT_MS / 1000} s to see whether Kubernetes keeps them ...`));
+  await pause(CONTROLLER_WAIT_MS);
   const losses: string[] = [];
-  await forEachConcurrently(objects, async (step) => {
+  await forEachConcurrently(writtenObjectSteps, async (step) => {
     const loss = describeObjectLoss(step, await withRetries((options) => client.get(step.past.key, options)));
     if (loss !== undefined) losses.push(`${step.past.keyText} ${loss}`);
   });
   for (const loss of losses.sort()) process.stderr.write(textLine(loss));
   if (losses.length > 0)
-    throw new CommandError(`Kubernetes didn't keep ${keyCountText(losses.length)}. ${REMEDY}`);
+    throw new CommandError(`Kubernetes didn't keep ${keyCountText(losses.length)}. ${OBJECT_LOSS_ADVICE}`);
   process.stderr.write(textLine("All are still there."));
 }

@@ -24,17 +24,17 @@ export function undeleteCommand(): Command {
     .option(
       "--replace <prefix>",
       "with --as-of: also overwrite the Kubernetes objects under this prefix that the plan leaves alone, as those that were created anew; may be repeated",
-      collect,
+      appendFlagValue,
     )
     .option(
       "--rerun <prefix>",
       "also bring back the Jobs, CronJobs and Pods under this prefix that Kubernetes would run again; may be repeated",
-      collect,
+      appendFlagValue,
     )
     .option(
       "--confirm <what>",
       `write although the plan names a danger, which you have dealt with: ${CONFIRMATIONS.join(", ")}; may be repeated`,
-      collect,
+      appendFlagValue,
     )
     .option(
       "--rev <revision>",
@@ -66,8 +66,8 @@ export function undeleteCommand(): Command {
     });
 }
 
-function collect(value: string, others: readonly string[] = []): string[] {
-  return [...others, value];
+function appendFlagValue(value: string, earlierValues: readonly string[] = []): string[] {
+  return [...earlierValues, value];
 }
 
 /**
@@ -78,30 +78,30 @@ function collect(value: string, others: readonly string[] = []): string[] {
  */
 function checkFlags(flags: UndoFlags): void {
   const { asOf, from, rev } = flags;
-  const point = flags.backup ?? flags.toRevision ?? flags.toTime;
-  const backupFlag = point ?? flags.clusterOf ?? flags.history ?? flags.encryptionKeyFile;
+  const restorePointFlag = flags.backup ?? flags.toRevision ?? flags.toTime;
+  const backupFlag = restorePointFlag ?? flags.clusterOf ?? flags.history ?? flags.encryptionKeyFile;
   if (isSnapshotFile(from)) {
     if ((rev ?? backupFlag) !== undefined)
       throw usageError(`${from} is a snapshot, so leave out --rev and the flags that choose a backup.`);
   } else if (asOf !== undefined) {
-    if ((rev ?? point) !== undefined)
+    if ((rev ?? restorePointFlag) !== undefined)
       throw usageError(
         "--as-of chooses the state, so leave out --rev, --backup, --to-revision and --to-time.",
       );
   } else if ((flags.kubernetesNamespace ?? flags.plan ?? flags.replace) !== undefined) {
-    const which = flags.replace ? "--replace needs" : "--kubernetes-namespace and --plan need";
-    const other =
+    const messageStart = flags.replace ? "--replace needs" : "--kubernetes-namespace and --plan need";
+    const snapshotHint =
       from === undefined
         ? "Or give --from a snapshot."
         : `${from} is no snapshot file that this user can see.`;
-    throw usageError(`${which} --as-of, the time or revision to go back to. ${other}`);
+    throw usageError(`${messageStart} --as-of, the time or revision to go back to. ${snapshotHint}`);
   } else if (from !== undefined && rev !== undefined)
     throw usageError("--rev is for the history. With --from, give --to-revision.");
   else if (from === undefined && backupFlag !== undefined)
     throw usageError("The flags that choose a backup need --from, the store of the backups.");
   if (flags.replace?.includes("") || flags.rerun?.includes(""))
     throw usageError("--replace and --rerun need a prefix of keys, such as /registry/jobs/shop/.");
-  const unknown = flags.confirm?.find((value) => !CONFIRMATIONS.some((known) => known === value));
-  if (unknown !== undefined)
-    throw usageError(`--confirm "${unknown}" is not one of ${CONFIRMATIONS.join(", ")}.`);
+  const unknownConfirmation = flags.confirm?.find((value) => !CONFIRMATIONS.some((confirmation) => confirmation === value));
+  if (unknownConfirmation !== undefined)
+    throw usageError(`--confirm "${unknownConfirmation}" is not one of ${CONFIRMATIONS.join(", ")}.`);
 }

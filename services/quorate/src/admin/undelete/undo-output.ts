@@ -1,4 +1,4 @@
-/** Shows the plan of an undo. */
+/** The options for printing the plan of `quorate undelete`. */
 import { binaryString, EMPTY_BYTES } from "@quorate/base";
 import type { KeyValue } from "@quorate/client";
 import { compareValues, describeObject, differenceLines, type Comparison } from "@quorate/kubernetes";
@@ -25,10 +25,7 @@ import { isWrite, keyCountText, listKeyNames, withValue, type UndoAction, type U
 export interface PlanView {
   readonly format: OutputFormat;
   readonly showSecrets?: boolean | undefined;
-  /**
-   * The plan's name. `undefined` for the undo of a deletion, whose list has only the restored keys, each with
-   * a revision instead of an action.
-   */
+  /** The plan's name, for use with `--plan`. It is `undefined` if only deleted keys are restored. The output then lists only the restored keys, each with a revision instead of an action. */
   readonly name: string | undefined;
   readonly deletions?: PastKeys["deletions"];
 }
@@ -55,28 +52,28 @@ export function renderPlan(
   view: PlanView,
 ): Iterable<Uint8Array> {
   const { name, deletions } = view;
-  const isList = name === undefined;
+  const isDeletionList = name === undefined;
   // Recreated objects are listed last, apart from the others.
-  const sortGroup = ({ isRecreated: isAnew, object }: UndoStep): number =>
-    Number(isAnew === true && object !== undefined);
-  const rows = isList ? steps.filter(isWrite) : steps.toSorted((a, b) => sortGroup(a) - sortGroup(b));
+  const sortGroup = ({ isRecreated, object }: UndoStep): number =>
+    Number(isRecreated === true && object !== undefined);
+  const rows = isDeletionList ? steps.filter(isWrite) : steps.toSorted((a, b) => sortGroup(a) - sortGroup(b));
   const deletionOf = ({ past }: UndoStep) =>
     deletions?.get(binaryString(past.key)) ?? { revision: pastRevision, time: undefined };
   const labelOf = (step: UndoStep): string =>
-    isList ? `${deletionOf(step).revision}` : `${isWrite(step) ? "" : "skip-"}${step.action}`;
-  const confirm = hazards.length > 0 ? confirmationsOf(hazards) : undefined;
+    isDeletionList ? `${deletionOf(step).revision}` : `${isWrite(step) ? "" : "skip-"}${step.action}`;
+  const confirmations = hazards.length > 0 ? confirmationsOf(hazards) : undefined;
   switch (view.format) {
     case "simple":
       return renderInChunks(rows, (step) => textLine(`${labelOf(step)} ${step.past.keyText}`));
     case "json":
-      return isList
-        ? jsonLineChunks({ confirm }, "deleted", rows, (step) => ({
+      return isDeletionList
+        ? jsonLineChunks({ confirm: confirmations }, "deleted", rows, (step) => ({
             revision: deletionOf(step).revision,
             prev_kv: keyValueJson(redactedKeyValue(step, view)),
             ...hiddenJson(step, view),
             ...timeJson(deletionOf(step).time),
           }))
-        : jsonLineChunks({ plan: name, revision: pastRevision, confirm }, "keys", rows, (step) => ({
+        : jsonLineChunks({ plan: name, revision: pastRevision, confirm: confirmations }, "keys", rows, (step) => ({
             action: labelOf(step),
             kv: keyValueJson(redactedKeyValue(step, view)),
             ...(step.isRecreated === true && { created_anew: true }),
@@ -87,8 +84,8 @@ export function renderPlan(
     case "fields":
       return renderInChunks(rows, (step) =>
         fieldLines([
-          isList ? ["DeletedRevision", deletionOf(step).revision] : ["Action", labelOf(step)],
-          ...keyValueFields(redactedKeyValue(step, view), isList ? "Prev" : ""),
+          isDeletionList ? ["DeletedRevision", deletionOf(step).revision] : ["Action", labelOf(step)],
+          ...keyValueFields(redactedKeyValue(step, view), isDeletionList ? "Prev" : ""),
         ]),
       );
     case "table": {
@@ -100,18 +97,15 @@ export function renderPlan(
         ],
         step.past.keyText,
         valueText(step, view).split("\n"),
-        ...(isList ? [timeCell(deletionOf(step).time)] : []),
+        ...(isDeletionList ? [timeCell(deletionOf(step).time)] : []),
       ]);
-      const first = isList ? `${deletions ? "DELETED" : "EXISTED"} AT` : "ACTION";
-      return [table([first, "KEY", "VALUE", ...(isList ? ["WHEN"] : [])], cells)];
+      const firstColumnTitle = isDeletionList ? `${deletions ? "DELETED" : "EXISTED"} AT` : "ACTION";
+      return [table([firstColumnTitle, "KEY", "VALUE", ...(isDeletionList ? ["WHEN"] : [])], cells)];
     }
   }
 }
 
-/**
- * Shows what the undo would change in each live key, as `quorate changes` does. It is separate from the list
- * of keys, because scripts parse that list.
- */
+/** Renders what the undo would change in each existing key, in the format of `quorate changes`. The differences are kept out of the list of keys, because scripts parse that list. */
 export function renderDifferences(steps: readonly UndoStep[], view: PlanView): Iterable<Uint8Array> {
   return renderInChunks(steps, (step) => {
     const comparison = comparisonOf(step, view);
@@ -133,15 +127,12 @@ function comparisonOf(
 }
 
 function valueText({ past, object }: UndoStep, { showSecrets }: PlanView): string {
-  const described = describeObject(past.keyText, past.value, { showSecrets, prefix: object?.prefix });
-  return described === undefined ? past.text : described.text.trimEnd() || described.title;
+  const objectDescription = describeObject(past.keyText, past.value, { showSecrets, prefix: object?.prefix });
+  return objectDescription === undefined ? past.text : objectDescription.text.trimEnd() || objectDescription.title;
 }
 
-/**
- * Returns true if a value has Secret data that must be hidden. To save time, it is decoded only if its key or
- * its bytes mention a Secret.
- */
-function isHidden({ past, object }: UndoStep, { showSecrets }: PlanView): boolean {
+/** Returns true if a value contains the data of a Kubernetes Secret, which must be hidden. To save time, the value is decoded only if the key or the raw value mentions a Secret. */
+function mustHideValue({ past, object }: UndoStep, { showSecrets }: PlanView): boolean {
   if (showSecrets === true) return false;
   const { keyText, value } = past;
   if (
@@ -152,13 +143,13 @@ function isHidden({ past, object }: UndoStep, { showSecrets }: PlanView): boolea
   return describeObject(keyText, value, { prefix: object?.prefix })?.hasHidden === true;
 }
 
-/** Returns the key-value to print for scripts. If it has a Secret's data, its value is removed. */
+/** Returns the key-value to print in machine-readable formats. The value is emptied if it contains the data of a Kubernetes Secret. */
 function redactedKeyValue(step: UndoStep, view: PlanView): KeyValue {
-  return isHidden(step, view) ? withValue(step.past, EMPTY_BYTES) : step.past;
+  return mustHideValue(step, view) ? withValue(step.past, EMPTY_BYTES) : step.past;
 }
 
 function hiddenJson(step: UndoStep, view: PlanView): JsonObject {
-  return withoutZeros({ hidden: isHidden(step, view) });
+  return withoutZeros({ hidden: mustHideValue(step, view) });
 }
 
 function differencesJsonOf(step: UndoStep, view: PlanView): JsonObject {
@@ -169,12 +160,12 @@ function differencesJsonOf(step: UndoStep, view: PlanView): JsonObject {
 export function planSummaryLines(plan: DetailedUndoPlan, { source }: PastKeys, { name }: PlanView): string[] {
   const { pastRevision, isInexact, steps, unchanged, newer, missesDeletions } = plan;
   const stepsWith = (action: UndoAction): UndoStep[] => steps.filter((step) => step.action === action);
-  const summaryLine = (chosen: readonly UndoStep[], text: string): string[] =>
-    chosen.length === 0 ? [] : [`${keyCountText(chosen.length)} ${text} (${listKeyNames(chosen)})`];
+  const summaryLine = (matchingSteps: readonly UndoStep[], text: string): string[] =>
+    matchingSteps.length === 0 ? [] : [`${keyCountText(matchingSteps.length)} ${text} (${listKeyNames(matchingSteps)})`];
   const creates = stepsWith("create");
   const overwrites = stepsWith("overwrite");
   const writes = [...creates, ...overwrites];
-  const recreated = overwrites.filter(({ isRecreated: isAnew }) => isAnew);
+  const recreated = overwrites.filter(({ isRecreated }) => isRecreated);
   const beingDeleted = writes.filter(({ object }) => object?.isBeingDeleted);
   const lines = Object.entries(SKIP_TEXTS).flatMap(([action, text]) =>
     summaryLine(stepsWith(action as UndoAction), text),

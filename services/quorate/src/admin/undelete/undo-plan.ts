@@ -1,9 +1,7 @@
 /**
- * The planner of every undo. It is pure: `read-plan.ts` reads from the cluster, and `undo-writes.ts` writes.
+ * The planner of `quorate undelete`. The planner does no I/O: `read-plan.ts` reads from the cluster, and `undo-writes.ts` writes.
  *
- * `stepFor` has decided on each key by itself, while the past was streamed. This file checks the steps
- * together: their leases and owners, the order of the writes, and the hazards that only the user can rule
- * out.
+ * `stepFor` has already decided on each key separately, while the old keys were streamed. This file checks the resulting steps together: their leases and owners, the order of the writes, and the hazards that only the user can rule out.
  */
 import { mayRepeatRun } from "./cron-jobs";
 import type { KubernetesObject } from "./kubernetes-objects";
@@ -27,52 +25,46 @@ export interface LiveObject {
   readonly object: KubernetesObject;
 }
 
-/** The state of the cluster, apart from the undo's own keys, that the planner needs. */
+/** What the undo planner needs to know about the cluster, in addition to the keys that are being restored. */
 export interface UndoContext extends OtherOwners {
   readonly endedLeases: ReadonlySet<bigint>;
-  /**
-   * The uncertain steps whose keys still had their old values at the last revision that may be from before
-   * the given time.
-   */
+  /** The steps that were uncertain only because the time given with `--as-of` matches several revisions, and whose keys turned out to have the same value at all of these revisions. */
   readonly proven: ReadonlySet<UndoStep>;
-  /** The last values of the deleted CronJobs that may repeat a run, as far as the history has them. */
+  /** For each deleted CronJob that may repeat a run, the value that it had at its deletion, if the history still has that value. */
   readonly deletedCronJobs: ReadonlyMap<string, Uint8Array>;
-  /**
-   * The live Services of all namespaces, if a step writes a Service. `undefined` if the user may not read
-   * them.
-   */
+  /** The existing Kubernetes Services of all namespaces. They are read only if the undo writes a Service. `undefined` if the user may not read them. */
   readonly services: readonly LiveObject[] | undefined;
-  /** The encryption keys that live objects use, as {@link encryptionKeyUsageId} names them. */
+  /** The encryption keys that existing Kubernetes objects use, as ids from {@link encryptionKeyUsageId}. */
   readonly usedEncryptionKeys: ReadonlySet<string>;
 }
 
 export interface UndoPlan {
-  /** One step for each key that differs. */
+  /** One step for each key whose current version differs from the version to restore. */
   readonly steps: readonly UndoStep[];
   readonly order: WriteOrder;
   readonly hazards: readonly Hazard[];
 }
 
-const UNSAFE_TEXTS: Readonly<Record<keyof WriteOrder["unsafe"], string>> = {
+const UNSAFE_ORDER_REASONS: Readonly<Record<keyof WriteOrder["unsafe"], string>> = {
   encrypted: "encrypted objects hide their owners",
   tooLarge: "an owner and its dependants don't fit into one transaction",
   chained: "the garbage collector remembers the owner of their owner as deleted",
 };
 
 export function planUndo(
-  differing: readonly UndoStep[],
+  initialSteps: readonly UndoStep[],
   context: UndoContext,
   request: UndoRequest,
 ): UndoPlan {
-  const certain = differing.map((step): UndoStep => {
+  const adjustedSteps = initialSteps.map((step): UndoStep => {
     const isUncertain = step.isUncertain === true && !context.proven.has(step);
-    const deleted = step.action === "rerun" ? context.deletedCronJobs.get(step.past.keyText) : undefined;
-    const continuesSchedule = deleted !== undefined && !mayRepeatRun(step.past.value, request.time, deleted);
-    const certainAction = continuesSchedule ? "create" : step.action;
-    const action = isUncertain && request.isUnreviewed ? "uncertain" : certainAction;
+    const cronJobAtDeletion = step.action === "rerun" ? context.deletedCronJobs.get(step.past.keyText) : undefined;
+    const continuesSchedule = cronJobAtDeletion !== undefined && !mayRepeatRun(step.past.value, request.time, cronJobAtDeletion);
+    const actionIfCertain = continuesSchedule ? "create" : step.action;
+    const action = isUncertain && request.isUnreviewed ? "uncertain" : actionIfCertain;
     return withEndedLeases({ ...step, action, isUncertain }, context.endedLeases);
   });
-  const steps = withOwnership(certain, context);
+  const steps = withOwnership(adjustedSteps, context);
   const order = writeOrder(steps);
   const writes = steps.filter((step) => isWrite(step) && step.object !== undefined);
   return {
@@ -96,10 +88,7 @@ export function unconfirmedHazards({ hazards }: UndoPlan, confirmed: readonly st
   return hazards.filter(({ confirmation }) => !confirmed.includes(confirmation));
 }
 
-/**
- * Returns true for a key that the user requested but that isn't restored. Objects that controllers recreate
- * and expired events don't count.
- */
+/** Returns true for a key that the user asked for but that the undo skips. Objects that Kubernetes controllers recreate don't count, and neither do Kubernetes events, which expire. */
 export function isNotRestored(step: UndoStep): boolean {
   return !isWrite(step) && step.action !== "managed" && step.object?.path !== "events";
 }
@@ -119,7 +108,7 @@ function orderHazards({ unsafe }: WriteOrder): Hazard[] {
   return reasons.map((reason) => ({
     confirmation: "controllers-stopped",
     text:
-      `There is no safe order for these writes, because ${UNSAFE_TEXTS[reason]}: ${listKeyNames(unsafe[reason])}. ` +
+      `There is no safe order for these writes, because ${UNSAFE_ORDER_REASONS[reason]}: ${listKeyNames(unsafe[reason])}. ` +
       "Stop kube-controller-manager and your operators until the undo is done",
   }));
 }
@@ -129,43 +118,43 @@ function addressHazards(
   { services, pastRevision, restored }: UndoContext,
 ): Hazard[] {
   const serviceWrites = writes.filter(({ object }) => object!.path === "services/specs");
-  const written = new Set(serviceWrites.map(({ past }) => past.keyText));
-  const others = services?.filter(({ keyText }) => !written.has(keyText)) ?? [];
-  const holders = new Map(
-    others.flatMap(({ keyText, object }) => object.addresses.map((address) => [address, keyText])),
+  const writtenKeys = new Set(serviceWrites.map(({ past }) => past.keyText));
+  const otherServices = services?.filter(({ keyText }) => !writtenKeys.has(keyText)) ?? [];
+  const serviceKeyByAddress = new Map(
+    otherServices.flatMap(({ keyText, object }) => object.addresses.map((address) => [address, keyText])),
   );
-  const texts = serviceWrites.flatMap(({ past, object }) =>
+  const hazardTexts = serviceWrites.flatMap(({ past, object }) =>
     object!.addresses
-      .filter((address) => holders.has(address))
+      .filter((address) => serviceKeyByAddress.has(address))
       .map(
         (address) =>
-          `${past.keyText} comes back with the ${address}, which ${holders.get(address)} has now. ` +
+          `${past.keyText} comes back with the ${address}, which ${serviceKeyByAddress.get(address)} has now. ` +
           "Delete that one first and create it again afterwards, or both get the traffic",
       ),
   );
-  // Only a Service that was written since can have taken an address.
-  const changedServices = others.filter(
+  // Only a Service that was written after `pastRevision` can have taken the address of a restored Service.
+  const changedServices = otherServices.filter(
     ({ keyText, modRevision }) => modRevision > pastRevision && !restored.has(keyText),
   );
-  const isHidden = services === undefined || changedServices.some(({ object }) => object.isEncrypted);
-  const unknown = serviceWrites.filter(
-    ({ object }) => isHidden || (object!.isEncrypted && changedServices.length > 0),
+  const areOtherAddressesUnreadable = services === undefined || changedServices.some(({ object }) => object.isEncrypted);
+  const uncheckableWrites = serviceWrites.filter(
+    ({ object }) => areOtherAddressesUnreadable || (object!.isEncrypted && changedServices.length > 0),
   );
-  if (unknown.length > 0)
-    texts.push(
-      `Another Service may have taken an address of ${listKeyNames(unknown)}, but this command can't read them all. Check that with kubectl`,
+  if (uncheckableWrites.length > 0)
+    hazardTexts.push(
+      `Another Service may have taken an address of ${listKeyNames(uncheckableWrites)}, but this command can't read them all. Check that with kubectl`,
     );
-  return texts.map((text) => ({ confirmation: "address-conflict", text }));
+  return hazardTexts.map((text) => ({ confirmation: "address-conflict", text }));
 }
 
 function encryptionKeyHazards(
   writes: readonly UndoStep[],
-  { usedEncryptionKeys: usedKeys }: UndoContext,
+  { usedEncryptionKeys }: UndoContext,
 ): Hazard[] {
-  const unused = writes.filter(
-    ({ object }) => object!.encryptionKey && !usedKeys.has(encryptionKeyUsageId(object)!),
+  const writesWithUnusedKey = writes.filter(
+    ({ object }) => object!.encryptionKey && !usedEncryptionKeys.has(encryptionKeyUsageId(object)!),
   );
-  return [...Map.groupBy(unused, ({ object }) => encryptionKeyUsageId(object)).values()].map((steps) => {
+  return [...Map.groupBy(writesWithUnusedKey, ({ object }) => encryptionKeyUsageId(object)).values()].map((steps) => {
     const { path, encryptionKey } = steps[0]!.object!;
     return {
       confirmation: "encryption-key",

@@ -1,4 +1,4 @@
-/** The first half of the undo planner: decides what to do with one key, from that key alone. It is pure. */
+/** The first half of the planner of `quorate undelete`: decides what to do with one key, without looking at other keys. This file does no I/O. */
 import { equalBytes } from "@quorate/base";
 import { KeyValue } from "@quorate/client";
 import { ALWAYS_MANAGED } from "@quorate/kubernetes";
@@ -7,16 +7,15 @@ import { kubernetesObjectOf, type KubernetesObject } from "./kubernetes-objects"
 import { differOnlyInStatus, withLiveStatus } from "./live-status";
 
 /**
- * What an undo does with a key. Only "create" and "overwrite" write. The key is skipped if
- * - "changed": it has changed after the plan;
- * - "leased": its lease has expired, or it is the key of a lock holder or waiter;
- * - "uncertain": it may have had another value at the given time, and nobody has reviewed the plan;
- * - "managed": a controller wrote it, so it isn't part of the user's mistake;
- * - "rerun": Kubernetes would run it again;
- * - "anew": it was recreated, and is a different Kubernetes object now;
- * - "orphan": its owner isn't restored;
- * - "harmful": the old value would get a live object deleted, unbind a volume from its claim, or rewind a
- *   status.
+ * What an undo does with a key. Only "create" and "overwrite" write the key. The other actions skip it:
+ * - "changed": the key has changed since the plan was made;
+ * - "leased": the key's lease has expired, or the key belongs to a lock holder or waiter;
+ * - "uncertain": the key may have had another value at the `--as-of` time, and nobody has reviewed the plan;
+ * - "managed": a Kubernetes controller wrote the object, so it isn't part of the user's mistake;
+ * - "rerun": Kubernetes would run the Job, CronJob or Pod again;
+ * - "anew": the key was recreated, and holds a different Kubernetes object now;
+ * - "orphan": the object's owner isn't restored;
+ * - "harmful": the old value would get an existing object deleted, unbind a volume from its claim, or rewind a status.
  */
 export type UndoAction =
   | "create"
@@ -33,23 +32,20 @@ export type UndoAction =
 /** What an undo does with one key. */
 export interface UndoStep {
   readonly action: UndoAction;
-  /** The version to write. For a live Kubernetes object, that is the old value with the live status. */
+  /** The old version that the undo writes. If a Kubernetes object still exists, this is its old value with its current status. */
   readonly past: KeyValue;
-  /** The live version, if the key exists. The key must still have its revision when it is written. */
+  /** The current version, if the key exists. The undo writes the key only if its mod revision is still that of this version. */
   readonly live: KeyValue | undefined;
   /** Set if `past` is a Kubernetes object. */
   readonly object?: KubernetesObject | undefined;
   readonly liveObject?: KubernetesObject | undefined;
-  /** The key was deleted and created again. */
+  /** True if the key was deleted and created again after the old version. */
   readonly isRecreated?: boolean;
   /** True if the user has selected the key with `--replace`. */
   readonly isForced?: boolean;
-  /** `past` may have been replaced before the given time. */
+  /** True if the key may already have had a newer value than `past` at the time given with `--as-of`. */
   readonly isUncertain?: boolean;
-  /**
-   * "optional": the key is restored even if its lease has expired. "ended": it has expired, so the key is
-   * written without a lease.
-   */
+  /** How the key's lease is handled. "optional": the key is restored even if its lease has expired. "ended": the optional lease has expired, so the key is written without a lease. */
   readonly leaseNeed?: "optional" | "ended" | undefined;
   /** The revision at which the undo has written the key. */
   readonly writtenAt?: number;
@@ -57,14 +53,14 @@ export interface UndoStep {
 
 /** The options of an undo that the planner needs. */
 export interface UndoRequest {
-  /** True for the undo of a deletion, which leaves all live keys alone. */
+  /** True if the undo only restores deleted keys, and leaves all existing keys alone. */
   readonly onlyMissing: boolean;
-  /** The API server's prefix, if the user has chosen a namespace. */
+  /** The Kubernetes API server's key prefix, if the user has given `--kubernetes-namespace`. */
   readonly kubernetesPrefix: string | undefined;
-  /** The prefixes of `--replace` and `--rerun`. */
+  /** The key prefixes given with `--replace` (`replaced`) and with `--rerun` (`rerun`). */
   readonly replaced: readonly string[];
   readonly rerun: readonly string[];
-  /** True if the plan is carried out without a dry run, so that nobody has accepted an inexact time. */
+  /** True if the plan is carried out without a dry run. Nobody has then confirmed the revision that was chosen for an inexact `--as-of` time. */
   readonly isUnreviewed: boolean;
   /** The current time, in milliseconds since 1970. */
   readonly time: number;
@@ -74,31 +70,23 @@ export interface UndoRequest {
 export interface KeyVersions {
   readonly past: KeyValue;
   readonly live: KeyValue | undefined;
-  /** No key that has changed after this revision is written. */
+  /** The cluster's revision when the plan was made. The undo doesn't write keys that have changed after this revision. */
   readonly plannedAt: number;
-  /**
-   * The live key as it was created (`first`), and as it was when the plan was made (`planned`). They matter
-   * only for Kubernetes objects, and may be compacted.
-   */
+  /** The existing key's version at its creation (`first`), and its version when the plan was made (`planned`). Both are read only for Kubernetes objects, and are `undefined` if they have been compacted. */
   readonly first?: KeyValue | undefined;
   readonly planned?: KeyValue | undefined;
-  /**
-   * True if the key was deleted after the plan, also if it was missing at the plan and written in between.
-   */
+  /** True if the key was deleted after the plan was made. This includes a key that was missing at that time, and was then written and deleted again. */
   readonly wasDeletedLater?: boolean;
-  /** The revisions up to this one may be from before the given time. */
+  /** Set if the `--as-of` time doesn't map to an exact revision: the last revision that may still be older than that time. */
   readonly uncertainUntil?: number | undefined;
 }
 
-/** The resources that have no status, and so can be overwritten even if they are encrypted. */
-const WITHOUT_STATUS = ["secrets", "configmaps", "serviceaccounts", "roles", "rolebindings"];
-/** How many keys a message lists by name. */
+/** The Kubernetes resources that have no `status` to preserve, so that their objects can be overwritten even if they are encrypted. */
+const RESOURCES_WITHOUT_STATUS = ["secrets", "configmaps", "serviceaccounts", "roles", "rolebindings"];
+/** The maximum number of keys that a message lists by name. */
 const LISTED_KEYS_MAX = 10;
 
-/**
- * Decides what an undo does with one key. Returns no step if the key still has its old value, and a step with
- * `writtenAt` if an interrupted attempt at the same plan has written it.
- */
+/** Decides what an undo does with one key. Returns `undefined` if the key still has its old value. If an interrupted attempt at the same plan has already written the key, the returned step has `writtenAtRevision` set. */
 export function stepFor(versions: KeyVersions, request: UndoRequest): UndoStep | undefined {
   const { past, live, plannedAt, planned, uncertainUntil } = versions;
   if (
@@ -107,65 +95,63 @@ export function stepFor(versions: KeyVersions, request: UndoRequest): UndoStep |
   )
     return undefined;
   const object = kubernetesObjectOf(past, request.kubernetesPrefix);
-  const common = { past, live, object };
+  const baseStep = { past, live, object };
   if (live === undefined) {
-    const leaseNeed =
+    const leaseHandling =
       request.onlyMissing && object === undefined && !isLockKey(past) ? "optional" : undefined;
-    return { ...common, action: actionForMissing(versions, object, request), leaseNeed };
+    return { ...baseStep, action: actionForMissingKey(versions, object, request), leaseNeed: leaseHandling };
   }
   const changedAfterPlan =
     live.modRevision > plannedAt && !(object && planned && hasSameContent(live, planned, object));
   const isRecreated = object
     ? isRecreatedObject(object, past, live, versions.first)
     : live.createRevision !== past.createRevision;
-  // A restored object may have been changed by its controller since, so its last revision is not that of the
-  // undo.
-  const writtenAt = object ? Math.max(live.createRevision, plannedAt + 1) : live.modRevision;
+  // A Kubernetes controller may have changed the object after an earlier attempt restored it, so the object's mod revision need not be the revision of that attempt's write.
+  const writtenAtRevision = object ? Math.max(live.createRevision, plannedAt + 1) : live.modRevision;
   if (hasSameContent(live, past, object))
-    return changedAfterPlan ? { ...common, action: "create", writtenAt } : undefined;
+    return changedAfterPlan ? { ...baseStep, action: "create", writtenAt: writtenAtRevision } : undefined;
   if (object && !isRecreated && live.createRevision > plannedAt)
-    return { ...common, action: "create", writtenAt };
+    return { ...baseStep, action: "create", writtenAt: writtenAtRevision };
 
   const liveObject = object && kubernetesObjectOf(live, object.prefix);
-  const isForced = request.replaced.some((start) => past.keyText.startsWith(start));
-  const step = (action: UndoAction): UndoStep => ({ ...common, action, liveObject, isRecreated, isForced });
+  const isForced = request.replaced.some((keyPrefix) => past.keyText.startsWith(keyPrefix));
+  const stepWithAction = (action: UndoAction): UndoStep => ({ ...baseStep, action, liveObject, isRecreated, isForced });
   if (liveObject && (ALWAYS_MANAGED.includes(liveObject.path) || liveObject.listsPods))
-    return step("managed");
-  // The plan never meant to write this object, so its later changes don't matter.
-  if (object && isRecreated && !isForced && live.createRevision <= plannedAt) return step("anew");
-  if (changedAfterPlan) return step("changed");
-  if (isLockKey(past)) return step("leased");
-  const restored = restoredVersion(step("overwrite"));
-  if (object && !isForced && (restored === undefined || isHarmful(object, liveObject!)))
-    return step("harmful");
-  if ((isRecreated || restored === undefined) && wouldRerun(past, object, request)) return step("rerun");
+    return stepWithAction("managed");
+  // The object was recreated before the plan was made, so the plan skipped it. Changes after the plan therefore don't matter.
+  if (object && isRecreated && !isForced && live.createRevision <= plannedAt) return stepWithAction("anew");
+  if (changedAfterPlan) return stepWithAction("changed");
+  if (isLockKey(past)) return stepWithAction("leased");
+  const versionToWrite = restoredVersion(stepWithAction("overwrite"));
+  if (object && !isForced && (versionToWrite === undefined || isHarmful(object, liveObject!)))
+    return stepWithAction("harmful");
+  if ((isRecreated || versionToWrite === undefined) && wouldRerun(past, object, request)) return stepWithAction("rerun");
   const isUncertain = uncertainUntil !== undefined && !isUnchangedUntil(uncertainUntil, past, live);
-  return { ...step("overwrite"), past: restored ?? past, isUncertain };
+  return { ...stepWithAction("overwrite"), past: versionToWrite ?? past, isUncertain };
 }
 
-function actionForMissing(
+function actionForMissingKey(
   { past, wasDeletedLater }: KeyVersions,
   object: KubernetesObject | undefined,
   request: UndoRequest,
 ): UndoAction {
   if (wasDeletedLater === true) return "changed";
-  // When a deletion is undone, a lock key is restored: its holder still has its lease, and gets its position
-  // back.
+  // A lock key is restored only when a deletion is undone. In that case the key's owner still has its lease, and gets its position in the lock's queue back.
   if (isLockKey(past) && !request.onlyMissing) return "leased";
   return wouldRerun(past, object, request) ? "rerun" : "create";
 }
 
-/** True if Kubernetes would run an object that gets its old status back, and the user hasn't allowed that. */
+/** Returns true if Kubernetes would run a Job, CronJob or Pod again after it gets its old status back, and the user hasn't allowed that with `--rerun`. */
 function wouldRerun(
   past: KeyValue,
   object: KubernetesObject | undefined,
   { rerun, time }: UndoRequest,
 ): boolean {
-  if (object === undefined || rerun.some((start) => past.keyText.startsWith(start))) return false;
+  if (object === undefined || rerun.some((keyPrefix) => past.keyText.startsWith(keyPrefix))) return false;
   return object.path === "cronjobs" ? mayRepeatRun(past.value, time) : object.isUnfinished;
 }
 
-/** Returns the version that overwrites the live key, or `undefined` if the live status can't be kept. */
+/** Returns the version to write over the existing key, or `undefined` if the Kubernetes object's current status can't be preserved. */
 export function restoredVersion({
   past,
   live,
@@ -173,9 +159,8 @@ export function restoredVersion({
   liveObject,
   isRecreated,
 }: UndoStep): KeyValue | undefined {
-  if (object === undefined || isRecreated === true || WITHOUT_STATUS.includes(object.path)) return past;
-  // The phase Terminating goes with the `deletionTimestamp`. Kept without it, that phase would block the
-  // namespace for ever.
+  if (object === undefined || isRecreated === true || RESOURCES_WITHOUT_STATUS.includes(object.path)) return past;
+  // A namespace that is being deleted has a `deletionTimestamp` and the status phase Terminating. The undo removes the timestamp, so it must restore the old status too. Otherwise the phase would block the namespace forever.
   if (object.path === "namespaces" && liveObject?.isBeingDeleted === true) return past;
   const value = withLiveStatus(past.value, live!.value);
   return value && withValue(past, value);
@@ -189,7 +174,7 @@ export function withValue(
 }
 
 /**
- * Returns true if the live key has the same value and lease as the past one.
+ * Returns true if the current version of a key has the same value and lease as the old version.
  *
  * @param object Set for a Kubernetes object, whose status is then ignored.
  */
@@ -201,10 +186,9 @@ export function hasSameContent(live: KeyValue, past: KeyValue, object?: Kubernet
 }
 
 /**
- * Returns true if an object was deleted and created again since `past`. An earlier undo also recreates the
- * key, but brings the same object back, and doesn't count.
+ * Returns true if a Kubernetes object was deleted after the version `past`, and a different object was created under its key. An earlier undo also recreates the key, but brings the same object back, so that case returns false.
  *
- * @param first The first value of `live`; `undefined` if it is unknown.
+ * @param first The version with which the current key was created, or `undefined` if that is unknown.
  */
 export function isRecreatedObject(
   { uid, prefix }: KubernetesObject,
@@ -224,7 +208,7 @@ function isHarmful(past: KubernetesObject, live: KubernetesObject): boolean {
   return (past.isBeingDeleted && !live.isBeingDeleted) || (!!live.binding && live.binding !== past.binding);
 }
 
-/** True if the key's only change since `past` came after this revision. */
+/** Returns true if the key has changed exactly once since the version `past`, and that change came after `revision`. */
 function isUnchangedUntil(revision: number, past: KeyValue, live: KeyValue): boolean {
   return (
     live.modRevision > revision &&
@@ -233,20 +217,17 @@ function isUnchangedUntil(revision: number, past: KeyValue, live: KeyValue): boo
   );
 }
 
-/**
- * Returns true for the key of a contender in a lock or election, a worker's claim on a job, or a marker of
- * `transact`. Once its owner has released it, or without its lease, such a key would only block others.
- */
+/** Returns true for a key that coordinates clients: a contender in a lock or election, a worker's claim on a queued job, or a marker that the client's `transact` writes. If such a key were restored after its owner released it, or without its lease, it would only block other clients. */
 function isLockKey({ keyText, lease }: KeyValue): boolean {
   if (lease === 0n) return false;
-  const contender = new RegExp(`/${lease.toString(16)}(-\\d+)?$`);
+  const contenderKeyPattern = new RegExp(`/${lease.toString(16)}(-\\d+)?$`);
   return (
-    contender.test(keyText) || /\/taken\/\d{16}|(^|\/)quorate\/(transactions|users\/[^/]+)\//.test(keyText)
+    contenderKeyPattern.test(keyText) || /\/taken\/\d{16}|(^|\/)quorate\/(transactions|users\/[^/]+)\//.test(keyText)
   );
 }
 
-export function withEndedLeases(step: UndoStep, ended: ReadonlySet<bigint>): UndoStep {
-  if (!isWrite(step) || !ended.has(step.past.lease)) return step;
+export function withEndedLeases(step: UndoStep, endedLeaseIds: ReadonlySet<bigint>): UndoStep {
+  if (!isWrite(step) || !endedLeaseIds.has(step.past.lease)) return step;
   return step.leaseNeed === undefined ? { ...step, action: "leased" } : { ...step, leaseNeed: "ended" };
 }
 
@@ -254,8 +235,8 @@ export function isWrite({ action }: UndoStep): boolean {
   return action === "create" || action === "overwrite";
 }
 
-export function keyCountText(keys: number): string {
-  return keys === 1 ? "1 key" : `${keys} keys`;
+export function keyCountText(keyCount: number): string {
+  return keyCount === 1 ? "1 key" : `${keyCount} keys`;
 }
 
 export function listKeyNames(steps: readonly UndoStep[]): string {

@@ -1,9 +1,7 @@
 /**
- * Writes the transactions of an undo, each key only if it hasn't changed since the plan.
+ * Writes the transactions of an undo. Each key is written only if it hasn't changed since the plan was made.
  *
- * A cluster allows 128 conditions in a transaction, which is too few for an owner with all its dependants. So
- * a larger one is nested: each key gets a transaction of its own, with conditions on itself and on its
- * owners. All of them run at one revision.
+ * A cluster allows 128 conditions in a transaction, which is too few for a Kubernetes owner with all its dependants. So a larger transaction is nested: each key gets a sub-transaction, with conditions on the key and on its owners. All sub-transactions run at one revision.
  */
 import { equalBytes, pause, pushAll } from "@quorate/base";
 import { compare, operation, QuorateError, type KeyValue, type QuorateClient } from "@quorate/client";
@@ -19,8 +17,8 @@ import {
 } from "./undo-step";
 import { NESTING, type WriteOrder } from "./write-order";
 
-const FLAT_KEYS_MAX = 128;
-/** The pause between stages, in which the controllers' caches receive the objects of the previous stage. */
+const FLAT_TXN_KEYS_MAX = 128;
+/** The pause between two stages of an undo. It lets the caches of Kubernetes' controllers receive the objects that the previous stage wrote. */
 const CACHE_SYNC_MS = 1000;
 
 type Client = Pick<QuorateClient, "txn" | "get" | "timeToLive">;
@@ -28,20 +26,20 @@ type Client = Pick<QuorateClient, "txn" | "get" | "timeToLive">;
 /**
  * Writes the stages of an undo in order.
  *
- * @param progress Called after each transaction, with its number of keys.
- * @returns The steps, each with what was really done.
+ * @param onProgress Called after each transaction, with the number of keys in the transaction.
+ * @returns The steps, each with the action that was actually taken.
  */
 export async function writeUndo(
   order: WriteOrder,
   client: Client,
-  progress?: (keys: number) => void,
+  onProgress?: (keyCount: number) => void,
 ): Promise<UndoStep[]> {
   const writer = new UndoWriter(order, client);
   for (const stage of order.stages) {
     if (writer.done.length > 0) await pause(CACHE_SYNC_MS);
     for (const steps of stage) {
       await writer.write(steps);
-      progress?.(steps.length);
+      onProgress?.(steps.length);
     }
   }
   return writer.done;
@@ -49,20 +47,18 @@ export async function writeUndo(
 
 class UndoWriter {
   readonly done: UndoStep[] = [];
-  /**
-   * The objects that aren't restored after all, because somebody has deleted or replaced them since the plan.
-   */
-  readonly #lost = new Set<UndoStep>();
-  /** For each step whose live object has got a newer status since the plan, the updated step. */
-  readonly #refreshed = new Map<UndoStep, UndoStep>();
+  /** The steps whose Kubernetes objects turned out not to be restorable, because somebody deleted or replaced the objects after the plan was made. */
+  readonly #lostSteps = new Set<UndoStep>();
+  /** Maps a planned step to an updated copy, if the status of its Kubernetes object has changed since the plan was made. */
+  readonly #refreshedSteps = new Map<UndoStep, UndoStep>();
 
   constructor(
     private readonly order: WriteOrder,
     private readonly client: Client,
   ) {}
 
-  async write(planned: readonly UndoStep[]): Promise<void> {
-    const steps = planned.filter((step) => !this.#skipIfOrphaned(step));
+  async write(plannedSteps: readonly UndoStep[]): Promise<void> {
+    const steps = plannedSteps.filter((step) => !this.#skipIfOrphaned(step));
     if (steps.length === 0) return;
     try {
       const { revision: writtenAt, written } = await this.#commit(steps);
@@ -70,21 +66,21 @@ class UndoWriter {
         this.done,
         steps.filter((_, index) => written[index]).map((step) => ({ ...step, writtenAt })),
       );
-      await this.write(await this.#stillUnchanged(steps.filter((_, index) => !written[index])));
+      await this.write(await this.#selectStepsToRetry(steps.filter((_, index) => !written[index])));
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       if (error.code === "NOT_FOUND") {
-        const ended = await endedLeases(
+        const endedLeaseIds = await endedLeases(
           steps.filter(({ leaseNeed }) => leaseNeed !== "ended"),
           this.client,
         );
-        if (ended.size === 0) throw error;
-        const checked = steps.map((step) => withEndedLeases(step, ended));
+        if (endedLeaseIds.size === 0) throw error;
+        const leaseCheckedSteps = steps.map((step) => withEndedLeases(step, endedLeaseIds));
         pushAll(
           this.done,
-          checked.filter((step) => !isWrite(step)),
+          leaseCheckedSteps.filter((step) => !isWrite(step)),
         );
-        return await this.write(checked.filter(isWrite));
+        return await this.write(leaseCheckedSteps.filter(isWrite));
       }
       // The cluster's transaction limits may be lower than the defaults, so try again in two halves.
       if (error.code !== "INVALID_ARGUMENT" || steps.length === 1) throw error;
@@ -94,10 +90,10 @@ class UndoWriter {
     }
   }
 
-  /** Skips a step if one of its owners was lost, and returns true if it did. */
+  /** Skips a step if an owner of its Kubernetes object couldn't be restored. Returns true if the step was skipped. */
   #skipIfOrphaned(step: UndoStep): boolean {
-    if (this.order.owners.get(step)?.some((owner) => this.#lost.has(owner)) !== true) return false;
-    if (step.action === "create") this.#lost.add(step);
+    if (this.order.owners.get(step)?.some((owner) => this.#lostSteps.has(owner)) !== true) return false;
+    if (step.action === "create") this.#lostSteps.add(step);
     this.done.push({ ...step, action: "orphan" });
     return true;
   }
@@ -105,76 +101,70 @@ class UndoWriter {
   async #commit(
     steps: readonly UndoStep[],
   ): Promise<{ readonly revision: number; readonly written: boolean[] }> {
-    const isUnchanged = (step: UndoStep) =>
+    const unchangedCondition = (step: UndoStep) =>
       compare.modRevision(step.past.key, "=", this.#expectedRevision(step));
-    const put = (step: UndoStep) => {
-      const { past, leaseNeed } = this.#refreshed.get(step) ?? step;
+    const putOperation = (step: UndoStep) => {
+      const { past, leaseNeed } = this.#refreshedSteps.get(step) ?? step;
       return operation.put(past.key, past.value, { lease: leaseNeed === "ended" ? 0n : past.lease });
     };
-    // The conditions make a retry harmless.
+    // Retrying is safe, because the conditions on mod revisions keep a key from being written twice.
     const commit = (transaction: ReturnType<Client["txn"]>) =>
       withRetries((options) => transaction.commit(options));
-    if (steps.length <= FLAT_KEYS_MAX) {
-      const flat = this.client.txn().if(...steps.map(isUnchanged));
-      const { revision, succeeded } = await commit(flat.then(...steps.map(put)));
+    if (steps.length <= FLAT_TXN_KEYS_MAX) {
+      const flatTxn = this.client.txn().if(...steps.map(unchangedCondition));
+      const { revision, succeeded } = await commit(flatTxn.then(...steps.map(putOperation)));
       return { revision, written: steps.map(() => succeeded) };
     }
     const inTransaction = new Set(steps);
     const perKeyTxns = steps.map((step) => {
-      const needed = new Set([step]);
-      for (const dependant of needed)
+      const stepAndOwners = new Set([step]);
+      for (const dependant of stepAndOwners)
         for (const owner of this.order.owners.get(dependant) ?? [])
-          if (inTransaction.has(owner)) needed.add(owner);
-      const conditions = [...needed].slice(0, NESTING.conditions).map(isUnchanged);
-      return operation.txn({ conditions, then: [put(step)], otherwise: [] });
+          if (inTransaction.has(owner)) stepAndOwners.add(owner);
+      const conditions = [...stepAndOwners].slice(0, NESTING.conditions).map(unchangedCondition);
+      return operation.txn({ conditions, then: [putOperation(step)], otherwise: [] });
     });
-    const parts = Array.from({ length: Math.ceil(perKeyTxns.length / NESTING.keys) }, (_, index) =>
+    const groupTxns = Array.from({ length: Math.ceil(perKeyTxns.length / NESTING.keys) }, (_, index) =>
       operation.txn({
         conditions: [],
         then: perKeyTxns.slice(index * NESTING.keys, (index + 1) * NESTING.keys),
         otherwise: [],
       }),
     );
-    const { revision, results } = await commit(this.client.txn().then(...parts));
+    const { revision, results } = await commit(this.client.txn().then(...groupTxns));
     const outcomes = results.flatMap((part) => (part.kind === "txn" ? part.results : []));
     return { revision, written: outcomes.map((outcome) => outcome.kind === "txn" && outcome.succeeded) };
   }
 
-  /**
-   * Reads the keys of a failed transaction again. Records the outcome for those that have changed, and
-   * returns the others for a retry.
-   */
-  async #stillUnchanged(steps: readonly UndoStep[]): Promise<UndoStep[]> {
-    const unchanged = new Set<UndoStep>();
+  /** Reads the keys of a failed transaction again. Records the outcome for the keys that have changed, and returns the steps of the unchanged keys for a retry. */
+  async #selectStepsToRetry(steps: readonly UndoStep[]): Promise<UndoStep[]> {
+    const unchangedSteps = new Set<UndoStep>();
     await forEachConcurrently(steps, async (step) => {
       const current = await withRetries((options) => this.client.get(step.past.key, options));
       const isUnchanged = (current?.modRevision ?? 0) === this.#expectedRevision(step);
       if (isUnchanged || (current !== undefined && this.#tryRefreshStatus(step, current)))
-        return void unchanged.add(step);
-      const isSame = current !== undefined && (await this.#isSameObject(step, current));
-      if (!isSame) this.#lost.add(step);
-      // An attempt whose response was lost may have written it, and a controller may have changed it since.
+        return void unchangedSteps.add(step);
+      const isSameObject = current !== undefined && (await this.#isSameObject(step, current));
+      if (!isSameObject) this.#lostSteps.add(step);
+      // An earlier attempt whose response was lost may have written the key, and a Kubernetes controller may have changed the object since.
       const hasOldValue = current !== undefined && equalBytes(current.value, step.past.value);
       const isWritten =
         current !== undefined &&
         (hasSameContent(current, step.past, step.object) ||
           (step.leaseNeed === "ended" && hasOldValue) ||
-          (isSame && step.action === "create"));
+          (isSameObject && step.action === "create"));
       this.done.push(
         isWritten ? { ...step, writtenAt: current.modRevision } : { ...step, action: "changed" },
       );
     });
-    return steps.filter((step) => unchanged.has(step));
+    return steps.filter((step) => unchangedSteps.has(step));
   }
 
   #expectedRevision(step: UndoStep): number {
-    return (this.#refreshed.get(step) ?? step).live?.modRevision ?? 0;
+    return (this.#refreshedSteps.get(step) ?? step).live?.modRevision ?? 0;
   }
 
-  /**
-   * Updates a step if only the live object's status has changed, and returns true if it did. The status of a
-   * failing workload changes all the time, and that must not block its undo.
-   */
+  /** Updates a step if only the `status` of its Kubernetes object has changed since the plan, and returns true in that case. The status of a failing workload changes all the time, and such changes must not block the undo. */
   #tryRefreshStatus(step: UndoStep, current: KeyValue): boolean {
     if (
       step.object === undefined ||
@@ -183,7 +173,7 @@ class UndoWriter {
     )
       return false;
     const past = restoredVersion({ ...step, live: current });
-    if (past !== undefined) this.#refreshed.set(step, { ...step, past, live: current });
+    if (past !== undefined) this.#refreshedSteps.set(step, { ...step, past, live: current });
     return past !== undefined;
   }
 

@@ -1,8 +1,4 @@
-/**
- * The flow of `quorate undelete`. The planner gets a source (the history, the backups or a snapshot) and a
- * selection (the keys as of a moment, or those that are missing). The plan is then shown, confirmed, written
- * and checked.
- */
+/** Runs `quorate undelete`. The planner gets a source of old values (the history, the backups or a snapshot) and a selection (the keys as of a point in time, or the deleted keys). The plan is then shown, confirmed, written and checked. */
 import { decodeUtf8 } from "@quorate/base";
 import { prefix, QuorateError, type QuorateClient } from "@quorate/client";
 import { isInNamespace, isNamespaceName, parseRegistryKey, REGISTRY_PREFIX } from "@quorate/kubernetes";
@@ -55,19 +51,19 @@ interface PastSelection {
   readonly selection: KeySelection;
   readonly namespace: KubernetesNamespace | undefined;
   readonly snapshot: Snapshot | undefined;
-  /** The time or revision to go back to. `undefined`: only missing keys are restored. */
+  /** The time or revision to go back to. If it is `undefined`, only deleted keys are restored. */
   readonly moment: Moment | undefined;
   /** The earlier plan that `--plan` names. */
   readonly earlierPlan: PlanIdentity | undefined;
 }
 
-/** The user is told if a write takes longer than this, because its retries may take minutes. */
+/** If a write takes longer than this, the command tells the user that it is still trying, because the retries may take minutes. */
 const SLOW_WRITE_MS = 5000;
 
 /**
- * Plans an undo and prints the plan. With `--yes`, also carries it out.
+ * Plans an undo and prints the plan. With `--yes`, also carries the plan out.
  *
- * @param key With `--kubernetes-namespace` it is the API server's prefix, and may be missing.
+ * @param key The key or prefix to restore. With `--kubernetes-namespace`, this is the API server's key prefix, and is optional.
  */
 export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promise<void> {
   const { asOf, replace: replaced = [], rerun = [], showSecrets } = flags;
@@ -89,7 +85,7 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
     const earlierPlan =
       planRequest && flags.plan !== undefined ? parsePlanName(flags.plan, planRequest) : undefined;
     const pastSelection = { flags, selection, namespace, snapshot, moment, earlierPlan };
-    const past = await readPast(pastSelection, client, cluster);
+    const pastKeys = await readPastKeys(pastSelection, client, cluster);
     const request = {
       selection,
       replaced,
@@ -101,31 +97,31 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
       time: Date.now(),
     };
     using spool = new ValueSpool();
-    const plan = await readPlan(past, request, client, spool).catch(explainCompaction);
-    requireMatches(plan, past, pastSelection);
+    const plan = await readPlan(pastKeys, request, client, spool).catch(explainCompaction);
+    requireArgumentsMatch(plan, pastKeys, pastSelection);
     const isUnreviewed = plan.steps.some(({ action }) => action === "uncertain");
-    const name = planRequest && planName({ ...plan, source: past.source, isUnreviewed }, planRequest);
-    const view = { format, showSecrets, name, deletions: past.deletions };
+    const name = planRequest && planName({ ...plan, source: pastKeys.source, isUnreviewed }, planRequest);
+    const view = { format, showSecrets, name, deletions: pastKeys.deletions };
     await printChunks(renderPlan(plan, view));
     if (format !== "json") await printChunks(renderDifferences(plan.steps, view), process.stderr);
     const warnings = namespace ? await namespaceWarnings(namespace, plan.steps, client) : [];
-    for (const line of [...past.warnings, ...planSummaryLines(plan, past, view), ...warnings])
+    for (const line of [...pastKeys.warnings, ...planSummaryLines(plan, pastKeys, view), ...warnings])
       printToStderr(line);
-    if (flags.yes === true) await carryOutAndCheck(plan, past, name, flags, client);
-    else printNextSteps(plan, past, name, flags);
+    if (flags.yes === true) await carryOutAndCheck(plan, pastKeys, name, flags, client);
+    else printNextSteps(plan, pastKeys, name, flags);
   });
 }
 
-async function readPast(
+async function readPastKeys(
   pastSelection: PastSelection,
   client: QuorateClient,
   cluster: string | undefined,
 ): Promise<PastKeys> {
-  const { flags, selection, snapshot, moment, earlierPlan: earlier } = pastSelection;
+  const { flags, selection, snapshot, moment, earlierPlan } = pastSelection;
   const findBackups = (reason: string): Promise<BackupChoice> => findBackupsToRead(flags, cluster, reason);
   if (moment === undefined) {
-    const after = flags.rev === undefined ? undefined : wholeNumber("--rev", flags.rev);
-    if (flags.from === undefined) return await lastDeletion(selection.range, after, client);
+    const afterRevision = flags.rev === undefined ? undefined : wholeNumber("--rev", flags.rev);
+    if (flags.from === undefined) return await lastDeletion(selection.range, afterRevision, client);
     const pages = backupPages({ ...flags, ...(await findBackups("")) }, selection, client);
     return { source: "backups", pages, warnings: [], gaps: [] };
   }
@@ -145,29 +141,29 @@ async function readPast(
   if ("time" in moment) printToStderr(`Going back to ${timeText(moment.time)}.`);
   const request = {
     moment:
-      earlier?.source === "history" && !earlier.isUnreviewed ? { revision: earlier.pastRevision } : moment,
+      earlierPlan?.source === "history" && !earlierPlan.isUnreviewed ? { revision: earlierPlan.pastRevision } : moment,
     selection,
     hasBackups: flags.from !== undefined,
-    needsBackups: earlier?.source === "backups" || (flags.clusterOf ?? flags.history) !== undefined,
+    needsBackups: earlierPlan?.source === "backups" || (flags.clusterOf ?? flags.history) !== undefined,
     findBackups,
   };
   return await pastKeys(request, client);
 }
 
 /**
- * Checks that the arguments match something.
+ * Checks that the key, the prefixes and the plan name on the command line match what was read from the source.
  *
- * @throws {CommandError} A key, prefix or plan that the user has given matches nothing.
+ * @throws {CommandError} One of them matches nothing.
  */
-function requireMatches(
+function requireArgumentsMatch(
   plan: DetailedUndoPlan,
   past: PastKeys,
-  { flags, namespace, earlierPlan: earlier }: PastSelection,
+  { flags, namespace, earlierPlan }: PastSelection,
 ): void {
   const { pastRevision, steps, unchanged, unmatched } = plan;
-  if (earlier !== undefined && pastRevision !== earlier.pastRevision)
+  if (earlierPlan !== undefined && pastRevision !== earlierPlan.pastRevision)
     throw new CommandError(
-      `--as-of doesn't lead to revision ${earlier.pastRevision} of that plan. Nothing was changed. Leave --plan out.`,
+      `--as-of doesn't lead to revision ${earlierPlan.pastRevision} of that plan. Nothing was changed. Leave --plan out.`,
     );
   if (steps.length + unchanged === 0 && past.deletions === undefined)
     throw new CommandError(
@@ -185,22 +181,22 @@ function requireMatches(
 function printNextSteps(
   plan: DetailedUndoPlan,
   past: PastKeys,
-  name: string | undefined,
+  planName: string | undefined,
   flags: UndoFlags,
 ): void {
-  const writes = plan.steps.filter(isWrite).length;
+  const writeCount = plan.steps.filter(isWrite).length;
   const yesFlags = ["--yes", ...confirmFlags(plan, flags)].join(" ");
   for (const line of past.gaps) printToStderr(line);
   for (const { text } of plan.hazards) printWarning(text);
-  if (name === undefined)
+  if (planName === undefined)
     printToStderr(
-      writes > 0
-        ? `${keyCountText(writes)} can come back. Add ${yesFlags} to write them.`
+      writeCount > 0
+        ? `${keyCountText(writeCount)} can come back. Add ${yesFlags} to write them.`
         : "No deleted key can come back.",
     );
-  else if (writes > 0)
+  else if (writeCount > 0)
     printToStderr(
-      `Keys that change from now on are left alone if you carry out this plan with: ${yesFlags} --plan ${name}`,
+      `Keys that change from now on are left alone if you carry out this plan with: ${yesFlags} --plan ${planName}`,
     );
 }
 
@@ -222,10 +218,10 @@ async function carryOutAndCheck(
   flags: UndoFlags,
   client: QuorateClient,
 ): Promise<void> {
-  const dangers = unconfirmedHazards(plan, flags.confirm).map(({ text }) => `${text}.`);
-  if (dangers.length > 0)
+  const hazardMessages = unconfirmedHazards(plan, flags.confirm).map(({ text }) => `${text}.`);
+  if (hazardMessages.length > 0)
     throw new CommandError([
-      ...dangers,
+      ...hazardMessages,
       `Nothing was changed. When you have dealt with this, add: ${confirmFlags(plan, flags).join(" ")}`,
     ]);
   const writes = plan.steps.filter(isWrite);
@@ -243,14 +239,13 @@ async function carryOutAndCheck(
     printToStderr(
       `To take back the keys that it creates, delete them with ${writes.some(({ object }) => object) ? "kubectl delete" : "quorate del"}.`,
     );
-  const done = [...plan.steps.filter((step) => !isWrite(step)), ...(await write(plan, retryHint, client))];
-  printToStderr(`${keyCountText(done.filter(isWrite).length)} came back.`);
-  await checkResult([...plan.resumed, ...done], client);
-  // If nothing was restored and nothing was unchanged, even the keys that controllers manage count as
-  // failures.
-  const missed = plan.unchanged === 0 && !done.some(isWrite) ? done : done.filter(isNotRestored);
+  const finishedSteps = [...plan.steps.filter((step) => !isWrite(step)), ...(await writeWithProgress(plan, retryHint, client))];
+  printToStderr(`${keyCountText(finishedSteps.filter(isWrite).length)} came back.`);
+  await checkResult([...plan.resumed, ...finishedSteps], client);
+  // Skipping an object that a Kubernetes controller manages is normally no failure. But if the undo restored no key and found no key unchanged, every skipped key counts as a failure.
+  const unrestoredSteps = plan.unchanged === 0 && !finishedSteps.some(isWrite) ? finishedSteps : finishedSteps.filter(isNotRestored);
   const failures = [
-    ...[...Map.groupBy(missed, ({ action }) => action).values()].map(failureText),
+    ...[...Map.groupBy(unrestoredSteps, ({ action }) => action).values()].map(failureText),
     ...past.gaps,
   ];
   if (failures.length > 0) throw new CommandError(failures);
@@ -272,12 +267,12 @@ function failureText(steps: readonly UndoStep[]): string {
 }
 
 /**
- * Writes the plan, and shows the progress.
+ * Writes the keys of an undo plan, and shows the progress.
  *
- * @param retryHint The text that names the flag for running the command again.
- * @throws {QuorateError} The cluster has failed, perhaps after some of the writes.
+ * @param retryHint The end of the message that tells the user how to run the command again, such as " with: --plan NAME".
+ * @throws {QuorateError} A request to the cluster has failed, perhaps after some of the writes.
  */
-async function write(
+async function writeWithProgress(
   { order }: DetailedUndoPlan,
   retryHint: string,
   client: QuorateClient,
@@ -286,14 +281,14 @@ async function write(
     () => printToStderr("The cluster is slow to answer. Still trying ..."),
     SLOW_WRITE_MS,
   );
-  const line = new ProgressLine(process.stderr);
-  const total = order.stages.flat(2).length;
-  const progress = (keys: number): void => {
+  const progressLine = new ProgressLine(process.stderr);
+  const totalKeyCount = order.stages.flat(2).length;
+  const onProgress = (keyCount: number): void => {
     slowWriteTimer.refresh();
-    line.add("written", keys, total);
+    progressLine.add("written", keyCount, totalKeyCount);
   };
   try {
-    return await writeUndo(order, client, progress).finally(() => line.end());
+    return await writeUndo(order, client, onProgress).finally(() => progressLine.end());
   } catch (error) {
     const userHint =
       error instanceof QuorateError && error.code === "PERMISSION_DENIED"
@@ -318,11 +313,11 @@ function parseNamespace(key: Uint8Array | undefined, flags: UndoFlags): Kubernet
 }
 
 function namespaceSelection(namespace: KubernetesNamespace): KeySelection {
-  const has = (key: Uint8Array): boolean => {
+  const isKeyInNamespace = (key: Uint8Array): boolean => {
     const parsed = parseRegistryKey(decodeUtf8(key), namespace.prefix);
     return parsed !== undefined && isInNamespace(parsed, namespace.name);
   };
-  return { range: prefix(namespace.prefix), has };
+  return { range: prefix(namespace.prefix), has: isKeyInNamespace };
 }
 
 function explainCompaction(error: unknown): never {

@@ -1,9 +1,7 @@
 /**
- * Keeps the values that an undo will write, without holding them in memory.
+ * Keeps the values that an undo will write, and spills them to a temporary file when they take too much memory.
  *
- * An undo checks and orders all its keys before the first write. Reading the values a second time for the
- * writes would need no file. But a compaction could then remove them halfway, and a backup would have to be
- * restored twice.
+ * An undo checks and orders all its keys before the first write. The alternative to a file would be to read the values a second time for the writes. But a compaction could then remove the values halfway, and a backup would have to be restored twice.
  */
 import { decodeUtf8 } from "@quorate/base";
 import { KeyValue } from "@quorate/client";
@@ -18,27 +16,24 @@ export interface ValueSpoolOptions {
 
 export class ValueSpool implements Disposable {
   readonly #file: ScratchFile;
-  #memoryLeft: number;
+  #memoryBytesLeft: number;
 
   constructor({ memoryBytes = 16 * 1024 * 1024, directory }: ValueSpoolOptions = {}) {
-    this.#memoryLeft = memoryBytes;
+    this.#memoryBytesLeft = memoryBytes;
     this.#file = new ScratchFile(directory);
   }
 
-  /**
-   * Stores a key-value, and returns an equal one. Each access to its `value` may read the file, which works
-   * until the spool is disposed.
-   */
+  /** Stores a key-value, and returns an equal key-value. If the value was spilled, each access to the `value` of the result reads the temporary file, which works until the spool is disposed. */
   store(keyValue: KeyValue): KeyValue {
     const { value } = keyValue;
-    this.#memoryLeft -= value.length;
-    if (this.#memoryLeft >= 0) return keyValue;
+    this.#memoryBytesLeft -= value.length;
+    if (this.#memoryBytesLeft >= 0) return keyValue;
     try {
       // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- a subclass could not replace the field `value` by a getter
       return new SpooledKeyValue(keyValue, this.#file, this.#file.append(value));
     } catch {
-      // A directory that is read-only or full must not stop an undo.
-      this.#memoryLeft = Infinity;
+      // The temporary directory is read-only or full. That must not stop the undo, so keep all further values in memory.
+      this.#memoryBytesLeft = Infinity;
       return keyValue;
     }
   }
@@ -54,24 +49,24 @@ class SpooledKeyValue implements KeyValue {
   readonly modRevision: number;
   readonly version: number;
   readonly lease: bigint;
-  readonly #length: number;
+  readonly #valueLength: number;
 
   constructor(
     keyValue: KeyValue,
     private readonly file: ScratchFile,
     private readonly position: number,
   ) {
-    // Copy the key, because it shares its memory with the values that were read with it.
+    // Copy the key. It is a view of a buffer that also holds values, and would keep that buffer in memory.
     this.key = new Uint8Array(keyValue.key);
     this.createRevision = keyValue.createRevision;
     this.modRevision = keyValue.modRevision;
     this.version = keyValue.version;
     this.lease = keyValue.lease;
-    this.#length = keyValue.value.length;
+    this.#valueLength = keyValue.value.length;
   }
 
   get value(): Uint8Array {
-    return this.file.readAt(this.position, this.#length);
+    return this.file.readAt(this.position, this.#valueLength);
   }
 
   get keyText(): string {

@@ -12,17 +12,17 @@ export function authCommand(): Command {
   return new Command("auth")
     .description("turn authentication on or off")
     .addCommand(
-      changeCommand("enable", "Authentication Enabled", enable).description(
+      authChangeCommand("enable", "Authentication Enabled", enableAuth).description(
         "turn authentication on; there must be a user root, who gets the role root",
       ),
     )
     .addCommand(
-      changeCommand("disable", "Authentication Disabled", (auth) => auth.disable()).description(
+      authChangeCommand("disable", "Authentication Disabled", (auth) => auth.disable()).description(
         "turn authentication off; users and roles stay",
       ),
     )
     .addCommand(
-      changeCommand("replace-token-key", "Token key replaced", (auth) => auth.replaceTokenKey()).description(
+      authChangeCommand("replace-token-key", "Token key replaced", (auth) => auth.replaceTokenKey()).description(
         "sign tokens with a new key; all tokens become invalid, and clients log in again",
       ),
     )
@@ -40,7 +40,7 @@ export function authCommand(): Command {
  *
  * @param successMessage Printed in every format, as etcdctl does.
  */
-function changeCommand(
+function authChangeCommand(
   name: string,
   successMessage: string,
   change: (auth: ClusterAuth) => Promise<unknown>,
@@ -51,8 +51,8 @@ function changeCommand(
   });
 }
 
-/** Enables authentication. Like etcdctl, it gives the user root its role if only that is missing. */
-async function enable(auth: ClusterAuth): Promise<void> {
+/** Enables authentication. If that fails only because the user `root` lacks the role `root`, grants the role and tries again, as etcdctl does. */
+async function enableAuth(auth: ClusterAuth): Promise<void> {
   try {
     return await auth.enable();
   } catch (error) {

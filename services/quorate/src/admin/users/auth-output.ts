@@ -24,7 +24,7 @@ import {
 import type { OutputFlags } from "../../connection/cluster-command";
 import { printCall } from "../../connection/printed-call";
 
-// The output of the user, role and auth commands matches etcdctl's. Only the tables are additional.
+// The output of the user, role and auth commands matches etcdctl's. Only the table format is an addition.
 
 /** Makes a change to users or roles, and prints `successMessage`. */
 export function printChange(
@@ -144,25 +144,22 @@ export function renderAuthStatus(
   }
 }
 
-/** Writes `a`, `[a, b)` or `[a, <open ended>`, as etcdctl does. */
+/** Formats a key range as etcdctl does: `a`, `[a, b)` or `[a, <open ended>`. */
 export function rangeText({ start, end }: KeyRange): string {
   const key = Buffer.from(start).toString();
   if (end === undefined) return key;
   return isOpenEnded(end) ? `[${key}, <open ended>` : `[${key}, ${Buffer.from(end).toString()})`;
 }
 
-/**
- * Formats the keys of a permission. Control characters are escaped, except the zero byte that starts the
- * range of all keys: etcdctl prints it raw, and no user chose it.
- */
+/** Formats the key range of a permission. Control characters are escaped. The exception is the zero byte that starts the range of all keys, because etcdctl prints that byte raw, and it is not user input. */
 function permissionLine(range: KeyRange): string {
-  const text = rangeText(range) + prefixSuffix(range);
+  const text = rangeText(range) + prefixAnnotation(range);
   return text === "[\0, <open ended>" ? text : printable(text);
 }
 
-function prefixSuffix({ start, end }: KeyRange): string {
-  const after = start.length === 0 || end === undefined ? undefined : afterPrefix(start);
-  const isPrefix = after !== undefined && end !== undefined && equalBytes(after, end);
+function prefixAnnotation({ start, end }: KeyRange): string {
+  const prefixRangeEnd = start.length === 0 || end === undefined ? undefined : afterPrefix(start);
+  const isPrefix = prefixRangeEnd !== undefined && end !== undefined && equalBytes(prefixRangeEnd, end);
   return isPrefix ? ` (prefix ${Buffer.from(start).toString()})` : "";
 }
 

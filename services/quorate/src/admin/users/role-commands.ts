@@ -9,7 +9,7 @@ import { printCall } from "../../connection/printed-call";
 
 type RangeFlags = OutputFlags & Omit<KeyFlags, "rangeEnd"> & { readonly all?: boolean };
 
-const ACCESSES: readonly string[] = ["read", "write", "readwrite"] satisfies KeyAccess[];
+const ACCESS_TYPES: readonly string[] = ["read", "write", "readwrite"] satisfies KeyAccess[];
 
 /** `quorate role …`, with the commands of `etcdctl role`. */
 export function roleCommand(dialect: Dialect): Command {
@@ -63,12 +63,12 @@ function grantPermissionCommand(dialect: Dialect): Command {
     clusterCommand("grant-permission")
       .description("let a role use a key or a range of keys")
       .argument("<role>")
-      .argument("<access>", ACCESSES.join(", ")),
+      .argument("<access>", ACCESS_TYPES.join(", ")),
   )
     .option("--all", "with the key '' and --prefix: confirm that the role may use every key")
     .action(
-      async (role: string, text: string, key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags) => {
-        const access = parseAccess(text);
+      async (role: string, accessText: string, key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags) => {
+        const access = parseAccess(accessText);
         if (dialect === "quorate" && key.length === 0 && flags.all !== true)
           throw usageError("The key is empty. To grant every key, give '' --prefix --all.");
         const range = permittedRange(key, end, flags);
@@ -86,8 +86,8 @@ function revokePermissionCommand(): Command {
       .argument("<role>"),
   ).action(async (role: string, key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags) => {
     const range = permittedRange(key, end, flags);
-    const keys = rangeText({ ...range, start: key });
-    const description = `${range.end === undefined ? "key" : "range"} ${keys}`;
+    const keysText = rangeText({ ...range, start: key });
+    const description = `${range.end === undefined ? "key" : "range"} ${keysText}`;
     await printChange(flags, `Permission of ${description} is revoked from role ${role}`, (auth, options) =>
       auth.revokePermission(role, range, options),
     );
@@ -95,17 +95,17 @@ function revokePermissionCommand(): Command {
 }
 
 /**
- * Parses the access of a permission.
+ * Parses the access type of a permission.
  *
- * @throws {CommandError} It isn't read, write or readwrite.
+ * @throws {CommandError} The text isn't `read`, `write` or `readwrite`.
  */
 function parseAccess(text: string): KeyAccess {
   const access = text.toLowerCase();
-  if (ACCESSES.includes(access)) return access as KeyAccess;
-  throw usageError(`"${text}" is not one of ${ACCESSES.join(", ")}.`);
+  if (ACCESS_TYPES.includes(access)) return access as KeyAccess;
+  throw usageError(`"${text}" is not one of ${ACCESS_TYPES.join(", ")}.`);
 }
 
-/** As in etcdctl, an empty key stands for a zero byte, or with `--prefix` or `--from-key` for all keys. */
+/** Returns the key range that a permission covers. As in etcdctl, an empty key means the key `\0`. With `--prefix` or `--from-key`, an empty key means all keys. */
 function permittedRange(key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags): KeyRange {
   if (end !== undefined) return keyRange(key.length === 0 ? "\0" : key, flags, end);
   if (key.length > 0) return keyRange(key, flags);

@@ -17,7 +17,7 @@ interface PasswordFlags extends OutputFlags {
 export function userCommand(): Command {
   return new Command("user")
     .description("manage users, and the roles that they have")
-    .addCommand(addCommand())
+    .addCommand(addUserCommand())
     .addCommand(
       clusterCommand("delete")
         .description("delete a user")
@@ -26,7 +26,7 @@ export function userCommand(): Command {
           printChange(flags, `User ${user} deleted`, (auth, options) => auth.removeUser(user, options)),
         ),
     )
-    .addCommand(getCommand())
+    .addCommand(getUserCommand())
     .addCommand(
       clusterCommand("list")
         .description("list the users")
@@ -63,40 +63,40 @@ export function userCommand(): Command {
     );
 }
 
-function addCommand(): Command {
+function addUserCommand(): Command {
   interface Flags extends PasswordFlags {
     readonly newUserPassword?: string;
     readonly noPassword?: boolean;
   }
-  const noPassword = new Option("--no-password", "the user can log in only with a client certificate (mTLS)");
-  // It doesn't negate --password, which is the password of the user who runs the command.
-  noPassword.negate = false;
+  const noPasswordOption = new Option("--no-password", "the user can log in only with a client certificate (mTLS)");
+  // Commander would treat `--no-password` as the negation of `--password`. But `--password` is unrelated: it is the password of the user who runs the command.
+  noPasswordOption.negate = false;
   return interactiveOption(clusterCommand("add"))
     .description("add a user; the password is asked for if it is missing")
     .argument("<user>", "NAME or NAME:PASSWORD")
     .option("--new-user-password <password>", "password of the new user")
-    .addOption(noPassword)
-    .action(async (text: string, flags: Flags) => {
-      const { user, password } = await newUser(text, flags);
+    .addOption(noPasswordOption)
+    .action(async (userArgument: string, flags: Flags) => {
+      const { user, password } = await resolveNewUser(userArgument, flags);
       await printChange(flags, `User ${user} created`, (auth, options) =>
         auth.addUser(user, password, options),
       );
     });
 
-  async function newUser(
-    text: string,
+  async function resolveNewUser(
+    userArgument: string,
     { newUserPassword, noPassword: hasNoPassword = false, interactive = true }: Flags,
   ): Promise<{ readonly user: string; readonly password: string | undefined }> {
-    if (hasNoPassword) return { user: text, password: undefined };
-    if (newUserPassword) return { user: text, password: newUserPassword };
-    const colon = text.indexOf(":");
-    if (colon === 0) throw usageError("There is no name before the colon.");
-    if (colon > 0) return { user: text.slice(0, colon), password: text.slice(colon + 1) };
-    return { user: text, password: await readNewPassword(text, interactive) };
+    if (hasNoPassword) return { user: userArgument, password: undefined };
+    if (newUserPassword) return { user: userArgument, password: newUserPassword };
+    const colonIndex = userArgument.indexOf(":");
+    if (colonIndex === 0) throw usageError("There is no name before the colon.");
+    if (colonIndex > 0) return { user: userArgument.slice(0, colonIndex), password: userArgument.slice(colonIndex + 1) };
+    return { user: userArgument, password: await readNewPassword(userArgument, interactive) };
   }
 }
 
-function getCommand(): Command {
+function getUserCommand(): Command {
   return clusterCommand("get")
     .description("show the roles of a user")
     .argument("<user>")
@@ -113,7 +113,7 @@ function getCommand(): Command {
 
 async function printRolesOf(user: string, flags: OutputFlags): Promise<void> {
   const format = parseOutputFormat(flags.writeOut);
-  const roles = await withClient(flags, async ({ auth }) => {
+  const renderedRoles = await withClient(flags, async ({ auth }) => {
     const names = await auth.rolesOf(user);
     return await Promise.all(
       names.map(async (role) => {
@@ -122,7 +122,7 @@ async function printRolesOf(user: string, flags: OutputFlags): Promise<void> {
       }),
     );
   });
-  process.stdout.write(Buffer.concat([textLine(`User: ${user}`), ...roles.flat()]));
+  process.stdout.write(Buffer.concat([textLine(`User: ${user}`), ...renderedRoles.flat()]));
 }
 
 function passwordCommand(): Command {
@@ -144,9 +144,9 @@ function interactiveOption(command: Command): Command {
 }
 
 /**
- * Reads the new password of a user: typed twice, or the first line of standard input.
+ * Reads the new password of a user. In interactive mode the password is typed twice. Otherwise it is the first line of standard input.
  *
- * @throws {CommandError} It is empty, the two differ, or there is no terminal.
+ * @throws {CommandError} The password is empty, the two typed passwords differ, or there is no terminal.
  */
 async function readNewPassword(user: string, isInteractive: boolean): Promise<string> {
   const password = isInteractive ? await promptPasswordTwice(user) : await readFirstLine();
@@ -155,16 +155,16 @@ async function readNewPassword(user: string, isInteractive: boolean): Promise<st
 }
 
 async function promptPasswordTwice(user: string): Promise<string> {
-  const entries = await withTerminal(async (terminal) => {
+  const typedPasswords = await withTerminal(async (terminal) => {
     const first = await terminal.promptSecret(`Password of ${user}: `);
     return [first, await terminal.promptSecret(`Type password of ${user} again for confirmation: `)];
   });
-  if (entries === undefined)
+  if (typedPasswords === undefined)
     throw new CommandError(
       "There is no terminal to ask for the new password. Give it on standard input, with --interactive=false.",
       2,
     );
-  const [first = "", second] = entries;
+  const [first = "", second] = typedPasswords;
   if (first !== second) throw usageError("The two passwords are different.");
   return first;
 }

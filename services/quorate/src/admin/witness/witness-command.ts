@@ -6,28 +6,25 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { withClient } from "../../connection/connection";
 import { parseOutputFormat, textLines } from "../../output/output-format";
 
-/** The timeout of a witness change. Testing the new store may take a minute. */
+/** The timeout for setting, moving or removing the witness. Testing the witness's new object store may take a minute. */
 const CHANGE_TIMEOUT_MS = 90_000;
-/**
- * How long to wait for a change to take effect. All voters learn of it and read the new object within a few
- * round trips.
- */
-const SETTLE_MS = 5000;
-const POLL_MS = 100;
+/** How long the command waits for a witness change to take effect. The voters need only a few round trips to learn of the change and to read the witness's object in the new store. */
+const EFFECT_TIMEOUT_MS = 5000;
+const POLL_INTERVAL_MS = 100;
 
-/** `quorate witness`: shows, sets, moves and removes the witness. */
+/** Builds `quorate witness`, which shows, sets, moves and removes the witness (an object store that breaks ties between two halves of the voters). */
 export function witnessCommand(): Command {
   return (
     new Command("witness")
       .description(
         "show or change the witness, a tie-breaker that keeps the cluster available when half of its voters are lost",
       )
-      // A wrong format must be refused before anything is changed.
+      // Reject an invalid `--write-out` format before the command changes anything.
       .hook("preAction", (_witness, command) => void parseOutputFormat(command.opts<OutputFlags>().writeOut))
       .addCommand(
         clusterCommand("show")
           .description("show the witness, and whether it provides fault tolerance now")
-          .action(show),
+          .action(showWitness),
         {
           isDefault: true,
         },
@@ -53,8 +50,8 @@ export function witnessCommand(): Command {
   );
 }
 
-async function show(flags: OutputFlags): Promise<void> {
-  print(
+async function showWitness(flags: OutputFlags): Promise<void> {
+  printWitness(
     await withClient({ ...flags, healthIsEnough: true }, ({ inspection }) => inspection.overview()),
     flags,
   );
@@ -62,23 +59,23 @@ async function show(flags: OutputFlags): Promise<void> {
 
 async function changeWitness(
   flags: OutputFlags,
-  request: (client: QuorateClient, timeoutMs: number) => Promise<void>,
+  requestChange: (client: QuorateClient, timeoutMs: number) => Promise<void>,
 ): Promise<void> {
   const overview = await withClient(flags, async (client) => {
     // Fail fast if there is no leader. The change request would wait for its whole timeout.
     await client.members();
-    await request(client, CHANGE_TIMEOUT_MS);
-    for (const deadline = systemClock.now() + SETTLE_MS; ; await pause(POLL_MS)) {
-      const current = await client.inspection.overview();
-      const { state, faults = [] } = summarizeWitness(current.members) ?? {};
+    await requestChange(client, CHANGE_TIMEOUT_MS);
+    for (const deadline = systemClock.now() + EFFECT_TIMEOUT_MS; ; await pause(POLL_INTERVAL_MS)) {
+      const currentOverview = await client.inspection.overview();
+      const { state, faults = [] } = summarizeWitness(currentOverview.members) ?? {};
       const isChanging = (state === "changing" || state === "unknown") && faults.length === 0;
-      if (!isChanging || systemClock.now() >= deadline) return current;
+      if (!isChanging || systemClock.now() >= deadline) return currentOverview;
     }
   });
-  print(overview, flags);
+  printWitness(overview, flags);
 }
 
-function print({ members }: Overview, { writeOut }: OutputFlags): void {
+function printWitness({ members }: Overview, { writeOut }: OutputFlags): void {
   const witness = summarizeWitness(members);
   if (writeOut === "json") return void process.stdout.write(`${JSON.stringify(witness ?? {})}\n`);
   const problem = witnessProblem(members);
