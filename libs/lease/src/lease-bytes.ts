@@ -2,8 +2,8 @@ import { readUint32, writeUint32 } from "@quorate/base";
 import { NO_LEASE, type LeaseId } from "./types";
 
 /**
- * Writes 8 bytes, big endian, two's complement. The target must be zero there, because "no lease" writes
- * nothing.
+ * Writes a lease id as 8 bytes, big endian, two's complement. These bytes of `target` must be zero
+ * beforehand, because nothing is written for `NO_LEASE`.
  */
 export function writeLease(target: Uint8Array, offset: number, lease: LeaseId): void {
   if (lease === NO_LEASE) return; // true for nearly every key, and avoids slow big integers

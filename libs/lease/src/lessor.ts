@@ -3,9 +3,14 @@ import { spreadDeadlines } from "./spread";
 import type { LeaseCheckpoint, LeaseId, LeaseRecord } from "./types";
 
 export interface LessorOptions {
-  /** The minimum election timeout in milliseconds. Every lease gets it as extra time when a leader begins. */
+  /**
+   * The minimum election timeout in milliseconds. A newly elected leader extends every lease by this time.
+   */
   readonly electionTimeoutMs: number;
-  /** The interval of checkpoints in milliseconds. Leases with less time left than this get none. */
+  /**
+   * The interval between two checkpoints of a lease, in milliseconds. A lease with less time left than this
+   * is not checkpointed.
+   */
   readonly checkpointEveryMs: number;
   /** The maximum number of leases that expire in one second after a change of leader. */
   readonly expiriesPerSecondMax: number;
@@ -25,7 +30,8 @@ export interface LeaseView {
   /** When the lease expires unless it is renewed, on the lessor's clock. */
   readonly deadline: number;
   /**
-   * True if there is a checkpoint, or one was requested. Then a renewal must clear it before it is confirmed.
+   * True if the lease's remaining TTL has been checkpointed, or a checkpoint was requested. A renewal must
+   * then clear the checkpoint before the client gets its confirmation.
    */
   readonly checkpointed: boolean;
 }
@@ -40,8 +46,8 @@ interface Lease extends LeaseView {
 }
 
 /**
- * A heap entry with the time at which the lessor next checks a lease. A renewal doesn't move it, so the most
- * frequent operation costs O(1).
+ * A heap entry with the time at which the lessor next checks a lease. Renewing the lease doesn't move the
+ * entry in the heap, so renewals, the most frequent operation, cost O(1).
  */
 interface LeaseTimer extends HeapItem {
   readonly id: LeaseId;
@@ -59,15 +65,15 @@ interface LeaseTimer extends HeapItem {
  */
 export class Lessor {
   readonly #leases = new Map<LeaseId, Lease>();
-  #deadlines = new Heap(isEarlier);
-  #checkpoints = new Heap(isEarlier);
-  #primary = false;
+  #expiryTimers = new Heap(isEarlier);
+  #checkpointTimers = new Heap(isEarlier);
+  #isPrimary = false;
 
   constructor(private readonly options: LessorOptions) {}
 
-  /** True if this lessor decides about expiries. */
+  /** True if this lessor is the leader's, and so decides when leases expire. */
   get primary(): boolean {
-    return this.#primary;
+    return this.#isPrimary;
   }
 
   get size(): number {
@@ -75,31 +81,32 @@ export class Lessor {
   }
 
   /**
-   * Takes over as leader. Every lease gets its full TTL, or the remaining time of its checkpoint, plus the
-   * election timeout, because nobody could renew it without a leader. O(n log n).
+   * Makes this lessor the leader's. Every lease gets its full TTL, or the remaining time of its checkpoint.
+   * The election timeout is added, because no client could renew a lease while there was no leader. O(n log
+   * n).
    *
    * @param now When this leader could first accept renewals.
    */
   promote(records: readonly LeaseRecord[], now: number): void {
-    invariant(!this.#primary, "a lessor is promoted once per leadership");
-    this.#primary = true;
+    invariant(!this.#isPrimary, "a lessor is promoted once per leadership");
+    this.#isPrimary = true;
     const secondsLeft = ({ remainingSeconds, ttlSeconds }: LeaseRecord): number =>
       remainingSeconds || ttlSeconds;
-    const ordered = [...records].sort((a, b) => secondsLeft(a) - secondsLeft(b));
+    const recordsByTimeLeft = [...records].sort((a, b) => secondsLeft(a) - secondsLeft(b));
     const startTime = now + this.options.electionTimeoutMs;
     const deadlines = spreadDeadlines(
-      ordered.map((record) => startTime + secondsLeft(record) * 1000),
+      recordsByTimeLeft.map((record) => startTime + secondsLeft(record) * 1000),
       this.options.expiriesPerSecondMax,
     );
-    for (const [index, record] of ordered.entries()) this.#add(record, deadlines[index]!, now);
+    for (const [index, record] of recordsByTimeLeft.entries()) this.#add(record, deadlines[index]!, now);
   }
 
   /** Stops being the leader and drops all deadlines. */
   demote(): void {
-    this.#primary = false;
+    this.#isPrimary = false;
     this.#leases.clear();
-    this.#deadlines = new Heap(isEarlier);
-    this.#checkpoints = new Heap(isEarlier);
+    this.#expiryTimers = new Heap(isEarlier);
+    this.#checkpointTimers = new Heap(isEarlier);
   }
 
   find(id: LeaseId): LeaseView | undefined {
@@ -108,7 +115,7 @@ export class Lessor {
 
   /** Adds a lease that was granted at `now`. */
   grant(record: LeaseRecord, now: number): void {
-    if (!this.#primary) return;
+    if (!this.#isPrimary) return;
     this.end(record.id);
     this.#add(record, now + record.ttlSeconds * 1000, now);
   }
@@ -118,8 +125,8 @@ export class Lessor {
     const lease = this.#leases.get(id);
     if (lease === undefined) return;
     this.#leases.delete(id);
-    this.#deadlines.delete(lease.expiry);
-    this.#checkpoints.delete(lease.checkpoint);
+    this.#expiryTimers.delete(lease.expiry);
+    this.#checkpointTimers.delete(lease.checkpoint);
   }
 
   /**
@@ -142,13 +149,13 @@ export class Lessor {
   }
 
   /**
-   * Returns at most `countMax` expired leases, earliest first. Each is returned once: the caller must end it
-   * or call `postpone`.
+   * Returns at most `countMax` expired leases, earliest first. Each lease is returned only once, so the
+   * caller must then call `end` or `postpone` for it.
    */
   takeExpired(now: number, countMax: number): LeaseView[] {
     const expired: LeaseView[] = [];
     while (expired.length < countMax) {
-      const lease = this.#takeDue(this.#deadlines, now);
+      const lease = this.#takeDue(this.#expiryTimers, now);
       if (lease === undefined) break;
       // The lease was renewed after it was added to the heap.
       if (lease.deadline > lease.expiry.dueAt) this.#armExpiryTimer(lease);
@@ -158,8 +165,8 @@ export class Lessor {
   }
 
   /**
-   * Schedules a lease again that `takeExpired` returned but that was not ended. It is due again at once,
-   * unless it was renewed meanwhile.
+   * Puts an expired lease back on the expiry heap, when `takeExpired` has returned the lease but the caller
+   * could not end it. The lease is due again at once, unless it was renewed meanwhile.
    */
   postpone(id: LeaseId): void {
     const lease = this.#leases.get(id);
@@ -169,30 +176,30 @@ export class Lessor {
   /** Returns the checkpoints that are due now, at most `countMax`. */
   takeCheckpoints(now: number, countMax: number): LeaseCheckpoint[] {
     const { checkpointEveryMs } = this.options;
-    const due: LeaseCheckpoint[] = [];
-    while (due.length < countMax) {
-      const lease = this.#takeDue(this.#checkpoints, now);
+    const dueCheckpoints: LeaseCheckpoint[] = [];
+    while (dueCheckpoints.length < countMax) {
+      const lease = this.#takeDue(this.#checkpointTimers, now);
       if (lease === undefined) break;
       const remainingMs = lease.deadline - now;
       if (lease.checkpointAt <= now) {
-        // The call came late and too little time is left. If the lease were added again, it would be due at
-        // once, for ever.
+        // This call came late, and the lease now has too little time left for a checkpoint. Its checkpoint
+        // timer is not armed again, because the timer would be due at once, and the loop would never end.
         if (remainingMs <= checkpointEveryMs) continue;
         // Rounded up, so that the next leader never shortens the lease.
-        due.push({ id: lease.id, sequence: lease.sequence, remainingSeconds: Math.ceil(remainingMs / 1000) });
+        dueCheckpoints.push({ id: lease.id, sequence: lease.sequence, remainingSeconds: Math.ceil(remainingMs / 1000) });
         lease.checkpointed = true;
         lease.checkpointAt = now + checkpointEveryMs;
       }
       this.#armCheckpointTimer(lease);
     }
-    return due;
+    return dueCheckpoints;
   }
 
   #takeDue(heap: Heap<LeaseTimer>, now: number): Lease | undefined {
-    const first = heap.items[0];
-    if (first === undefined || first.dueAt > now) return undefined;
-    heap.delete(first);
-    return this.#leases.get(first.id);
+    const earliestTimer = heap.items[0];
+    if (earliestTimer === undefined || earliestTimer.dueAt > now) return undefined;
+    heap.delete(earliestTimer);
+    return this.#leases.get(earliestTimer.id);
   }
 
   #add(record: LeaseRecord, deadline: number, now: number): void {
@@ -214,7 +221,7 @@ export class Lessor {
   }
 
   #armExpiryTimer(lease: Lease): void {
-    schedule(this.#deadlines, lease.expiry, lease.deadline);
+    schedule(this.#expiryTimers, lease.expiry, lease.deadline);
   }
 
   #scheduleCheckpoint(lease: Lease, now: number): void {
@@ -225,7 +232,7 @@ export class Lessor {
   /** Schedules the lease's next checkpoint. A lease with little time left gets none until it is renewed. */
   #armCheckpointTimer(lease: Lease): void {
     if (lease.deadline - lease.checkpointAt > this.options.checkpointEveryMs)
-      schedule(this.#checkpoints, lease.checkpoint, lease.checkpointAt);
+      schedule(this.#checkpointTimers, lease.checkpoint, lease.checkpointAt);
   }
 }
 

@@ -1,4 +1,4 @@
-/** The time window of the limit in milliseconds. */
+/** The length of the window in which at most `perSecondMax` leases may expire, in milliseconds. */
 const WINDOW_MS = 1000;
 
 /**
@@ -10,10 +10,10 @@ const WINDOW_MS = 1000;
  * @returns The new deadlines, ascending. None is earlier than before.
  */
 export function spreadDeadlines(deadlines: readonly number[], perSecondMax: number): number[] {
-  const spread: number[] = [];
+  const newDeadlines: number[] = [];
   for (const [index, deadline] of deadlines.entries()) {
-    const windowStart = spread[index - perSecondMax];
-    spread.push(windowStart === undefined ? deadline : Math.max(deadline, windowStart + WINDOW_MS));
+    const windowStart = newDeadlines[index - perSecondMax];
+    newDeadlines.push(windowStart === undefined ? deadline : Math.max(deadline, windowStart + WINDOW_MS));
   }
-  return spread;
+  return newDeadlines;
 }

@@ -11,7 +11,7 @@ export type Step =
   | { readonly kind: "ask"; readonly query: HostQuery }
   | { readonly kind: "finish"; readonly work: UnfinishedWork }
   | { readonly kind: "connect"; readonly network: BrokerNetwork }
-  /** Writes the record. `warning` is logged once the record is on disk. */
+  /** Writes the member record. `warning` is logged once the record is on disk. */
   | { readonly kind: "write"; readonly record: MemberRecord; readonly warning?: StartWarning | undefined }
   | { readonly kind: "quarantine"; readonly part: QuarantinedPart; readonly warning: StartWarning }
   | { readonly kind: "take-over"; readonly identity: Identity; readonly gaveUpPreferredName: boolean }
@@ -20,13 +20,14 @@ export type Step =
   | Run;
 
 /**
- * A *quarantine* moves data to another directory, and deletes nothing. It takes the applied state, all data
- * of the raft-node, or the whole member with its identity.
+ * What a *quarantine* moves to another directory (it deletes nothing). "state" is the applied state only.
+ * "data" is all data of the raft-node. "member" is all data plus the member's stored identity.
  */
 export type QuarantinedPart = "state" | "data" | "member";
 
 /**
- * The step that pauses the start. The responses of other members are dropped after it, and requested again.
+ * The step that pauses the start. After the pause, the responses from other members are discarded and
+ * requested again.
  */
 export interface Wait {
   readonly kind: "wait";
@@ -45,14 +46,17 @@ export interface Refusal {
 }
 
 /**
- * The step that lets the member open its data and vote. If its record says that it is fenced,
- * `RivalClusterMonitor` keeps its Raft stopped.
+ * The step that lets the member open its data and vote. If the member record says that the member must not
+ * serve because of a split brain, `RivalClusterMonitor` keeps its Raft stopped.
  */
 export interface Run {
   readonly kind: "run";
   readonly identity: Identity;
   readonly lineage: Lineage;
-  /** What happens to the data. With "force", they first become the data of a new cluster. */
+  /**
+   * Whether the member creates new data or opens existing data. "force" turns the existing data into a new
+   * cluster (`--force-new-cluster`) before opening them.
+   */
   readonly data: "create" | "open" | "force";
   readonly warnings: readonly StartWarning[];
 }

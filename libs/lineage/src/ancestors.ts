@@ -10,47 +10,52 @@ import {
 } from "./lineage";
 
 /**
- * The grace period of `quorate recover --keep`. The command also discards what the other side of the split
- * brain writes in this period, before it learns of the decision. Later writes are a new split brain.
+ * The grace period of `quorate recover --keep`, which chooses one side of a split brain. The losing side may
+ * take a while to learn of the decision, so its writes during this period are given up too. Later writes
+ * count as a new split brain.
  */
 export const KEEP_GRACE_MS = 60_000;
 
 /**
- * Returns the clusters that a recovered cluster replaces, the newest first.
+ * Returns the ancestors of a cluster that a recovery creates: the clusters that it replaces, the newest
+ * first.
  *
- * @param source The cluster of the copy from which the recovery starts. That copy ends at `fork`.
- * @param others The clusters of the other copies, and of the directory.
+ * @param source The cluster whose data the recovery starts from.
+ * @param fork The last log entry of those data.
+ * @param otherClusters The clusters of the other copies that were found, and of the target directory.
  * @param replacedAt The time of this recovery.
  */
 export function ancestorsAfterRecovery(
   source: Lineage,
   fork: Fork,
-  others: readonly Lineage[],
+  otherClusters: readonly Lineage[],
   replacedAt: number,
 ): Ancestor[] {
-  const inherited = capForks(source, fork);
+  const inheritedAncestors = capForks(source, fork);
   const toAncestor = ({ clusterId, mark }: Lineage): Ancestor =>
-    inherited.find((ancestor) => covers(ancestor, { clusterId, mark })) ?? { clusterId, mark, replacedAt };
-  const direct = [
+    inheritedAncestors.find((ancestor) => makesRedundant(ancestor, { clusterId, mark })) ?? { clusterId, mark, replacedAt };
+  const directAncestors = [
     { clusterId: source.clusterId, mark: source.mark, fork, replacedAt },
-    ...others.map(toAncestor),
-    ...inherited,
+    ...otherClusters.map(toAncestor),
+    ...inheritedAncestors,
   ];
-  // The ancestors of the other copies lose their forks. A backup of an earlier cluster lacks what that
-  // cluster's successors have added, so those forks don't apply.
-  const forkless = others.flatMap(({ ancestors }) =>
+  // The ancestors of the other clusters are listed without a fork (the log entry at which they were branched
+  // off). The recovery may start from a backup of an earlier cluster, which lacks what later clusters added,
+  // so those forks don't apply to the new cluster.
+  const ancestorsWithoutFork = otherClusters.flatMap(({ ancestors }) =>
     ancestors.map(({ clusterId, mark }) => ({ clusterId, mark, replacedAt })),
   );
-  const candidates = [...direct, ...forkless];
-  const distinct = candidates.filter(
-    (ancestor, index) => candidates.findIndex((other) => covers(other, ancestor)) === index,
+  const candidates = [...directAncestors, ...ancestorsWithoutFork];
+  const distinctAncestors = candidates.filter(
+    (ancestor, index) => candidates.findIndex((other) => makesRedundant(other, ancestor)) === index,
   );
-  return limitAncestors(distinct);
+  return limitAncestors(distinctAncestors);
 }
 
 /**
- * Returns the ancestors of a cluster after `--force-new-cluster`. The ancestors' members can't join it with
- * their logs, because its log may end before their fork.
+ * Returns the ancestors (replaced clusters) that a cluster keeps after `--force-new-cluster`. Their members
+ * can no longer join with their existing logs, because the forced member's log may end before the entry at
+ * which the recovery branched off.
  */
 export function ancestorsAfterForce({ ancestors }: Lineage): Ancestor[] {
   return ancestors.map((ancestor) => ({
@@ -71,19 +76,20 @@ export function withLossConfirmed(lineage: Lineage, otherSide: Ancestor, now: nu
     recoveryConfirmedAt(lineage) + 1,
     (otherSide.replacedAt ?? 0) + 1,
   );
-  const [source, ...others] = lineage.ancestors;
+  const [sourceAncestor, ...otherAncestors] = lineage.ancestors;
   const isOtherSide = ({ clusterId }: Ancestor): boolean => clusterId === otherSide.clusterId;
-  const confirmed = { ...(lineage.ancestors.find(isOtherSide) ?? otherSide), replacedAt };
-  const first = isOtherSide(source!) ? [confirmed] : [source!, confirmed];
+  const otherSideAncestor = { ...(lineage.ancestors.find(isOtherSide) ?? otherSide), replacedAt };
+  const leadingAncestors = isOtherSide(sourceAncestor!) ? [otherSideAncestor] : [sourceAncestor!, otherSideAncestor];
   return {
     ...lineage,
-    ancestors: limitAncestors([...first, ...others.filter((ancestor) => !isOtherSide(ancestor))]),
+    ancestors: limitAncestors([...leadingAncestors, ...otherAncestors.filter((ancestor) => !isOtherSide(ancestor))]),
   };
 }
 
 /**
- * Whether a successor began with the data of this ancestor. After repeated failovers, that also holds through
- * an intermediate cluster that has added no entry.
+ * Whether a recovered cluster began with the data of the given ancestor (a cluster that it replaced). After
+ * several failovers in a row, this is also true for an earlier ancestor if the clusters in between added no
+ * log entry.
  */
 export function isSourceOf({ ancestors: [source] }: Lineage, { clusterId, fork }: Ancestor): boolean {
   if (clusterId === source!.clusterId) return true;
@@ -96,19 +102,19 @@ export function isSourceOf({ ancestors: [source] }: Lineage, { clusterId, fork }
 }
 
 /**
- * Drops the ancestors beyond `ANCESTORS_MAX`. The oldest one with a fork stays, because the flags of
- * raft-nodes name that cluster.
+ * Limits the list of ancestors (replaced clusters) to `ANCESTORS_MAX`. The oldest ancestor with a `fork` is
+ * always kept, because the `--cluster-id` flag of raft-nodes names that cluster.
  */
 function limitAncestors(ancestors: readonly Ancestor[]): Ancestor[] {
-  const oldestWithFork = ancestors.findLastIndex(({ fork }) => fork !== undefined);
-  const lastKept = Math.max(oldestWithFork, ANCESTORS_MAX - 1);
-  return ancestors.filter((_, index) => index < ANCESTORS_MAX - 1 || index === lastKept);
+  const oldestIndexWithFork = ancestors.findLastIndex(({ fork }) => fork !== undefined);
+  const lastKeptIndex = Math.max(oldestIndexWithFork, ANCESTORS_MAX - 1);
+  return ancestors.filter((_, index) => index < ANCESTORS_MAX - 1 || index === lastKeptIndex);
 }
 
 /**
- * Whether listing `ancestor` makes `other` redundant: it is the same cluster, or it has the same id and an
- * unknown mark.
+ * Whether `other` is redundant in a list that already has `ancestor`. That is so if both are the same
+ * cluster, or if they have the same id and the nonce (`mark`) of `other` is unknown.
  */
-function covers(ancestor: Ancestor, other: Ancestor): boolean {
+function makesRedundant(ancestor: Ancestor, other: Ancestor): boolean {
   return ancestor.clusterId === other.clusterId && [ancestor.mark, ANY_MARK].includes(other.mark);
 }

@@ -18,11 +18,14 @@ export interface Copy {
   readonly committed?: (Pick<LogEnd, "index"> & Partial<LogEnd & { readonly revision: number }>) | undefined;
   /** The hashes of the copy's recent revisions. They can be read only from the data of a stopped member. */
   readonly changes?: RecentChanges | undefined;
-  /** Set if the copy's member has met a leader that lacks entries which the member knows to be committed. */
+  /**
+   * Set if this copy has committed entries that its cluster's leader lacks. The copy's member found that out
+   * when it met the leader.
+   */
   readonly hasOwnWrites?: boolean | undefined;
   /**
-   * Whether the copy's log certainly lacks an entry. Only an open log provides this. Other copies are judged
-   * by their last entries.
+   * Tests whether the copy's log certainly lacks an entry. This is available only if the log is open. For
+   * other copies, only the last entry is compared.
    */
   readonly lacksEntry?: (entry: LogEnd) => boolean;
 }
@@ -47,14 +50,17 @@ export function compareCopies(copy: Copy, other: Copy): Relation {
 }
 
 /**
- * Returns how a copy relates to another cluster. The log of that cluster doesn't matter, only where it has
- * branched off.
+ * Returns how a copy relates to another cluster as a whole. The other cluster's log doesn't matter, only the
+ * entry at which one cluster branched off from the other.
  */
 export function compareWithCluster(copy: Copy, lineage: Lineage): Relation {
   return compareCopies(copy, { lineage, last: { term: Infinity, index: Infinity } });
 }
 
-/** Like `findAncestor`, but the fork is capped at the end of this copy's log. */
+/**
+ * Finds the cluster `other` among the clusters that this copy's cluster has replaced, like `findAncestor`.
+ * The returned `fork` (branch point) is clamped to the end of this copy's log.
+ */
 export function ancestorOfCopy({ lineage, last, committed }: Copy, other: Lineage): Ancestor | undefined {
   return findAncestor(
     { ancestors: capForks(lineage, { ...last, revision: committed?.revision ?? 0 }) },
@@ -63,15 +69,16 @@ export function ancestorOfCopy({ lineage, last, committed }: Copy, other: Lineag
 }
 
 /**
- * Returns the ancestors with their forks capped at `end`. A member can follow a recovery before it has the
- * source's whole log. Until then, the end of its own log is where it leaves the former cluster.
+ * Returns the ancestors (replaced clusters), with each `fork` clamped to `end`. A fork is the log entry at
+ * which a recovery branched off. A member can switch to the recovered cluster before it has received the log
+ * up to that entry. Until then, the member's data branch off at the end of its own log.
  */
 export function capForks({ ancestors }: Lineage, end: Fork): readonly Ancestor[] {
-  // Terms keep rising through in-place recoveries, but restart with a restore. So only the forks since the
-  // last restore are comparable.
-  const isInLog = (index: number): boolean => ancestors.slice(0, index + 1).every(continuesLog);
+  // Raft terms keep rising through recoveries that continue the log, but are reset by a restore. So only the
+  // forks (branch points) since the last restore can be compared with `end`.
+  const isForkInCurrentLog = (index: number): boolean => ancestors.slice(0, index + 1).every(continuesLog);
   return ancestors.map((ancestor, index) => {
-    const isBeyondEnd = isInLog(index) && ancestor.fork && compareLogEnds(end, ancestor.fork) < 0;
+    const isBeyondEnd = isForkInCurrentLog(index) && ancestor.fork && compareLogEnds(end, ancestor.fork) < 0;
     return isBeyondEnd ? { ...ancestor, fork: end } : ancestor;
   });
 }
@@ -85,27 +92,27 @@ export function compareLogEnds(a: LogEnd, b: LogEnd): number {
 }
 
 function compareLogs(copy: Copy, other: Copy): Relation {
-  const order = compareLogEnds(copy.last, other.last);
+  const logEndOrder = compareLogEnds(copy.last, other.last);
   const divergence = findDivergence(copy.changes, other.changes);
-  if (order === 0) return divergence?.isConflict === true ? "diverged" : "equal";
-  const [newer, older] = order > 0 ? [copy, other] : [other, copy];
+  if (logEndOrder === 0) return divergence?.isConflict === true ? "diverged" : "equal";
+  const [newer, older] = logEndOrder > 0 ? [copy, other] : [other, copy];
   // In correct Raft, the newer log contains every committed entry of the older one. That can fail if a disk
   // was rolled back, and its member then helped to elect a leader.
   const hasOwnWrites = copy.hasOwnWrites === true || other.hasOwnWrites === true;
-  const isContradicted =
+  const haveConflictingWrites =
     divergence === undefined
       ? hasOwnWrites
       : divergence.revision < endRevisionOf(older.changes!) &&
         (hasOwnWrites || divergence.revision <= (older.committed?.revision ?? 0));
-  if (isContradicted || lacksCommitted(newer, older)) return "diverged";
-  return order > 0 ? "ahead" : "behind";
+  if (haveConflictingWrites || lacksCommitted(newer, older)) return "diverged";
+  return logEndOrder > 0 ? "ahead" : "behind";
 }
 
 /** Whether the first copy lacks something that the second one knows to be committed. */
 function lacksCommitted({ last, lacksEntry, changes }: Copy, { committed }: Copy): boolean {
   const { term, index = 0, revision = 0 } = committed ?? {};
-  // Revisions are compared too, because entries that change no key can make a log long enough although it
-  // lacks the write.
+  // Revisions are compared as well as indexes. Entries that change no key also lengthen a log, so a log can
+  // be long enough and still lack the committed write.
   if (changes !== undefined && revision >= endRevisionOf(changes)) return true;
   return last.index < index || (index > 0 && term !== undefined && lacksEntry?.({ term, index }) === true);
 }

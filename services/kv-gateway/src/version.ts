@@ -1,8 +1,8 @@
 /**
- * The version of etcd that clients see. They derive features from it: kube-apiserver needs at least 3.5.13
- * for progress requests. It must be plain `X.Y.Z`, because some clients parse each part as a number.
- * Vulnerability scanners judge by it, so it is the newest patch of the minor version whose whole API is
- * served.
+ * The etcd version that clients see. Clients derive features from it: for example, kube-apiserver needs at
+ * least 3.5.13 for progress requests. It must be plain `X.Y.Z`, because some clients parse each part as a
+ * number. Vulnerability scanners also read it, so it is the newest patch release of the minor version whose
+ * whole API is served.
  */
 export const ETCD_COMPATIBLE_VERSION = "3.6.17";
 

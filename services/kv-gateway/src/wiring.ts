@@ -37,8 +37,8 @@ import type { GatewayProcessOptions } from "./options";
 import { SlowReaders } from "./middleware/limits/slow-readers";
 
 /**
- * The total size of the large JSON bodies that are read at the same time. Parsing JSON blocks all other
- * clients, so this is small even with much memory.
+ * The maximum total size of the large JSON request bodies that are read at the same time. Parsing JSON blocks
+ * all other clients, so this limit stays small even with much memory.
  */
 const LARGE_JSON_BYTES_MAX = 6 * 1024 * 1024;
 
@@ -50,26 +50,31 @@ export interface GatewayEnvironment extends Pick<InspectionDependencies, "setSta
   /** The cluster of the member that runs in this process. */
   readonly clusterIdentity?: ClusterIdentity | undefined;
   /**
-   * The binding to one cluster. A gateway that runs as a separate service has it in place of
-   * `clusterIdentity`.
+   * Keeps the gateway tied to one cluster if several of the same name are visible. A gateway that runs as a
+   * separate service gets this instead of `clusterIdentity`.
    */
   readonly binding?: ClusterBinding | undefined;
-  /** True if the home member runs in another process, where it can be replaced. */
+  /**
+   * True if the gateway's home member (the member whose id it reports to clients) runs in another process.
+   * That member can be replaced, so the gateway must keep looking it up.
+   */
   readonly tracksHomeMember?: boolean;
   /** Returns another cluster of the same name that the member in this process has detected. */
   readonly otherCluster?: (() => OtherCluster | undefined) | undefined;
   /** True while the leader is at another site than the member in this process. */
   readonly isLeaderFar?: (() => boolean) | undefined;
-  /** Further checks for `/readyz`, of the member that runs in this process. */
+  /** Additional checks for `/readyz`, which come from the member that runs in this process. */
   readonly memberChecks?: readonly HealthCheck[];
   readonly memberLiveness?: MemberLiveness;
-  /** The id of the fan-out that runs in this process. */
+  /** The id of the watch-fanout service that runs in this process. */
   readonly localFanout?: bigint | undefined;
   /** Further addresses on which this process lets clients reach the cluster. */
   readonly otherAddresses?: readonly string[];
   /** The addresses at which applications reach the broker that this process runs. */
   readonly ownBrokerUrls?: readonly string[] | undefined;
-  /** Returns the addresses on which this process now lets in members without a certificate. */
+  /**
+   * Returns the peer addresses on which this process currently accepts other members without a certificate.
+   */
   readonly openPeerAddresses?: () => readonly string[];
   readonly weaknesses?: GatewaySecurity["weaknesses"];
   /** Further certificates of this process, whose expiry is reported. */
@@ -99,8 +104,8 @@ const IDLE_CHECK_MS = 10;
 /** Additional time for the last responses to reach gRPC clients. */
 const RESPONSE_DRAIN_MS = 200;
 /**
- * How long a stopping gateway waits so that requests already on their way to its own subjects learn that they
- * were not carried out.
+ * How long a stopping gateway keeps responding to NATS requests that were already on their way to it. Their
+ * senders then learn that the requests were not carried out.
  */
 const REQUEST_DRAIN_MS = 100;
 
@@ -121,7 +126,7 @@ export async function startGateway(
 ): Promise<RunningGateway> {
   const audit = await openAudit(options, environment);
   try {
-    return await startAudited(options, environment, audit);
+    return await startWithAuditLog(options, environment, audit);
   } catch (error) {
     await audit?.close();
     throw error;
@@ -140,13 +145,14 @@ async function openAudit(
   );
 }
 
-async function startAudited(
+async function startWithAuditLog(
   options: GatewayProcessOptions,
   environment: GatewayEnvironment,
   audit: GatewayAudit | undefined,
 ): Promise<RunningGateway> {
   const { logger, tracer } = environment;
-  // An address in use is an error at once, not after the wait for a broker.
+  // Check the listen addresses first, so that an address in use fails at once, and not after the wait for a
+  // broker.
   await ensureAddressesFree([
     ...options.listenClientUrls,
     ...(options.listenClientHttpUrls ?? []),
@@ -254,8 +260,8 @@ async function startServers(
   dependencies: ServerDependencies,
 ): Promise<RunningGateway> {
   const { gateway, transport, watchTransport, subjects, logger, audit } = dependencies;
-  const failed = failureLog(logger);
-  const stopNotice = new ShutdownState();
+  const logFailedCall = createFailureLogger(logger);
+  const shutdownState = new ShutdownState();
   const registry = new MetricRegistry();
   const meters = new CallMeters({ registry, clock: systemClock });
   const limitReached = dependencies.limits.reached;
@@ -263,11 +269,11 @@ async function startServers(
   const largeRequestBytes = budget.largeRequestBytes;
   const memoryGovernor = processMemory();
   if (memoryGovernor !== undefined) memoryGovernor.limitReached = limitReached;
-  const memory = memoryGovernor ?? NO_PRESSURE;
+  const memoryPressure = memoryGovernor ?? NO_PRESSURE;
   const partialRequests = incompleteRequests();
   partialRequests.ensureCapacityFor(options.maxRequestBytes);
   const slowReaders = new SlowReaders({
-    memory,
+    memory: memoryPressure,
     largeResponses: gateway.largeResponses,
     clock: systemClock,
     limitReached,
@@ -290,13 +296,13 @@ async function startServers(
       registry,
       namedMetrics,
       meters,
-      failed,
+      failed: logFailedCall,
       methods,
-      stopNotice,
+      stopNotice: shutdownState,
       clusterCheck: synchronousCheck("one_cluster", () => otherClusterFault(dependencies)),
       watchCheck: { name: "watch", run: (done) => gateway.watch.probe.check(done) },
       incompleteRequests: partialRequests,
-      largeRequests: new LargeRequests(LARGE_JSON_BYTES_MAX, systemClock, memory),
+      largeRequests: new LargeRequests(LARGE_JSON_BYTES_MAX, systemClock, memoryPressure),
     },
   );
   const ports = await ClientPorts.listen(
@@ -307,7 +313,7 @@ async function startServers(
       methods,
       clock: systemClock,
       meters,
-      failed,
+      failed: logFailedCall,
       logger,
       limitReached,
       onBug: gateway.onBug,
@@ -316,7 +322,7 @@ async function startServers(
       largeRequests:
         largeRequestBytes === undefined
           ? undefined
-          : new LargeRequests(largeRequestBytes, systemClock, memory),
+          : new LargeRequests(largeRequestBytes, systemClock, memoryPressure),
     },
   );
   const addresses = [
@@ -335,7 +341,7 @@ async function startServers(
       ...entry,
       call: metered(entry.call, meters.createNatsMeter(entry.service, entry.method, entry.rpc)),
     })),
-    failed,
+    logFailedCall,
     {
       takesOwnClients: () => !gateway.shouldOffload,
       takesOwnReads: () => !gateway.knowsLeader,
@@ -359,18 +365,18 @@ async function startServers(
 
   // In a member, the raft-node reports the presence and credentials of the whole process.
   if (dependencies.setStatusReportSource === undefined) {
-    const self = { kind: "gateway", name: options.name, clientUrls: options.listenClientUrls } as const;
+    const gatewayPresence = { kind: "gateway", name: options.name, clientUrls: options.listenClientUrls } as const;
     startupStack.use(await watchCredentials(options));
-    startupStack.use(reportPresence(self, { transport, subjects, clock: systemClock }));
+    startupStack.use(reportPresence(gatewayPresence, { transport, subjects, clock: systemClock }));
   }
-  const background = startupStack.move();
+  const backgroundTasks = startupStack.move();
   const metricExport = exportMetrics(api.metrics);
   const stop = async (): Promise<void> => {
-    stopNotice.beginShutdown();
+    shutdownState.beginShutdown();
     gateway.health.stop();
     await pause(options.shutdownDelayMs);
     await metricExport[Symbol.asyncDispose]();
-    background.dispose();
+    backgroundTasks.dispose();
     dependencies.clusterWatch[Symbol.dispose]();
     gateway.keepAliveStreams.stop();
     gateway.recipeCalls.stop();
@@ -385,20 +391,23 @@ async function startServers(
     await watchTransport[Symbol.asyncDispose]();
     await transport[Symbol.asyncDispose]();
   };
-  let stopped: Promise<void> | undefined;
+  let stopPromise: Promise<void> | undefined;
   return {
     clientUrls: ports.urls.client,
     liveChecks: api.liveChecks,
-    stop: () => (stopped ??= stop()),
+    stop: () => (stopPromise ??= stop()),
   };
 }
 
 function otherClusterFault({ binding, otherCluster }: ServerDependencies): string | undefined {
-  const other = otherCluster?.();
-  return other === undefined || other.mayBeIdle === true ? binding.fault : otherClusterText(other);
+  const detectedCluster = otherCluster?.();
+  return detectedCluster === undefined || detectedCluster.mayBeIdle === true ? binding.fault : otherClusterText(detectedCluster);
 }
 
-/** The cluster's name, and the limits that callers should know. */
+/**
+ * Returns the metadata for NATS service discovery: the cluster's name, and the limits that callers should
+ * know.
+ */
 function discoveryMetadata(options: GatewayProcessOptions): Readonly<Record<string, string>> {
   return {
     cluster: options.cluster,
@@ -412,7 +421,7 @@ function discoveryMetadata(options: GatewayProcessOptions): Readonly<Record<stri
  * Logs failed calls. Only an unknown outcome is a warning, because other failures are for the caller to
  * handle.
  */
-function failureLog(logger: Logger): FailureListener {
+function createFailureLogger(logger: Logger): FailureListener {
   return (method, { code, message }, unknownOutcome, traceparent) => {
     if (unknownOutcome)
       logger.warn("outcome of a request is unknown", {

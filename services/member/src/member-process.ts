@@ -54,16 +54,17 @@ export interface MemberProcessDependencies extends Pick<MemberHostDependencies, 
 export class MemberProcess {
   readonly #logger: Logger;
   readonly #host: MemberHost;
-  #direct: DirectConnections | undefined;
+  #directConnections: DirectConnections | undefined;
 
   constructor(
     options: MemberOptions,
     private readonly dependencies: MemberProcessDependencies,
   ) {
     this.#logger = dependencies.logger;
-    // A direct connection has no certificate to check, only a secret that came through the brokers. So a
-    // revocation ends all direct connections.
-    this.#host = new MemberHost(options, { ...dependencies, revoked: () => this.#direct?.renew() });
+    // A direct connection (one that bypasses the brokers) is authenticated by a secret that came through the
+    // brokers, and not by a certificate. So when any certificate is revoked, all direct connections are
+    // closed.
+    this.#host = new MemberHost(options, { ...dependencies, revoked: () => this.#directConnections?.renew() });
   }
 
   /**
@@ -96,18 +97,18 @@ export class MemberProcess {
    */
   #guardAgainstEtcd(): void {
     const directory = configuredDataDir(this.options);
-    const attempt = (what: string, work: () => void): void => {
+    const tryOrWarn = (actionText: string, work: () => void): void => {
       try {
         work();
       } catch (error) {
-        this.#logger.warn(`cannot ${what}. The next start tries again`, {
+        this.#logger.warn(`cannot ${actionText}. The next start tries again`, {
           error: explainError(asError(error)),
         });
       }
     };
-    attempt("keep etcd from starting in the data directory", () => fenceOffEtcd(directory));
-    attempt("note which restore the data directory has", () => markRestore(directory, this.options.walDir));
-    attempt("mark the database of etcd as out of date", () => markStaleDatabase(directory));
+    tryOrWarn("keep etcd from starting in the data directory", () => fenceOffEtcd(directory));
+    tryOrWarn("note which restore the data directory has", () => markRestore(directory, this.options.walDir));
+    tryOrWarn("mark the database of etcd as out of date", () => markStaleDatabase(directory));
   }
 
   #createNode(run: Run): NodeProcess {
@@ -117,18 +118,18 @@ export class MemberProcess {
     const tracing = startTracing({ service: "quorate", instance: instanceId(name) }, process.env);
     const logger = this.#logger.child({ service: "raft-node" });
     const { memberId } = identity;
-    // The responses of this process's fan-out stay in the process. Its watch events must stay too, or the
-    // responses would overtake them.
-    const isOwn = (subject: string): boolean =>
+    // Responses from this process's watch-fanout are delivered inside the process. Its watch events must take
+    // the same path, because otherwise the responses would overtake the events.
+    const isLocalSubject = (subject: string): boolean =>
       respondingMember(subject) === memberId || isWatchStream(subject);
     // Delivers in a microtask. Waiting for the next event loop turn would add two turns to every put.
-    const exchange = new ProcessExchange({ isOwn }, { scheduler: nextTickScheduler });
-    const direct = createMemberDirectLink(this.options.directConnections, directHosts(this.options), {
+    const exchange = new ProcessExchange({ isOwn: isLocalSubject }, { scheduler: nextTickScheduler });
+    const directConnections = createMemberDirectLink(this.options.directConnections, directHosts(this.options), {
       logger,
     });
-    this.#direct = direct;
-    const directLink = combineDirectLinks(exchange, direct);
-    const failed = (error: BrokerDeniedError): void => member.denied(error);
+    this.#directConnections = directConnections;
+    const directLink = combineDirectLinks(exchange, directConnections);
+    const onBrokerDenied = (error: BrokerDeniedError): void => member.denied(error);
     const member: NodeProcess = new NodeProcess(host.options, {
       logger,
       tracing,
@@ -136,7 +137,7 @@ export class MemberProcess {
       lifecycleResult: { host, run },
       quarantined: host.quarantinedDirectories,
       startDependents: (node) =>
-        this.#startClientServices(run, node, { tracer: tracing.tracer, directLink, failed }),
+        this.#startClientServices(run, node, { tracer: tracing.tracer, directLink, failed: onBrokerDenied }),
       ...(host.broker !== undefined && { broker: host.broker }),
     });
     return member;
@@ -145,21 +146,21 @@ export class MemberProcess {
   async #startClientServices(
     { identity, lineage: clusterIdentity }: Run,
     node: RunningNode,
-    shared: SharedDependencies,
+    sharedDependencies: SharedDependencies,
   ): Promise<StoppableService> {
     await using stack = new AsyncDisposableStack();
     const { memberId } = identity;
     const { dataDir } = this.#settings;
-    const store = (changed: Identity): Promise<void> => writeMember(dataDir, changed);
-    const running = { ...identity, hasRun: true };
+    const storeIdentity = (changedIdentity: Identity): Promise<void> => writeMember(dataDir, changedIdentity);
+    const runningIdentity = { ...identity, hasRun: true };
     const { peerUrls } = this.#host.flags();
     stack.use(
-      new PeerTracker(running, {
+      new PeerTracker(runningIdentity, {
         peerUrls,
         members: () => node.status().members,
         connect: (urls) => this.#host.connectToPeers(node.mayBeClone() ? [] : urls),
         setAlone: (isAlone) => this.#host.broker?.setAlone(isAlone),
-        store,
+        store: storeIdentity,
         clock: systemClock,
         logger: this.#logger,
       }),
@@ -188,7 +189,7 @@ export class MemberProcess {
       logger: this.#logger.child({ service: "watch-fanout" }),
       preferredLocalMember: () => (node.isLeaderAtOtherSite() ? (memberId as MemberId) : undefined),
       home: { id: memberId as MemberId, keepHistoryFrom: (revision) => node.keepHistoryFrom(revision) },
-      ...shared,
+      ...sharedDependencies,
       clusterIdentity,
     });
     stack.defer(() => fanout.stop());
@@ -197,11 +198,11 @@ export class MemberProcess {
     await this.#host.probes.close();
     const gateway = await startGateway(gatewayOptionsOf(this.options, this.#settings, memberId), {
       logger: gatewayLogger,
-      ...shared,
-      directLink: combineDirectLinks(this.#host.broker?.gatewayDirectLink, shared.directLink),
+      ...sharedDependencies,
+      directLink: combineDirectLinks(this.#host.broker?.gatewayDirectLink, sharedDependencies.directLink),
       clusterIdentity,
       otherCluster: () => node.otherCluster(),
-      setStatusReportSource: (make) => node.setReportProvider(make),
+      setStatusReportSource: (buildReport) => node.setReportProvider(buildReport),
       localFanout: fanout.source,
       isLeaderFar: () => node.isLeaderAtOtherSite(),
       otherAddresses: natsUrl === undefined && natsAdmits === "anybody" ? applicationUrls(this.options) : [],
@@ -231,15 +232,15 @@ export class MemberProcess {
       urls: gateway.clientUrls,
       cluster: this.options.cluster,
     });
-    const { notices } = this.dependencies;
-    void notices.readyAfter(
+    const { notices: serviceManager } = this.dependencies;
+    void serviceManager.readyAfter(
       [...node.readiness.member, publishedCheck(() => node.status())],
       gateway.liveChecks,
     );
     const resources = stack.move();
     return {
       stop: () => {
-        notices.stopping();
+        serviceManager.stopping();
         return resources.disposeAsync();
       },
     };

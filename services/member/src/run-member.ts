@@ -19,7 +19,7 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
   );
   enforceMemoryLimit(parsed.options.memoryLimit, logger);
   try {
-    loadEngine(); // now, because it may have to be compiled, and a signal handler would have to wait for that
+    loadEngine(); // load now: compiling it may take long, and would delay a signal handler
   } catch (error) {
     refuseStart(error, logger);
   }
@@ -27,13 +27,13 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
   const stopEarly = (): never => process.exit(0);
   process.once("SIGTERM", stopEarly).once("SIGINT", stopEarly);
   const refuse = (error: unknown): never => refuseStart(error, logger);
-  const unwatch = onUnexpectedError(refuse);
+  const removeErrorHandler = onUnexpectedError(refuse);
   try {
-    const notices = await ServiceManagerNotifier.fromEnvironment(process.env, { logger });
-    const node = await new MemberProcess(parsed.options, { logger, notices, parse }).start();
+    const serviceManagerNotifier = await ServiceManagerNotifier.fromEnvironment(process.env, { logger });
+    const node = await new MemberProcess(parsed.options, { logger, notices: serviceManagerNotifier, parse }).start();
     // The node handles signals and errors from now on.
     process.off("SIGTERM", stopEarly).off("SIGINT", stopEarly);
-    unwatch();
+    removeErrorHandler();
     await node.run();
   } catch (error) {
     refuse(error);
@@ -54,11 +54,11 @@ const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
  * container, can't kill itself, and exits with 0.
  */
 function reraiseStopSignalOnExit(): void {
-  let received: NodeJS.Signals | undefined;
-  for (const signal of STOP_SIGNALS) process.once(signal, () => (received ??= signal));
+  let receivedSignal: NodeJS.Signals | undefined;
+  for (const signal of STOP_SIGNALS) process.once(signal, () => (receivedSignal ??= signal));
   process.once("exit", (code) => {
-    if (received === undefined || (code !== 0 && code <= 128)) return;
-    process.removeAllListeners(received); // without a listener, the signal kills
-    process.kill(process.pid, received);
+    if (receivedSignal === undefined || (code !== 0 && code <= 128)) return;
+    process.removeAllListeners(receivedSignal); // without a listener, the signal kills
+    process.kill(process.pid, receivedSignal);
   });
 }

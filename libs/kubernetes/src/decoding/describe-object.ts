@@ -13,13 +13,13 @@ export interface DisplayOptions {
 
 /** A stored value, formatted for display. Control characters are escaped. */
 export interface ObjectDescription {
-  /** Such as `Deployment shop/api (apps/v1)`. */
+  /** A one-line heading for the object, such as `Deployment shop/api (apps/v1)`. */
   readonly title: string;
   /** The object as YAML. Empty if it can't be read. */
   readonly text: string;
   /** The object that `text` shows. */
   readonly object: JsonObject | undefined;
-  /** True if `showSecrets` would show more. */
+  /** True if secret parts of the object were hidden. The option `showSecrets` would reveal them. */
   readonly hasHidden: boolean;
 }
 
@@ -35,23 +35,23 @@ export function describeObject(
   { showSecrets, prefix, revision }: DisplayOptions & { readonly revision?: number | undefined } = {},
 ): ObjectDescription | undefined {
   const stored = decodeValue(value);
-  const unreadable = { text: "", object: undefined, hasHidden: false };
+  const unreadableDescription = { text: "", object: undefined, hasHidden: false };
   if (stored.format === "encrypted") {
     const keyName = stored.keyName === undefined ? "" : ` (${printable(stored.keyName)})`;
-    return { ...unreadable, title: `Encrypted by Kubernetes${keyName}` };
+    return { ...unreadableDescription, title: `Encrypted by Kubernetes${keyName}` };
   }
   if (stored.format === "other") {
     const isHidden = !showSecrets && isKeyOfSecret(key, prefix);
-    return isHidden ? { ...unreadable, title: "A Secret that can't be decoded", hasHidden: true } : undefined;
+    return isHidden ? { ...unreadableDescription, title: "A Secret that can't be decoded", hasHidden: true } : undefined;
   }
-  const paths = showSecrets ? [] : secretPaths([stored.object]);
-  const visible = redact(stored.object, paths);
-  const metadata = objectAt(visible, "metadata");
+  const pathsToRedact = showSecrets ? [] : secretPaths([stored.object]);
+  const redactedObject = redact(stored.object, pathsToRedact);
+  const metadata = objectAt(redactedObject, "metadata");
   const object =
     revision === undefined || metadata === undefined
-      ? visible
-      : { ...visible, metadata: { ...metadata, resourceVersion: String(revision) } };
+      ? redactedObject
+      : { ...redactedObject, metadata: { ...metadata, resourceVersion: String(revision) } };
   const name = [textAt(metadata, "namespace"), textAt(metadata, "name")].filter(Boolean).join("/");
   const title = [textAt(object, "kind"), name, `(${textAt(object, "apiVersion")})`].filter(Boolean).join(" ");
-  return { title: printable(title), text: yamlText(object), object, hasHidden: paths.length > 0 };
+  return { title: printable(title), text: yamlText(object), object, hasHidden: pathsToRedact.length > 0 };
 }

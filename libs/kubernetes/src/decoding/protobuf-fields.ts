@@ -17,7 +17,10 @@ export interface ProtobufField {
 }
 
 const VARINT_BYTES_MAX = 10;
-/** Up to this length, a varint fits into a `number`. */
+/**
+ * The maximum length in bytes of a varint that always fits into a `number`. Seven bytes carry 49 bits, and a
+ * `number` holds 53 bits exactly.
+ */
 const SHORT_VARINT_BYTES_MAX = 7;
 const FIELD_NUMBER_MAX = 2 ** 29 - 1;
 
@@ -26,7 +29,7 @@ export function protobufFields(message: Uint8Array): ProtobufField[] | undefined
   const fields: ProtobufField[] = [];
   for (let start = 0; start < message.length;) {
     let valueStart = varintEnd(message, start);
-    const tag = smallVarint(message, start, valueStart);
+    const tag = readVarintAsNumber(message, start, valueStart);
     const number = Math.floor(tag / 8);
     const wireType = tag % 8;
     let end = Infinity;
@@ -36,7 +39,7 @@ export function protobufFields(message: Uint8Array): ProtobufField[] | undefined
     else if (wireType === WIRE_TYPE.lengthDelimited) {
       const lengthStart = valueStart;
       valueStart = varintEnd(message, lengthStart);
-      end = valueStart + smallVarint(message, lengthStart, valueStart);
+      end = valueStart + readVarintAsNumber(message, lengthStart, valueStart);
     }
     if (end > message.length || number < 1 || number > FIELD_NUMBER_MAX) return undefined;
     fields.push({ number, wireType, start, end, bytes: message.subarray(valueStart, end) });
@@ -47,7 +50,7 @@ export function protobufFields(message: Uint8Array): ProtobufField[] | undefined
 
 /** Reads the bytes of a varint as a signed integer of 64 bits. */
 export function varintValue(bytes: Uint8Array): number | bigint {
-  if (bytes.length <= SHORT_VARINT_BYTES_MAX) return smallVarint(bytes, 0, bytes.length);
+  if (bytes.length <= SHORT_VARINT_BYTES_MAX) return readVarintAsNumber(bytes, 0, bytes.length);
   return integerJson(
     BigInt.asIntN(
       64,
@@ -63,7 +66,7 @@ function varintEnd(bytes: Uint8Array, start: number): number {
   return Infinity;
 }
 
-function smallVarint(bytes: Uint8Array, start: number, end: number): number {
+function readVarintAsNumber(bytes: Uint8Array, start: number, end: number): number {
   if (end === Infinity) return Infinity;
   let value = 0;
   for (let offset = end - 1; offset >= start; offset -= 1) value = value * 0x80 + (bytes[offset]! & 0x7f);

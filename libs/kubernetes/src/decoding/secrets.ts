@@ -6,7 +6,7 @@ import { parseRegistryKey } from "../schema/registry-key";
 /** A path of property names, starting at the root of an object. */
 export type PropertyPath = readonly string[];
 
-const HIDDEN = "(hidden)";
+const REDACTED_PLACEHOLDER = "(hidden)";
 /**
  * The properties of a Secret that may be shown. All others are hidden, so a property that the schema lacks is
  * safe too.
@@ -36,23 +36,24 @@ export function isKeyOfSecret(key: string, prefix?: string): boolean {
 }
 
 /**
- * Returns the secret parts of some versions of one object: a Secret's entries, and the annotations that
- * repeat them. An annotation that repeats the data of any version is secret in all of them.
+ * Returns the paths of the properties to hide in the given versions of one object: the data entries of a
+ * Secret, and the annotations that repeat that data. An annotation that repeats the data of any version is
+ * hidden in all versions.
  */
 export function secretPaths(versions: readonly JsonObject[]): PropertyPath[] {
   if (!versions.some(isSecret)) return [];
   const paths: PropertyPath[] = [];
-  const texts = new Set<string>();
-  for (const [name, member] of versions.flatMap((version) => Object.entries(version))) {
+  const secretTexts = new Set<string>();
+  for (const [name, propertyValue] of versions.flatMap((version) => Object.entries(version))) {
     if (PUBLIC_PROPERTIES.has(name)) continue;
-    if (!isObject(member)) paths.push([name]);
-    for (const [entry, value] of Object.entries(isObject(member) ? member : {})) {
-      paths.push([name, entry]);
-      if (typeof value === "string") for (const text of encodingsOf(value)) texts.add(text);
+    if (!isObject(propertyValue)) paths.push([name]);
+    for (const [entryName, value] of Object.entries(isObject(propertyValue) ? propertyValue : {})) {
+      paths.push([name, entryName]);
+      if (typeof value === "string") for (const text of encodingsOf(value)) secretTexts.add(text);
     }
   }
-  texts.delete("");
-  const encodings = [...texts];
+  secretTexts.delete("");
+  const encodings = [...secretTexts];
   const mayRepeatSecret = (value: Json): boolean =>
     typeof value !== "string" ||
     COPY_ANNOTATION_VALUE.test(value) ||
@@ -67,11 +68,11 @@ export function secretPaths(versions: readonly JsonObject[]): PropertyPath[] {
 /** Returns a copy of an object in which the value at each of `paths` is replaced by a placeholder. */
 export function redact(object: JsonObject, paths: readonly PropertyPath[]): JsonObject {
   const copy = { ...object };
-  for (const [name, group] of Map.groupBy(paths, (path) => path[0]!)) {
-    const member = valueAt(object, name);
-    const inner = group.map((path) => path.slice(1));
-    const hidesAll = !isObject(member) || inner.some((path) => path.length === 0);
-    if (member !== undefined) setProperty(copy, name, hidesAll ? HIDDEN : redact(member, inner));
+  for (const [name, pathsOfProperty] of Map.groupBy(paths, (path) => path[0]!)) {
+    const propertyValue = valueAt(object, name);
+    const subpaths = pathsOfProperty.map((path) => path.slice(1));
+    const hidesWholeProperty = !isObject(propertyValue) || subpaths.some((path) => path.length === 0);
+    if (propertyValue !== undefined) setProperty(copy, name, hidesWholeProperty ? REDACTED_PLACEHOLDER : redact(propertyValue, subpaths));
   }
   return copy;
 }

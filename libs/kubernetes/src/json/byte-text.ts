@@ -37,11 +37,7 @@ export function decodeBase64Text(base64: string): string | undefined {
   }
 }
 
-/**
- * Returns true if the bytes begin with `prefix`, which has one character for each byte.
- *
- * @param prefix One character for each byte.
- */
+/** Returns true if the bytes begin with `prefix`, which has one character for each byte. */
 export function startsWith(bytes: Uint8Array, prefix: string): boolean {
   for (let index = 0; index < prefix.length; index += 1)
     if (bytes[index] !== prefix.charCodeAt(index)) return false;
@@ -49,5 +45,5 @@ export function startsWith(bytes: Uint8Array, prefix: string): boolean {
 }
 
 export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, at) => byte === b[at]);
+  return a.length === b.length && a.every((byte, index) => byte === b[index]);
 }

@@ -64,21 +64,21 @@ export function integerJson(integer: bigint): number | bigint {
 export function parseJson(text: string): Json | undefined {
   try {
     // A reviver makes parsing several times slower, so only a text with a long number gets one.
-    const json = JSON.parse(text, /\d{16}/.test(text) ? exactInteger : undefined) as Json;
-    return isShallow(json, DEPTH_MAX) ? json : undefined;
+    const json = JSON.parse(text, /\d{16}/.test(text) ? reviveExactInteger : undefined) as Json;
+    return isWithinDepth(json, DEPTH_MAX) ? json : undefined;
   } catch {
     return undefined;
   }
 }
 
-function exactInteger(_: string, value: unknown, context?: { readonly source?: string }): unknown {
+function reviveExactInteger(_: string, value: unknown, context?: { readonly source?: string }): unknown {
   const source = context?.source ?? "";
   return typeof value === "number" && /^-?\d{16,100}$/.test(source) ? integerJson(BigInt(source)) : value;
 }
 
-function isShallow(json: Json, levels: number): boolean {
+function isWithinDepth(json: Json, levelsMax: number): boolean {
   if (typeof json !== "object" || json === null) return true;
-  return levels > 0 && Object.values(json).every((member) => isShallow(member, levels - 1));
+  return levelsMax > 0 && Object.values(json).every((child) => isWithinDepth(child, levelsMax - 1));
 }
 
 /** Formats JSON on one line, with exact integers. Characters that could control a terminal are escaped. */
@@ -86,8 +86,8 @@ export function jsonText(json: Json): string {
   if (typeof json === "bigint") return String(json);
   if (isList(json)) return `[${json.map(jsonText).join(",")}]`;
   if (!isObject(json)) return printable(JSON.stringify(json));
-  const members = Object.entries(json).map(([name, value]) => `${jsonText(name)}:${jsonText(value)}`);
-  return `{${members.join(",")}}`;
+  const formattedProperties = Object.entries(json).map(([name, value]) => `${jsonText(name)}:${jsonText(value)}`);
+  return `{${formattedProperties.join(",")}}`;
 }
 
 /** Compares two JSON values deeply. The order of an object's properties doesn't matter. */

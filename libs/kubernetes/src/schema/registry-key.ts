@@ -19,8 +19,8 @@ export interface RegistryKey {
   readonly name: string;
 }
 
-/** The kinds that aren't stored under their plural. */
-const STORED_AS: ReadonlyMap<string, string> = new Map([
+/** The key paths of the Kubernetes kinds that aren't stored under the plural of their name, by kind. */
+const IRREGULAR_KEY_PATHS: ReadonlyMap<string, string> = new Map([
   ["Service", "services/specs"],
   ["Endpoints", "services/endpoints"],
   ["ReplicationController", "controllers"],
@@ -42,7 +42,7 @@ const SHORT_NAMES =
   "pdb PodDisruptionBudget,po Pod,pv PersistentVolume,pvc PersistentVolumeClaim,quota ResourceQuota,rc ReplicationController," +
   "rs ReplicaSet,sa ServiceAccount,sc StorageClass,sts StatefulSet,svc Service";
 
-let builtIns:
+let builtInKindIndex:
   { readonly kindByPath: Map<string, string>; readonly pathByKind: Map<string, string> } | undefined;
 
 /**
@@ -71,16 +71,16 @@ export function isNamespaceName(name: string): boolean {
 }
 
 /**
- * Returns the built-in kind that is stored under a key. Returns `undefined` for a custom resource, whose kind
- * is only in its value or its definition.
+ * Returns the built-in kind that is stored under a key. Returns `undefined` for a custom resource, because
+ * the key doesn't reveal its kind. Only the stored value or the CustomResourceDefinition does.
  */
 export function builtInKindOf(key: RegistryKey): string | undefined {
   return builtInKinds().kindByPath.get(storedPathOf(key));
 }
 
 /**
- * Returns the part of a built-in kind's keys between the prefix and the namespace or name; `undefined` for
- * other kinds.
+ * Returns the path under which a built-in kind is stored, such as `deployments`. In a key, the path comes
+ * after the prefix and before the namespace or name. Returns `undefined` if the kind isn't built in.
  */
 export function storedResourceOf(apiVersion: string, kind: string): string | undefined {
   return builtInKinds().pathByKind.get(`${groupOf(apiVersion)} ${kind}`);
@@ -95,13 +95,13 @@ export function storedResourceOf(apiVersion: string, kind: string): string | und
 export function builtInKindNamed(
   kubectlName: string,
 ): { readonly kind: string; readonly path: string } | undefined {
-  const [name, ...labels] = kubectlName.toLowerCase().split(".");
+  const [name, ...groupParts] = kubectlName.toLowerCase().split(".");
   const abbreviations = SHORT_NAMES.split(",");
   for (const [groupAndKind, path] of builtInKinds().pathByKind) {
     const [group, kind = ""] = groupAndKind.split(" ");
-    const isNamed =
+    const matchesName =
       name === kind.toLowerCase() || name === pluralOf(kind) || abbreviations.includes(`${name} ${kind}`);
-    if (isNamed && (labels.length === 0 || labels.join(".") === group)) return { kind, path };
+    if (matchesName && (groupParts.length === 0 || groupParts.join(".") === group)) return { kind, path };
   }
   return undefined;
 }
@@ -113,8 +113,8 @@ export function apiResourceOf(key: RegistryKey): string {
 }
 
 /**
- * Returns the resource of a kind by Kubernetes' convention. The definition of a custom resource may choose
- * another.
+ * Returns the plural resource name of a kind by Kubernetes' convention, such as `pods` for `Pod`. A
+ * CustomResourceDefinition may declare a different plural.
  */
 export function pluralOf(kind: string): string {
   if (kind === "Endpoints") return "endpoints";
@@ -130,14 +130,14 @@ function groupOf(apiVersion: string): string {
   return apiVersion.slice(0, Math.max(0, apiVersion.indexOf("/")));
 }
 
-function builtInKinds(): NonNullable<typeof builtIns> {
-  if (builtIns !== undefined) return builtIns;
-  builtIns = { kindByPath: new Map(), pathByKind: new Map() };
+function builtInKinds(): NonNullable<typeof builtInKindIndex> {
+  if (builtInKindIndex !== undefined) return builtInKindIndex;
+  builtInKindIndex = { kindByPath: new Map(), pathByKind: new Map() };
   for (const name of [...Object.keys(KINDS), ...JSON_KINDS]) {
     const [apiVersion = "", kind = ""] = name.split(" ");
-    const path = STORED_AS.get(kind) ?? pluralOf(kind);
-    builtIns.kindByPath.set(path, kind);
-    builtIns.pathByKind.set(`${groupOf(apiVersion)} ${kind}`, path);
+    const path = IRREGULAR_KEY_PATHS.get(kind) ?? pluralOf(kind);
+    builtInKindIndex.kindByPath.set(path, kind);
+    builtInKindIndex.pathByKind.set(`${groupOf(apiVersion)} ${kind}`, path);
   }
-  return builtIns;
+  return builtInKindIndex;
 }

@@ -1,9 +1,11 @@
 /**
  * Reads the generated table of Kubernetes' protobuf messages. Each message is parsed when it is first needed.
  *
- * A row lists fields as `NUMBER NAME TYPE`. The name `-` marks an inlined struct. Before a type, `{}` means a
- * map, and `[name]` a list with its merge keys. After it, `?` means that JSON leaves out the zero value, and
- * `!` that JSON has `null` for a missing field.
+ * A row of the table lists the fields of one message, each as `NUMBER NAME TYPE`:
+ * - The name `-` marks an inlined struct.
+ * - `{}` before the type means a map, and `[name]` means a list with that merge key.
+ * - `?` after the type means that JSON omits the zero value.
+ * - `!` after the type means that JSON has `null` for a missing field.
  */
 import { KINDS, MESSAGES } from "./api-types";
 
@@ -23,7 +25,7 @@ export interface FieldSchema {
 /** The fields of a message, by field number. */
 export type MessageSchema = ReadonlyMap<number, FieldSchema>;
 
-const FIELD = /(\d+) (\S+) (\{\}|\[(.*?)\])?(\w+)([?!]?)/g;
+const FIELD_DEFINITION = /(\d+) (\S+) (\{\}|\[(.*?)\])?(\w+)([?!]?)/g;
 const schemaCache = new Map<string, MessageSchema>();
 
 /** Returns the schema of a message type, or `undefined` for a scalar type. */
@@ -58,7 +60,7 @@ export function fieldNumberOf(apiVersion: string, kind: string, name: string): n
 
 export function parseFields(row: string): MessageSchema {
   const fields = new Map<number, FieldSchema>();
-  for (const [, number, name, shape, mergeKeys, type, flag] of row.matchAll(FIELD))
+  for (const [, number, name, shape, mergeKeys, type, flag] of row.matchAll(FIELD_DEFINITION))
     fields.set(Number(number), {
       number: Number(number),
       name: name === "-" ? undefined : name,

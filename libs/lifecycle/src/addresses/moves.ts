@@ -1,43 +1,48 @@
 /**
  * Keeps a clone of a cluster apart from its original.
  *
- * Somebody copies the disks of all members for staging, and starts them at new addresses. These *clones* have
- * the ids, the lineage and the name of the originals, and know the originals' addresses as those of their
- * peers. Once their brokers connect, no member can tell the two clusters apart, and each takes the other's
- * terms and starts for its own.
+ * Suppose that somebody copies the disks of all members for a staging system, and starts the copies at new
+ * addresses. These *clones* have the ids, the lineage (cluster ancestry) and the name of the originals. They
+ * also have the originals' addresses in their member list. Once the brokers of clones and originals connect,
+ * no member can tell the two clusters apart. Each cluster then mistakes the other's Raft terms and member
+ * starts for its own.
  *
- * Data at a new address start only if the operator has confirmed the move (`confirmMove`), or if they know no
- * other member. But they must ask their peers for that, and the operator may be wrong. A moved member and a
- * clone differ later: nobody answers at the address that a moved member has left, while a clone finds its
- * original there. Only the clone knows both addresses, so it alone can keep them apart.
+ * A member at a new address starts only if the operator has confirmed the move (`confirmMove`), or if it
+ * knows no other member. But the member must contact its peers for that confirmation, and the operator may be
+ * wrong. A moved member and a clone differ later: nobody answers at the address that a moved member has left,
+ * while a clone finds its original there. Only the clone knows both addresses, so only the clone can keep the
+ * two clusters apart.
  *
- * So a member records the address that it has *vacated*, and reports it to its peers. While it knows of any
- * such address, it may be a clone. Its broker then calls a listed address only after that has answered, and
- * no address at all while a vacated one answers (`safeUrls`).
+ * So a member records the address that it has *vacated* (moved away from), and reports that address to its
+ * peers. While a member knows of any vacated address, it may be a clone. Its broker then dials a listed
+ * address only after a probe of that address has succeeded. While a vacated address answers, the broker dials
+ * no address at all (`safeUrlsToDial`).
  *
- * A clone doesn't stop when it finds its original. It may be the cluster that people use, after a move by
- * copying.
+ * A clone doesn't stop when it finds its original. If the cluster was moved by copying its disks, the clone
+ * may be the cluster that people use.
  */
 import type { StartInput, RunningMember } from "../inputs";
 import { lastListenedUrls, type Observations, type AddressAnnouncement } from "../observations";
 import { vacatedUrls, withAddresses, type Identity, type MemberRecord, type VacatedAddress } from "../record";
 
 /**
- * The most vacated addresses that a member remembers. A member with a new address at each start keeps its
- * first ones, which the member list is most likely to have.
+ * The maximum number of former peer URLs ("vacated addresses") that a member remembers. A member that gets a
+ * new address at each start keeps the oldest ones, because the member list most likely still has those.
  */
 const VACATED_MAX = 8;
 
 /**
- * Returns the record with the vacated addresses brought up to date, if the member has moved since its last
- * start. A starting member must write it before it connects to any peer.
+ * Returns the member record with an updated list of the peer URLs that this member has moved away from.
+ * Returns `undefined` if the list needs no change. A starting member must write the new record before it
+ * connects to any peer.
  */
 export function recordAfterMove(input: StartInput, identity: Identity): MemberRecord | undefined {
   const { record } = input.directory;
   const { vacated = [] } = record.addresses;
   const knownVacated = vacatedUrls(record.addresses);
-  // The member has moved back to a vacated address. If all members did that and kept these addresses, they
-  // would take each other for their originals.
+  // The member has moved back to an address that it had left, so the list of vacated addresses is cleared.
+  // Otherwise, if all members moved back, each would find a peer at a vacated address and conclude that it is
+  // itself a clone.
   if (input.flags.peerUrls.some((url) => knownVacated.includes(url)))
     return withAddresses(record, { vacated: undefined });
   const newlyVacated = abandonedPeerUrls(input, identity).filter((url) => !knownVacated.includes(url));
@@ -46,27 +51,32 @@ export function recordAfterMove(input: StartInput, identity: Identity): MemberRe
   return withAddresses(record, { vacated: [...vacated, ...newlyVacated.map((url) => ({ memberId, url }))] });
 }
 
-/** Returns the peer URLs of the member's last start that it no longer has, and that no peer has taken. */
+/**
+ * Returns the peer URLs that the member had at its last start and no longer has. URLs that now belong to a
+ * peer are left out.
+ */
 export function abandonedPeerUrls(input: StartInput, { peers }: Identity): string[] {
   const { peerUrls } = input.flags;
-  // This member runs at a peer's address, so the other members will connect to it whatever it does itself.
+  // This member now runs at the address of one of its peers. The other members will dial that address in any
+  // case, so recording a move would not keep them away.
   if (peerUrls.some((url) => peers.includes(url))) return [];
   return lastListenedUrls(input).filter((url) => !peerUrls.includes(url) && !peers.includes(url));
 }
 
 /**
- * Returns the vacated addresses that a running member must still remember. A move is over once the member
- * list has every member's real address again.
+ * Returns the vacated addresses (peer URLs that members have moved away from) that a running member must
+ * still remember. They can be forgotten once the member list has every member's current address.
  */
 export function stillVacated(
   { memberId, flags, members, record }: RunningMember,
   { peers, selfUrls }: Pick<Observations, "peers" | "selfUrls">,
 ): VacatedAddress[] {
-  const self = { sender: memberId, peerUrls: flags.peerUrls, vacated: record.addresses.vacated };
-  const announcements = [self, ...peers.announcements];
-  // A member that only advertises another name for its machine still answers under the former one.
-  const inUse = [...announcements.flatMap(({ peerUrls = [] }) => peerUrls), ...selfUrls];
-  const isListCurrent =
+  const ownAnnouncement = { sender: memberId, peerUrls: flags.peerUrls, vacated: record.addresses.vacated };
+  const announcements = [ownAnnouncement, ...peers.announcements];
+  // A member may have changed only the host name that it advertises. It then still answers at its former URL,
+  // so that URL counts as in use.
+  const urlsInUse = [...announcements.flatMap(({ peerUrls = [] }) => peerUrls), ...selfUrls];
+  const isMemberListCurrent =
     members.length > 0 &&
     members.every(({ id, peerUrls }) =>
       announcements.some(
@@ -77,23 +87,23 @@ export function stillVacated(
     members.some(({ id, peerUrls }) => id !== vacated.memberId && peerUrls.includes(vacated.url));
   return mergeVacated(announcements).filter(
     (vacated) =>
-      !inUse.includes(vacated.url) &&
+      !urlsInUse.includes(vacated.url) &&
       !isReassigned(vacated) &&
-      (!isListCurrent || flags.seedPeerUrls.includes(vacated.url)),
+      (!isMemberListCurrent || flags.seedPeerUrls.includes(vacated.url)),
   );
 }
 
 /**
- * Merges the vacated addresses that several members report. If a moved member is itself among the senders,
- * only its own report counts for its moves.
+ * Merges the lists of vacated addresses (peer URLs that members have moved away from) that several members
+ * announce. If the moved member has sent an announcement itself, what others say about its moves is ignored.
  */
 export function mergeVacated(announcements: readonly AddressAnnouncement[]): VacatedAddress[] {
-  const reported = announcements.flatMap(({ sender, vacated = [] }) =>
+  const reportedAddresses = announcements.flatMap(({ sender, vacated = [] }) =>
     vacated.filter(
       ({ memberId }) => memberId === sender || !announcements.some((other) => other.sender === memberId),
     ),
   );
-  return [...new Map(reported.map((entry) => [entry.url, entry])).values()].sort((a, b) =>
+  return [...new Map(reportedAddresses.map((address) => [address.url, address])).values()].sort((a, b) =>
     a.url < b.url ? -1 : 1,
   );
 }

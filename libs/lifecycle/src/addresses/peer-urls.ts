@@ -2,7 +2,7 @@ import type { RunningMember } from "../inputs";
 import { listedUrls } from "../observations";
 import { splitBrainIn, vacatedUrls, type Addresses } from "../record";
 
-type ListEntry = RunningMember["members"][number];
+type MemberListEntry = RunningMember["members"][number];
 
 /** Returns the peer URLs at which a running member looks for other clusters. */
 export function watchedUrls(member: Pick<RunningMember, "record" | "members">): string[] {
@@ -18,31 +18,34 @@ export function watchedUrls(member: Pick<RunningMember, "record" | "members">): 
 }
 
 /**
- * Returns the members at whose listed addresses this one looks for its peers. If it runs at the address of
- * another member, the two may have swapped their volumes. It must then try its own listed address too, or
- * each of them would call only itself.
+ * Returns the members whose listed peer URLs this member dials. Usually these are all other members. But if
+ * this member runs at the listed address of another member, the two may have swapped their volumes. This
+ * member must then dial its own listed address too, or each of the two would reach only itself.
  *
- * @param dialedUrls The addresses that this member has dialed so far. If its own listed address is among
- *   them, it goes on dialing that one. The list no longer shows the swap once the other member is removed.
+ * @param dialedUrls The addresses that this member has dialed so far. If they include its own listed address,
+ *   the member keeps dialing that address, because the member list no longer shows the swap once the other
+ *   member is removed.
  */
-export function membersToDial<Member extends ListEntry>(
-  self: ListEntry,
+export function membersToDial<Member extends MemberListEntry>(
+  self: MemberListEntry,
   members: readonly Member[],
   dialedUrls: readonly string[],
 ): readonly Member[] {
-  const isSwapped = members.some(({ id, peerUrls }) =>
+  const areVolumesSwapped = members.some(({ id, peerUrls }) =>
     peerUrls.some((url) =>
       id === self.id ? dialedUrls.includes(url) && !self.peerUrls.includes(url) : self.peerUrls.includes(url),
     ),
   );
   const others = members.filter(({ id }) => id !== self.id);
-  return isSwapped && others.length > 0 ? members : others;
+  return areVolumesSwapped && others.length > 0 ? members : others;
 }
 
 /**
- * Returns the peer URLs of the member from which a recovery makes the new cluster, and those at which it
- * keeps dialing the former members. The member list of a clone names the original, which must not be told
- * that it has been replaced.
+ * Returns two lists for the member from which a recovery creates the new cluster. `peerUrls` are that
+ * member's own URLs, and `formerPeers` are the URLs of the former members, which it keeps dialing.
+ *
+ * Addresses that members have moved away from are left out of both lists. If the data are a clone, the
+ * original cluster runs at those addresses, and must not be told that it has been replaced.
  *
  * @param ownUrls The member's addresses in the member list.
  * @param listedUrls All addresses in the member list.
@@ -65,13 +68,14 @@ export function urlsAfterRecovery(
 const PLACEHOLDER_URL = /\/\/(?:localhost:2380$|0\.0\.0\.0:|\[::\]:)/;
 
 /**
- * Whether `--force-new-cluster` replaces the member's address in the list. As in etcd, it usually doesn't.
- * But new members call the listed address, which is that of another machine if the data are a clone with a
- * new name, or were swapped with those of another member.
+ * Whether `--force-new-cluster` replaces the member's peer URLs in the member list with its current ones. As
+ * in etcd, it usually doesn't. But new members dial the listed address. That address belongs to another
+ * machine if the data are a renamed clone, or were swapped with the data of another member. In these two
+ * cases the URLs are replaced.
  */
 export function forceReplacesPeerUrls(
-  self: ListEntry,
-  members: readonly ListEntry[],
+  self: MemberListEntry,
+  members: readonly MemberListEntry[],
   isRenamed: boolean,
 ): boolean {
   const urlOwner = members.find(({ peerUrls }) => peerUrls.some((url) => self.peerUrls.includes(url)));

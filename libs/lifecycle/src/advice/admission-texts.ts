@@ -9,8 +9,8 @@ export function memberLabel({ id, name }: NamedMember): string {
 }
 
 /**
- * Says why the leader refuses to admit a member. The text is a clause, which that member puts into its own
- * error message.
+ * Returns the reason why the leader refuses a member's request to join. The text is a clause, which the
+ * refused member puts into its own error message.
  */
 export function admissionRefusalText(cause: AdmissionRefusal): string {
   switch (cause.kind) {
@@ -33,8 +33,8 @@ export function admissionRefusalText(cause: AdmissionRefusal): string {
     case "name-ambiguous":
       return `several members have the name ${cause.name}. Give each member its own`;
     case "url-taken": {
-      const ifGone = `. If that one is gone for good, run \`quorate member remove ${hexId(cause.holder.id)}\` instead`;
-      return `${memberLabel(cause.holder)} has the same peer URL. Give each member its own, and --moved-from if it has data${cause.isUnresponsive ? ifGone : ""}`;
+      const adviceIfHolderGone = `. If that one is gone for good, run \`quorate member remove ${hexId(cause.holder.id)}\` instead`;
+      return `${memberLabel(cause.holder)} has the same peer URL. Give each member its own, and --moved-from if it has data${cause.isUnresponsive ? adviceIfHolderGone : ""}`;
     }
     case "url-outdated":
       return (

@@ -11,8 +11,8 @@ import {
 import { revisionRangeText } from "./remedy";
 
 /**
- * Says how old the newest write of a copy is. The last heartbeat doesn't show that, because a lagging member
- * still gets its leader's heartbeats.
+ * Returns a text that says how old the newest write in a member's data or a backup is. The time of the last
+ * heartbeat can't stand in for that, because a lagging member still gets its leader's heartbeats.
  */
 export function ageText(writtenAt: number | undefined, now: number): string {
   if (writtenAt === undefined) return "the time of its newest write is unknown";
@@ -30,7 +30,10 @@ function formatAge(seconds: number): string {
 export const RECOVERY_EFFECTS_TEXT =
   "All earlier revisions count as compacted, so watchers and caches read anew. Leases can't be renewed, and run out. Users must log in again.";
 
-/** The text for each reason to drop a recovery intent. */
+/**
+ * The message for each reason why a member drops a recovery intent (the stored instruction to carry out a
+ * recovery) without carrying it out.
+ */
 export const OBSTACLE_TEXTS: Readonly<Record<IntentObstacle, string>> = {
   unreadable: "its data can't be used",
   "other-cluster": "its data belong to another cluster now",
@@ -48,31 +51,31 @@ export function signOfLifeText(sign: SignOfLife): string {
 
 /** Returns the lines that tell the operator which writes a recovery loses, or may lose. */
 export function lossLines(report: LossReport): string[] {
-  const { chosen, lost, unseen, isSuccessorMissing, uncompared, alternatives, restartable } = report;
-  // The copy may be of a deposed leader. Its later revisions were then given to other writes, which were
-  // acknowledged.
+  const { chosen, lost: lostWrites, unseen: unqueriedMembers, isSuccessorMissing, uncompared: uncomparedCopies, alternatives, restartable: restartableVoters } = report;
+  // The chosen data may come from a deposed leader. The next leader then reused the uncommitted revision
+  // numbers for other, acknowledged writes. So the report counts from the last committed revision.
   const committedRevision = chosen.committed?.revision ?? chosen.revision;
   return [
-    ...lost.map(lostWritesText),
-    unseen.length > 0 &&
-      `May be lost: writes after revision ${committedRevision} that only ${unseen.join(", ")} received.`,
+    ...lostWrites.map(lostWritesText),
+    unqueriedMembers.length > 0 &&
+      `May be lost: writes after revision ${committedRevision} that only ${unqueriedMembers.join(", ")} received.`,
     isSuccessorMissing &&
       "May be lost: all writes since an earlier `quorate recover` replaced this copy's cluster. No copy is known to have them.",
-    uncompared.length > 0 &&
-      `Not compared: the writes of ${uncompared.join(", ")}. This copy has those of them that were acknowledged, unless a disk has gone back in time.`,
+    uncomparedCopies.length > 0 &&
+      `Not compared: the writes of ${uncomparedCopies.join(", ")}. This copy has those of them that were acknowledged, unless a disk has gone back in time.`,
     ...alternatives.flatMap(alternativeLines),
-    restartable !== undefined &&
-      `Note: ${restartable.join(", ")} ${restartable.length > 1 ? "are" : "is"} a majority. If you can start ${restartable.length > 1 ? "them" : "it"}, do that instead: ` +
+    restartableVoters !== undefined &&
+      `Note: ${restartableVoters.join(", ")} ${restartableVoters.length > 1 ? "are" : "is"} a majority. If you can start ${restartableVoters.length > 1 ? "them" : "it"}, do that instead: ` +
         "it loses nothing, unless a disk has gone back in time.",
   ].filter((line) => line !== false);
 }
 
-function alternativeLines({ chosen: { name }, lost, lacksAnyWrites }: Alternative): string[] {
-  return lost.length === 0
+function alternativeLines({ chosen: { name }, lost: lostWrites, lacksAnyWrites }: Alternative): string[] {
+  return lostWrites.length === 0
     ? [
         `With --use ${name}, no copy above has more${lacksAnyWrites ? ", except what was given up earlier" : ""}.`,
       ]
-    : [`With --use ${name} instead:`, ...lost.map((writes) => `  ${lostWritesText(writes)}`)];
+    : [`With --use ${name} instead:`, ...lostWrites.map((writes) => `  ${lostWritesText(writes)}`)];
 }
 
 function lostWritesText({ copy, loss, isSerious }: LostWrites): string {
@@ -80,7 +83,7 @@ function lostWritesText({ copy, loss, isSerious }: LostWrites): string {
   const unappliedText = unappliedEntries > 0 ? `, and the last ${unappliedEntries} entries of its log` : "";
   switch (loss.kind) {
     case "acknowledged": {
-      const { fromRevision, isExact } = loss;
+      const { fromRevision, isExact: isFromRevisionExact } = loss;
       const uncertaintyText =
         fromRevision === undefined
           ? "It can't be known where the two part."
@@ -88,7 +91,7 @@ function lostWritesText({ copy, loss, isSerious }: LostWrites): string {
       const committedRevision = committed?.revision ?? toRevision;
       return [
         `LOST: what ${name} has beyond this copy: ${revisionRangeText({ fromRevision, toRevision })}${unappliedText}.`,
-        ...(isExact ? [] : [uncertaintyText]),
+        ...(isFromRevisionExact ? [] : [uncertaintyText]),
         ...(committedRevision < toRevision
           ? [`Those after ${committedRevision} may never have been acknowledged.`]
           : []),

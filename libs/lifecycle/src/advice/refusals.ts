@@ -9,7 +9,7 @@ export type LeaderRefusal = Extract<AdmissionVerdict, { kind: "refused" | "expir
 
 type LastBackup = NonNullable<ListedBackups["last"]>;
 
-/** Why a member doesn't start, or doesn't go on. */
+/** Why a member refuses to start, or to keep running. */
 export type RefusalReason =
   // Problems with the data directory
   | { readonly kind: "half-restored" | "half-taken-over" | "other-files" }
@@ -17,7 +17,7 @@ export type RefusalReason =
   | { readonly kind: "clone-of-running-member"; readonly name: string; readonly url: string }
   | {
       readonly kind: "move-unlisted" | "move-unconfirmed";
-      /** The peer URLs of the last start. */
+      /** The peer URLs that the member had at its last start. */
       readonly from: readonly string[];
       readonly movedId: bigint;
     }
@@ -25,7 +25,8 @@ export type RefusalReason =
   | { readonly kind: "needs-initial-backup" }
   | { readonly kind: "has-backups"; readonly last: LastBackup }
   | OldInitialBackup
-  // Data that the member must not vote with. `memberId` is the id that it must not use again.
+  // Problems that make it unsafe to vote with the data. `memberId` is the id that the member must not use
+  // again.
   | { readonly kind: "corrupt" | "force-needs-whole-data"; readonly explanation: string }
   | { readonly kind: "retired"; readonly retirement: Retired; readonly memberId: bigint }
   | { readonly kind: "log-lost"; readonly memberId: bigint | undefined }
@@ -96,7 +97,7 @@ function chooseRemedy(reason: RefusalReason, { name, peerUrls }: Flags): Remedy 
 function refusalText(reason: RefusalReason, flags: Flags, path: string): string {
   const { name, peerUrls, explicitCluster: token } = flags;
   const clusterFlag = flags.isSeparateNode ? "--cluster" : "--initial-cluster-token";
-  const withinTimeout = `within ${flags.joinWaitMs / 1000} s (--broker-wait-ms)`;
+  const withinTimeoutText = `within ${flags.joinWaitMs / 1000} s (--broker-wait-ms)`;
   const emptyDirectoryText = `Cannot start ${name} as a member of an existing cluster: ${path} is empty. A member that lost its directory must not come back under its id`;
   switch (reason.kind) {
     case "half-restored":
@@ -121,7 +122,7 @@ function refusalText(reason: RefusalReason, flags: Flags, path: string): string 
       const why =
         reason.kind === "move-unlisted"
           ? "the member list doesn't have the new address"
-          : `no leader has confirmed the new address ${withinTimeout}`;
+          : `no leader has confirmed the new address ${withinTimeoutText}`;
       return (
         `Cannot start ${name} at ${peerUrls.join()}: its data last ran at ${reason.from.join()}, and ${why}. If the member has moved, run ` +
         `\`etcdctl member update ${hexId(reason.movedId)} --peer-urls=${peerUrls.join()}\` and start it again. If the cluster has no quorum, ` +
@@ -149,18 +150,18 @@ function refusalText(reason: RefusalReason, flags: Flags, path: string): string 
         `there, and then start all members. To begin without those data, start each one with --ignore-backups-until ${reason.last.timeText}.`
       );
     case "old-initial-backup": {
-      const { backupId, newest, doubt, last } = reason;
+      const { backupId, newest: newestBackupId, doubt: uncertaintyText, last: lastBackup } = reason;
       const [why, advice] =
-        newest === undefined
+        newestBackupId === undefined
           ? [
-              `may not be the newest state of ${flags.cluster}. ${doubt}`,
+              `may not be the newest state of ${flags.cluster}. ${uncertaintyText}`,
               "`quorate backup list` shows the backups",
             ]
           : [
               `is not the newest state of ${flags.cluster}`,
-              `For the newest state, give all initial members --initial-backup ${newest}`,
+              `For the newest state, give all initial members --initial-backup ${newestBackupId}`,
             ];
-      return `Cannot begin a cluster with backup ${backupId}, which ${why}. ${advice}. To begin with this backup and without the later writes, give them --ignore-backups-until ${last.timeText}.`;
+      return `Cannot begin a cluster with backup ${backupId}, which ${why}. ${advice}. To begin with this backup and without the later writes, give them --ignore-backups-until ${lastBackup.timeText}.`;
     }
     case "corrupt":
       return `Cannot start: ${reason.explanation}`;
@@ -199,16 +200,17 @@ function refusalText(reason: RefusalReason, flags: Flags, path: string): string 
       return `Cannot start ${name} without data: ${reason.verdict.why}.`;
     case "rejoin-refused":
       return `Cannot join the recovered cluster: ${reason.verdict.why}. The former data are kept. To join as a new member, move its data directory away first.`;
-    // The explanation of a corruption advises healing, which the leader has just refused. So it is left out.
+    // The usual explanation of a corruption advises the operator to let the member heal (replace itself). The
+    // leader has just refused that, so this message leaves the explanation out.
     case "healing-refused":
       return `Cannot heal: ${reason.verdict.why}. Its data are kept: ${unusableDataText(reason.dataProblem)}. Keep this directory until the cluster is whole: it may hold the only copy of the newest writes.`;
     case "join-refused":
       return `--join ${joinProblemsText({ ...reason, token })}.`;
     case "join-unanswered":
-      return `no member of --join has answered ${withinTimeout}. ${joinProblemsText({ ...reason, token })}. Give --join the peer URL of a member that runs.`;
+      return `no member of --join has answered ${withinTimeoutText}. ${joinProblemsText({ ...reason, token })}. Give --join the peer URL of a member that runs.`;
     case "brokers-unanswered":
       return (
-        `no member of the cluster ${flags.cluster} has answered at the brokers ${withinTimeout}. ` +
+        `no member of the cluster ${flags.cluster} has answered at the brokers ${withinTimeoutText}. ` +
         `With --nats-url, --join needs the ${clusterFlag} of the others, and a user of their account.`
       );
     case "voters-began-other-cluster":

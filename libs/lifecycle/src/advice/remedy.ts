@@ -7,28 +7,28 @@ export interface MemberLocation {
   readonly dataDir?: string | undefined;
 }
 
-/** Returns what an operator can do about another cluster. */
-export function remedyFor({ twin, split, restorePoints }: OtherCluster, location?: MemberLocation): Remedy {
+/** Returns the remedy for a conflict with another cluster of the same name. */
+export function remedyFor({ twin: cloneRole, split: splitBrainState, restorePoints }: OtherCluster, location?: MemberLocation): Remedy {
   if (restorePoints !== undefined) return { kind: "choose-restore" };
-  if (split !== undefined)
-    return split === "cancelling" ? { kind: "await-cancel" } : { kind: "keep-side", at: location };
-  return { kind: twin === undefined ? "choose-cluster" : "separate-copy" };
+  if (splitBrainState !== undefined)
+    return splitBrainState === "cancelling" ? { kind: "await-cancel" } : { kind: "keep-side", at: location };
+  return { kind: cloneRole === undefined ? "choose-cluster" : "separate-copy" };
 }
 
 /** Describes the conflict with another cluster, for the log, the health pages and `quorate doctor`. */
-export function otherClusterText(other: OtherCluster): string {
-  const { url, isSuccessor, isUnrelated, twin, split, restorePoints } = other;
+export function otherClusterText(otherCluster: OtherCluster): string {
+  const { url, isSuccessor, isUnrelated, twin: cloneRole, split: splitBrainState, restorePoints } = otherCluster;
   if (restorePoints !== undefined)
     return `the members were not restored to the same point, and refuse each other. ${restorePoints.map(restoredSideText).join("; ")}`;
-  if (split === "held")
+  if (splitBrainState === "held")
     return `split brain: a recovery has replaced this cluster by the one at ${url}, but this one has taken writes since. It has stopped serving, and keeps its data`;
-  if (split === "serving")
+  if (splitBrainState === "serving")
     return `split brain: the cluster that this one has replaced still runs at ${url}, with writes that nobody has given up. Only this side serves`;
-  if (split === "cancelling")
+  if (splitBrainState === "cancelling")
     return `a recovery has replaced this cluster by the one at ${url}, but this one has taken writes since, and goes on`;
-  if (twin === "original")
+  if (cloneRole === "original")
     return `this cluster runs on a copy of the data of the one at ${url}, and keeps away from it`;
-  if (twin === "copy")
+  if (cloneRole === "copy")
     return "a copy of this cluster's data runs at other addresses, and keeps away from this cluster";
   if (isSuccessor)
     return `quorate recover has replaced this cluster by the one at ${url}, but this one has had a leader since`;
@@ -38,11 +38,14 @@ export function otherClusterText(other: OtherCluster): string {
 }
 
 function restoredSideText({ members, revision, clusterId }: RestoredSide): string {
-  const point = revision === undefined ? "not restored" : `restored to revision ${revision}`;
-  return `${members.join(", ")}: ${point} (cluster ${clusterId})`;
+  const restorePointText = revision === undefined ? "not restored" : `restored to revision ${revision}`;
+  return `${members.join(", ")}: ${restorePointText} (cluster ${clusterId})`;
 }
 
-/** Writes that a member has quarantined in a directory of their own, because its cluster lacks them. */
+/**
+ * Writes that a member had and its cluster lacks. The member has quarantined its old data: it has moved them
+ * to the directory `path`, where an operator can still read these writes.
+ */
 export interface KeptWrites {
   readonly path: string;
   /** The first revision that the cluster may lack. `undefined`: it is unknown. */
@@ -50,15 +53,15 @@ export interface KeptWrites {
   /** The last revision of the quarantined data. `undefined` if they could not be read. */
   readonly toRevision?: number | undefined;
   /**
-   * Set if the cluster lost these writes by accident: no operator has given them up with a recovery or a
-   * failover.
+   * Set if the cluster lost these writes by accident, and not because an operator accepted their loss in a
+   * recovery or a failover.
    */
   readonly isUnconfirmed?: true | undefined;
 }
 
 /**
- * What an operator can do about a member or a cluster. The simulation follows each kind, and checks that it
- * helps.
+ * An action that an operator can take to fix a problem of a member or a cluster. The simulation tests carry
+ * out each kind of remedy, and check that it helps.
  */
 export type Remedy =
   /** Start these members: they are unresponsive, and the cluster needs them. */
@@ -76,12 +79,20 @@ export type Remedy =
       /** The site to fail over to. Set if standbys respond. */
       readonly standbySite?: string | undefined;
     }
-  /** Choose one side of a split brain after a recovery. `at` is a member of the side that reports it. */
+  /**
+   * Choose which side of a split brain to keep, after a recovery. `at` is a member of the side that reports
+   * the split brain.
+   */
   | { readonly kind: "keep-side"; readonly at?: MemberLocation | undefined }
+  /**
+   * Just wait. The cluster that a recovery created has taken no write, so its members return to this cluster
+   * by themselves.
+   */
   | { readonly kind: "await-cancel" }
   /**
-   * Start these initial members, for which the empty ones wait. `mayLeaveOut` is true if this service has the
-   * flag `--initial-cluster-without`.
+   * Start these initial members, because the initial members that already run wait for them before they
+   * bootstrap the cluster. `mayLeaveOut` is true if the process supports the flag
+   * `--initial-cluster-without`.
    */
   | { readonly kind: "start-founders"; readonly members: readonly string[]; readonly mayLeaveOut: boolean }
   /** Replace the member, which must not come back under its id. `id` is in hexadecimal. */
@@ -99,13 +110,17 @@ export type Remedy =
   | { readonly kind: "choose-restore" }
   /** Start these members, which a restored member needs for its first majority. */
   | { readonly kind: "start-after-restore"; readonly members: readonly string[] }
-  /** Make a clone a cluster of its own. It runs beside the original, with the same ids. */
+  /**
+   * Turn a clone (a cluster started from copied disks) into an independent cluster. So far the clone runs
+   * beside its original, with the same ids.
+   */
   | { readonly kind: "separate-copy" }
   /**
    * Choose between this member's data and the cluster that the other voters run. This member's own cluster
    * can never have a majority again.
    */
   | { readonly kind: "choose-data" }
+  /** Read the quarantined data in `path`, which have writes that the cluster lacks. */
   | { readonly kind: "read-kept-writes"; readonly path: string };
 
 const HOW_TO_ADD_AGAIN =
@@ -115,19 +130,20 @@ const HOW_TO_ADD_AGAIN =
 export function remedyText(remedy: Remedy): string {
   switch (remedy.kind) {
     case "start":
-      // A member with retired data runs no raft-node while it waits for a healing, so it looks stopped.
+      // A member that waits to replace its unusable data (healing) runs no raft-node yet. So it looks stopped
+      // although its process runs, which the second sentence covers.
       return (
         `Start ${remedy.members.join(", ")}, or repair the network to ${remedy.members.length === 1 ? "it" : "them"}. ` +
         "A member that runs already says in its log what it waits for."
       );
     case "restore-majority": {
-      const { silent: unresponsive = [], at, standbySite } = remedy;
-      const where =
-        standbySite === undefined ? ` on the machine of ${at?.name ?? "a member that has its data"}` : "";
+      const { silent: unresponsive = [], at: recoveryLocation, standbySite } = remedy;
+      const onMachineText =
+        standbySite === undefined ? ` on the machine of ${recoveryLocation?.name ?? "a member that has its data"}` : "";
       return (
         `If ${unresponsive.join(", ") || "the other members"} still ${unresponsive.length === 1 ? "has its" : "have their"} data, start ${unresponsive.length === 1 ? "it" : "them"}, or repair the network: that loses nothing. ` +
         "Members with empty disks can't bring the quorum back, also if they run. If it is lost for good, " +
-        `run \`${recoveryCommand(remedy)}\`${where}. It shows what is lost, and asks first.`
+        `run \`${recoveryCommand(remedy)}\`${onMachineText}. It shows what is lost, and asks first.`
       );
     }
     case "keep-side":
@@ -182,15 +198,15 @@ export function remedyText(remedy: Remedy): string {
   }
 }
 
-/** Returns the one command that ends a quorum loss. */
+/** Returns the command that an operator should run to recover from a quorum loss. */
 export function recoveryCommand({
-  at,
+  at: recoveryLocation,
   standbySite,
 }: Omit<Extract<Remedy, { kind: "restore-majority" }>, "kind">): string {
   if (standbySite !== undefined) return `quorate site failover ${standbySite}`;
-  if (at?.dataDir === undefined) return "quorate recover";
-  const needsNoQuotes = /^[\w./-]+$/.test(at.dataDir);
-  return `quorate recover --data-dir ${needsNoQuotes ? at.dataDir : `'${at.dataDir.replaceAll("'", "'\\''")}'`}`;
+  if (recoveryLocation?.dataDir === undefined) return "quorate recover";
+  const needsNoQuotes = /^[\w./-]+$/.test(recoveryLocation.dataDir);
+  return `quorate recover --data-dir ${needsNoQuotes ? recoveryLocation.dataDir : `'${recoveryLocation.dataDir.replaceAll("'", "'\\''")}'`}`;
 }
 
 /** Names a range of quarantined or lost revisions, as the end of a sentence: "revisions 5 to 9". */
@@ -209,8 +225,8 @@ interface MemberToAdd {
 }
 
 /**
- * Returns the CLI that the advice names. An operator who runs `quorate member` with etcd's flags has etcdctl.
- * But etcdctl can't add a raft-node, which has no peer URL.
+ * Returns the command-line tool that the advice should name. An operator who runs `quorate member` with
+ * etcd's flags has etcdctl. But etcdctl can't add a raft-node, because a raft-node has no peer URL.
  */
 function adminToolFor({ peerUrls }: MemberToAdd): string {
   return peerUrls.length === 0 ? "quorate" : "etcdctl";
@@ -233,8 +249,8 @@ function addCommand(member: MemberToAdd): string {
 }
 
 /**
- * Returns the `--initial-cluster-state` for an added member. Only `quorate member` has peer URLs. A raft-node
- * gets its new id from `member add`.
+ * Returns the value of `--initial-cluster-state` to advise for a newly added member. A member without peer
+ * URLs is a separate raft-node, which must also be given the new id that `member add` prints.
  */
 function initialClusterStateText({ peerUrls }: MemberToAdd): string {
   return peerUrls.length === 0 ? "join and the new --member-id, if it has that flag" : "existing";

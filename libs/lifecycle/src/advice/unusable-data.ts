@@ -18,6 +18,6 @@ export function retirementText({ state, extraWrites }: Pick<Retired, "state" | "
     return "the cluster went on without this member, and has removed its id";
   if (state === "rolled-back" && extraWrites === undefined)
     return "another member knows a later start of this member. So its disk has gone back in time, or a copy of it has run";
-  const writes = extraWrites === undefined ? "writes" : revisionRangeText(extraWrites);
-  return `it holds ${writes}, which the cluster had acknowledged and now lacks. The disk of another member may have gone back in time`;
+  const writesText = extraWrites === undefined ? "writes" : revisionRangeText(extraWrites);
+  return `it holds ${writesText}, which the cluster had acknowledged and now lacks. The disk of another member may have gone back in time`;
 }

@@ -5,8 +5,8 @@ import type { Remedy } from "./remedy";
 import { unusableDataText, type UnusableDataReason } from "./unusable-data";
 
 /**
- * Why a peer URL led to no usable member. If `problem` is `undefined`, a member responded there, but it
- * belongs to the wrong cluster.
+ * Why probing a peer URL found no usable member. If `problem` is `undefined`, a member responded at the URL,
+ * but it belongs to the wrong cluster.
  */
 export interface UrlProblem {
   readonly url: string;
@@ -15,7 +15,10 @@ export interface UrlProblem {
 
 /** What a starting member waits for. */
 export type WaitReason =
-  /** `mayLeaveOut` is true if this service has the flag `--initial-cluster-without`. */
+  /**
+   * The named initial members have not responded yet. `mayLeaveOut` is true if the process supports the flag
+   * `--initial-cluster-without`.
+   */
   | { readonly kind: "founders-missing"; readonly names: readonly string[]; readonly mayLeaveOut: boolean }
   | {
       readonly kind: "cluster-has-run";
@@ -30,7 +33,10 @@ export type WaitReason =
     }
   | { readonly kind: "node-id-unknown"; readonly cluster: string }
   | { readonly kind: "member-id-unknown" }
-  /** `from` has the peer URLs of the last start. */
+  /**
+   * No leader has confirmed the member's new address yet. `from` has the peer URLs of the member's last
+   * start.
+   */
   | { readonly kind: "move-unconfirmed"; readonly from: readonly string[] }
   | { readonly kind: "two-clusters" | "restored-apart" }
   | { readonly kind: "target-unreadable"; readonly problem: string }
@@ -43,10 +49,13 @@ export type WaitReason =
     }
   | { readonly kind: "rejoin-silent"; readonly problems: readonly UrlProblem[] }
   | { readonly kind: "no-room"; readonly problem: string }
-  /** `dataProblem` is set if the member still has its old data, and says why it can't use them. */
+  /**
+   * The member waits for the leader to let it join. `dataProblem` is set if the member still has its old
+   * data, and says why it can't use them.
+   */
   | { readonly kind: "admission"; readonly delay: AdmissionDelay; readonly dataProblem?: UnusableDataReason };
 
-/** Why the leader has not admitted a member yet. */
+/** Why the leader has not yet granted a member's request to join the cluster. */
 export type AdmissionDelay =
   /** `seesOtherLeader` is true if a cluster other than the member's own has a leader. */
   | (NoLeader & { readonly seesOtherLeader: boolean })
@@ -56,7 +65,10 @@ export type AdmissionDelay =
 export interface WaitDescription {
   readonly text: string;
   readonly remedy?: Remedy | undefined;
-  /** Whether the wait is normal at first, as for initial members, which rarely start at the same moment. */
+  /**
+   * Whether this wait is normal at first. For example, initial members wait for each other, because they
+   * rarely start at the same moment.
+   */
   readonly isExpected?: boolean;
 }
 
@@ -72,9 +84,9 @@ export function describeWait(reason: WaitReason): WaitDescription {
         isExpected: true,
       };
     case "cluster-has-run": {
-      const where = reason.copies.length === 0 ? "" : `. They are on ${copiesText(reason.copies)}`;
-      const data = reason.hasLostData ? "has lost its data" : "has none of its data";
-      const text = `waiting for the cluster to serve: it has run, and this member ${data}${where}`;
+      const dataLocationText = reason.copies.length === 0 ? "" : `. They are on ${copiesText(reason.copies)}`;
+      const dataStateText = reason.hasLostData ? "has lost its data" : "has none of its data";
+      const text = `waiting for the cluster to serve: it has run, and this member ${dataStateText}${dataLocationText}`;
       return { text, remedy: RESTORE_MAJORITY, isExpected: true };
     }
     case "cluster-silent":
@@ -133,14 +145,15 @@ export function describeWait(reason: WaitReason): WaitDescription {
       return { text: `healing waits: ${reason.problem}` };
     case "admission": {
       const { delay, dataProblem } = reason;
-      const data = dataProblem
+      const dataProblemText = dataProblem
         ? `. This member can't go on with its data: ${unusableDataText(dataProblem)}`
         : "";
-      if (delay.kind === "leader-waits") return { text: `healing waits: ${delay.why}${data}` };
-      // The member's own cluster may be gone for good, with another one in its place.
+      if (delay.kind === "leader-waits") return { text: `healing waits: ${delay.why}${dataProblemText}` };
+      // If another cluster has a leader, it may have replaced the member's own cluster for good. The operator
+      // must then choose between the two.
       const remedy =
         delay.kind === "two-leaders" || delay.seesOtherLeader ? CHOOSE_CLUSTER : RESTORE_MAJORITY;
-      return { text: `healing waits: ${noLeaderText(delay)}${data}`, remedy };
+      return { text: `healing waits: ${noLeaderText(delay)}${dataProblemText}`, remedy };
     }
   }
 }
@@ -148,14 +161,14 @@ export function describeWait(reason: WaitReason): WaitDescription {
 export function noLeaderText(noLeader: NoLeader): string {
   if (noLeader.kind === "two-leaders")
     return `TWO CLUSTERS of this name run, led by ${noLeader.names.join(" and by ")}`;
-  const running =
+  const reachableText =
     noLeader.reachable.length === 0
       ? "No member with data answers"
       : `Only ${noLeader.reachable.join(", ")} can be heard`;
-  return `this member sees no leader. ${running}. Healing needs a majority of the voters without this member, which a cluster of one or two never has. A witness can stand in for that majority, unless this member has served alone`;
+  return `this member sees no leader. ${reachableText}. Healing needs a majority of the voters without this member, which a cluster of one or two never has. A witness can stand in for that majority, unless this member has served alone`;
 }
 
-/** Lists the members that have data of the cluster, and how much. */
+/** Formats a list of the members that have the cluster's data, each with its revision and last Raft index. */
 export function copiesText(copies: readonly MemberWithData[]): string {
   return copies
     .map(({ name, copy }) =>
@@ -164,13 +177,13 @@ export function copiesText(copies: readonly MemberWithData[]): string {
     .join(", ");
 }
 
-export function joinProblemsText(join: {
+export function joinProblemsText(joinAttempt: {
   readonly problems: readonly UrlProblem[];
   readonly token: string | undefined;
 }): string {
   return problemsText(
-    join.problems,
-    `its cluster is not ${join.token}, which --initial-cluster-token asks for`,
+    joinAttempt.problems,
+    `its cluster is not ${joinAttempt.token}, which --initial-cluster-token asks for`,
   );
 }
 

@@ -16,7 +16,10 @@ export type StartWarning =
     }
   | { readonly kind: "force-ignored"; readonly because: "repeated" | "joining" | "recovered" }
   | { readonly kind: "moved"; readonly from: readonly string[] }
-  /** `hasMoved` is true if the warning about the move has already given the advice for a clone. */
+  /**
+   * `--initial-cluster-token` was ignored. `hasMoved` is true if the "moved" warning is logged too. That
+   * warning already has the advice for cloned data, so this one omits it.
+   */
   | { readonly kind: "token-ignored"; readonly cluster: string; readonly hasMoved: boolean };
 
 const WHY_FORCE_IS_IGNORED = {
@@ -31,7 +34,7 @@ const WHY_MEMBER_LEAVES = {
 };
 
 export function startWarningText(warning: StartWarning): string {
-  const ifCloned = `If these data are a copy, it still has the ids of its original. ${remedyText({ kind: "separate-copy" })}`;
+  const adviceIfCloned = `If these data are a copy, it still has the ids of its original. ${remedyText({ kind: "separate-copy" })}`;
   switch (warning.kind) {
     case "admitted":
       return `healing: this member is admitted as a learner, with the id ${hexId(warning.memberId)}`;
@@ -44,17 +47,17 @@ export function startWarningText(warning: StartWarning): string {
     case "data-quarantined":
       return `healing: the old data are quarantined: ${unusableDataText(warning.dataProblem)}`;
     case "member-quarantined": {
-      const { after, extraWrites } = warning;
-      const loss = extraWrites
+      const { after: quarantineCause, extraWrites } = warning;
+      const lossText = extraWrites
         ? ` They hold ${revisionRangeText(extraWrites)}, which the new cluster may lack`
         : "";
-      return `${WHY_MEMBER_LEAVES[after]}, so it quarantines its data and joins the ${after === "cancellation" ? "former" : "new"} one.${loss}`;
+      return `${WHY_MEMBER_LEAVES[quarantineCause]}, so it quarantines its data and joins the ${quarantineCause === "cancellation" ? "former" : "new"} one.${lossText}`;
     }
     case "force-ignored":
       return `--force-new-cluster has no effect: ${WHY_FORCE_IS_IGNORED[warning.because]}`;
     case "moved":
-      return `these data last ran at another address, ${warning.from.join()}. ${ifCloned}`;
+      return `these data last ran at another address, ${warning.from.join()}. ${adviceIfCloned}`;
     case "token-ignored":
-      return `--initial-cluster-token has no effect: the cluster has its name already, ${warning.cluster}${warning.hasMoved ? "" : `. ${ifCloned}`}`;
+      return `--initial-cluster-token has no effect: the cluster has its name already, ${warning.cluster}${warning.hasMoved ? "" : `. ${adviceIfCloned}`}`;
   }
 }

@@ -27,6 +27,7 @@ import { checkBackupTarget, type BackupFindings } from "./backup-target";
 
 /** The input of {@link decideBootstrap}: this initial member, and the responses of the other ones. */
 export interface BootstrapInput {
+  /** The member id of this initial member. */
   readonly self: bigint;
   /** The id of this initial member's data directory, which is empty. */
   readonly directoryId: string;
@@ -41,25 +42,29 @@ export interface BootstrapInput {
 }
 
 export type BootstrapDecision =
-  /** `isNew` is true if no initial member has begun yet, so this one makes the agreement. */
+  /**
+   * Bootstrap the cluster. `isNew` is true if no initial member has begun yet, so that this member creates
+   * the bootstrap agreement.
+   */
   | { readonly kind: "begin"; readonly agreement: BootstrapAgreement; readonly isNew: boolean }
   /**
-   * `missing` names the initial members that have not responded. It is empty while another initial member is
-   * about to begin.
+   * Wait. `missing` names the initial members that have not responded. The list is empty if this member only
+   * waits for another initial member to create the bootstrap agreement.
    */
   | { readonly kind: "wait"; readonly missing: readonly string[] }
   | ({ readonly kind: "has-run" } & EarlierRun);
 
 /**
- * Decides whether an initial member with an empty disk may begin. It may if the cluster began with this disk,
- * or if every initial member is empty.
+ * Decides whether an initial member with an empty disk may bootstrap the cluster. It may do so if all initial
+ * members are empty, or if the others have already bootstrapped and their agreement lists this member's data
+ * directory.
  */
 export function decideBootstrap(input: BootstrapInput): BootstrapDecision {
-  const { self, directoryId, others, deriveClusterId } = input;
-  const startedMembers = others.flatMap(({ name, response }) =>
+  const { self: ownMemberId, directoryId, others: otherInitialMembers, deriveClusterId } = input;
+  const startedMembers = otherInitialMembers.flatMap(({ name, response }) =>
     response?.kind === "begun" ? [{ name, ...response }] : [],
   );
-  const agreedDirectoryIds = startedMembers.map(({ agreement }) => agreement?.directories.get(self));
+  const agreedDirectoryIds = startedMembers.map(({ agreement }) => agreement?.directories.get(ownMemberId));
   const existingAgreement = startedMembers[agreedDirectoryIds.indexOf(directoryId)]?.agreement;
   if (existingAgreement !== undefined) return { kind: "begin", agreement: existingAgreement, isNew: false };
   if (startedMembers.length > 0) {
@@ -67,32 +72,35 @@ export function decideBootstrap(input: BootstrapInput): BootstrapDecision {
     return { kind: "has-run", hasLostData, copies: startedMembers.map(({ name, copy }) => ({ name, copy })) };
   }
 
-  const present = [{ ...input, id: self }, ...others.flatMap(asEmptyMember)];
-  // The flag of any one initial member counts for all.
-  const excluded = new Set(present.flatMap(({ without: excludedIds }) => excludedIds));
-  const unresponsive = others.filter(({ response }) => response === undefined);
-  const missing = isMajority(present.length, others.length + 1)
-    ? unresponsive.filter(({ id }) => !excluded.has(id))
+  const respondingMembers = [{ ...input, id: ownMemberId }, ...otherInitialMembers.flatMap(asEmptyMember)];
+  // A member is excluded if any responding initial member names it in `--initial-cluster-without`.
+  const allExcludedIds = new Set(respondingMembers.flatMap(({ without: excludedIds }) => excludedIds));
+  const unresponsive = otherInitialMembers.filter(({ response }) => response === undefined);
+  const missingMembers = isMajority(respondingMembers.length, otherInitialMembers.length + 1)
+    ? unresponsive.filter(({ id }) => !allExcludedIds.has(id))
     : unresponsive;
-  if (missing.length > 0) return { kind: "wait", missing: missing.map(({ name }) => name) };
+  if (missingMembers.length > 0) return { kind: "wait", missing: missingMembers.map(({ name }) => name) };
 
-  const directories = new Map(present.map((initialMember) => [initialMember.id, initialMember.directoryId]));
-  const eligibleIds = present.map(({ id }) => id).filter((id) => !excluded.has(id));
-  if (eligibleIds.some((id) => id < self) || !eligibleIds.includes(self))
+  const directoryIdsByMember = new Map(respondingMembers.map((initialMember) => [initialMember.id, initialMember.directoryId]));
+  const eligibleIds = respondingMembers.map(({ id }) => id).filter((id) => !allExcludedIds.has(id));
+  if (eligibleIds.some((id) => id < ownMemberId) || !eligibleIds.includes(ownMemberId))
     return { kind: "wait", missing: [] };
-  const hasInitialBackup = present.some((initialMember) => initialMember.hasInitialBackup) || undefined;
+  const hasInitialBackup = respondingMembers.some((initialMember) => initialMember.hasInitialBackup) || undefined;
   return {
     kind: "begin",
-    agreement: { clusterId: deriveClusterId(directories), directories, hasInitialBackup },
+    agreement: { clusterId: deriveClusterId(directoryIdsByMember), directories: directoryIdsByMember, hasInitialBackup },
     isNew: true,
   };
 }
 
-/** Returns the response that an initial member gives to the other ones while it is still starting. */
+/**
+ * Returns what a starting initial member responds when another initial member asks whether it is empty or has
+ * already bootstrapped.
+ */
 export function initialMemberResponse(
   { directoryId = "", agreement, identity }: MemberRecord,
   flags: Pick<Flags, "without" | "hasInitialBackup" | "backupTarget" | "ignoreBackupsUntil">,
-  findings: BackupFindings = {},
+  backupFindings: BackupFindings = {},
 ): InitialMemberResponse {
   const { without: excludedIds, hasInitialBackup } = flags;
   const isEmpty = agreement === undefined && identity === undefined;
@@ -102,7 +110,7 @@ export function initialMemberResponse(
         directoryId,
         without: excludedIds,
         hasInitialBackup,
-        awaitsTarget: checkBackupTarget(flags, findings) !== undefined || undefined,
+        awaitsTarget: checkBackupTarget(flags, backupFindings) !== undefined || undefined,
       }
     : { kind: "begun", agreement, copy: undefined };
 }

@@ -1,9 +1,13 @@
 /**
- * Backups are the only trace of a cluster that has lost all its disks. An empty cluster of the same name
- * would serve as if the data had never existed, and its backups would then be the newest.
+ * Keeps an empty cluster from bootstrapping while the backup target has backups of an earlier cluster of the
+ * same name.
  *
- * The operator gives up backups by their time, and not by a flag that says "begin anyway". Such a flag stays
- * in the settings, and would also give up the backups of the new cluster at the next loss.
+ * Backups are the only trace of a cluster that has lost all its disks. A new, empty cluster would serve as if
+ * the data had never existed, and its own backups would then be the newest ones.
+ *
+ * The operator overrides this check with a timestamp (`--ignore-backups-until`), and not with a flag that
+ * says "begin anyway". Such a flag would stay in the settings, and would also ignore the new cluster's
+ * backups after the next loss.
  */
 import type { QueryResponses, Flags, ListedBackups } from "../inputs";
 import { ask, refuse, wait, type Step } from "../step";
@@ -11,28 +15,33 @@ import { ask, refuse, wait, type Step } from "../step";
 /**
  * Whether the backup target has no backups except those that the operator has chosen to ignore.
  *
- * @param until The value of `--ignore-backups-until`.
+ * @param ignoreUntil The value of `--ignore-backups-until`.
  */
-export function areAllBackupsIgnored({ last, listedAt }: ListedBackups, until: number | undefined): boolean {
-  // A time in the future is not accepted, because it would also cover later backups. But the clock of a
-  // backup agent may have been ahead.
+export function areAllBackupsIgnored({ last: lastBackup, listedAt }: ListedBackups, ignoreUntil: number | undefined): boolean {
+  // An `--ignore-backups-until` in the future is not accepted, because it would also cover backups that are
+  // yet to be made. The time of the last backup is always accepted, because the backup agent's clock may have
+  // been ahead.
   return (
-    last === undefined ||
-    (until !== undefined && last.time <= until && until <= Math.max(listedAt, last.time))
+    lastBackup === undefined ||
+    (ignoreUntil !== undefined && lastBackup.time <= ignoreUntil && ignoreUntil <= Math.max(listedAt, lastBackup.time))
   );
 }
 
-/** What an initial member has found out about backups. */
+/**
+ * The results of an initial member's checks of `--backup-target` and `--initial-backup`, as far as they have
+ * run.
+ */
 export type BackupFindings = {
   readonly [Name in "backups" | "initialBackup"]?: QueryResponses[Name] | undefined;
 };
 
 /**
- * Checks that the backup target and the initial backup allow a new cluster. This comes before the agreement,
- * which binds every later start: a refused initial member must still be able to join a cluster that comes
+ * Checks that `--backup-target` and `--initial-backup` allow bootstrapping a new cluster. The check must run
+ * before the bootstrap agreement is stored, because the agreement commits all later starts to the new
+ * cluster. An initial member that is refused here must still be able to join the old cluster if that comes
  * back.
  *
- * @returns The next step, or `undefined` if they allow a new cluster.
+ * @returns The next step, or `undefined` if a new cluster is allowed.
  */
 export function checkBackupTarget(
   flags: Pick<Flags, "hasInitialBackup" | "backupTarget" | "ignoreBackupsUntil">,

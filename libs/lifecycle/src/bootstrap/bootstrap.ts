@@ -8,52 +8,54 @@ import { decideBootstrap, type BootstrapDecision } from "./agreement";
 import { checkBackupTarget } from "./backup-target";
 
 /**
- * Decides for an initial member with an empty directory. It begins a cluster only if every initial member is
- * empty, and there is no sign of an earlier one.
+ * Returns the next step of an initial member with an empty data directory. The member bootstraps a cluster
+ * only if every initial member is empty, and nothing shows that the cluster has run before.
  */
 export function bootstrap(input: StartInput): Step {
   const { flags, directory, responses, randomIds } = input;
   const { record } = directory;
   const { directoryId, agreement } = record;
-  const self =
+  const ownMemberId =
     flags.explicitIds?.memberId ?? flags.initialMembers.find(({ name }) => name === flags.name)!.id;
   if (directoryId === undefined) return write({ ...record, directoryId: randomIds.directoryId });
-  if (agreement !== undefined) return beginAsAgreed(input, self, agreement);
+  if (agreement !== undefined) return beginAsAgreed(input, ownMemberId, agreement);
   const listenStep = awaitIncomingConnections(input);
   if (listenStep !== undefined) return listenStep;
-  if (responses.initialMembers === undefined) return ask({ about: "initialMembers", self });
+  if (responses.initialMembers === undefined) return ask({ about: "initialMembers", self: ownMemberId });
 
-  const decision = decideBootstrap({ ...flags, self, directoryId, others: responses.initialMembers });
+  const decision = decideBootstrap({ ...flags, self: ownMemberId, directoryId, others: responses.initialMembers });
   if (decision.kind === "begin" && !decision.isNew) return storeAgreement(input, decision.agreement);
-  const missing = decision.kind === "wait" ? decision.missing : [];
+  const missingNames = decision.kind === "wait" ? decision.missing : [];
   const backupStep = checkBackupTarget(flags, responses);
-  // Another initial member is about to make the agreement.
-  if (decision.kind === "wait" && missing.length === 0 && backupStep === undefined) return wait();
-  // The initial members that respond may all be empty, while replaced members and members that joined later
-  // have the data.
+  // Another initial member is about to create the bootstrap agreement, so this member waits for it.
+  if (decision.kind === "wait" && missingNames.length === 0 && backupStep === undefined) return wait();
+  // All initial members that respond may be empty although the cluster has data: replacement members, or
+  // members that joined later, may have the data. Their leader notices reveal them.
   if (responses.notices === undefined) return ask({ about: "notices" });
-  const earlierRun = findEarlierRun(input, self, decision, responses.initialMembers, responses.notices);
-  if (earlierRun !== undefined) return joinAsLateInitialMember(input, self, earlierRun);
-  if (missing.length > 0)
-    return wait({ kind: "founders-missing", names: missing, mayLeaveOut: flags.explicitIds === undefined });
-  // The backup target is checked last. A missing initial member may have been restored from those backups,
-  // and then needs this member.
+  const earlierRun = findEarlierRun(input, ownMemberId, decision, responses.initialMembers, responses.notices);
+  if (earlierRun !== undefined) return joinAsLateInitialMember(input, ownMemberId, earlierRun);
+  if (missingNames.length > 0)
+    return wait({ kind: "founders-missing", names: missingNames, mayLeaveOut: flags.explicitIds === undefined });
+  // A problem with the backup target is reported only after all initial members have responded. A missing
+  // initial member may have been restored from those backups, and would then need this member for its
+  // majority.
   if (backupStep !== undefined) return backupStep;
   if (decision.kind !== "begin") return wait();
-  // Each machine may have a backup target of its own, so every initial member must have checked its own.
-  const names = responses.initialMembers.flatMap(({ name, response }) =>
+  // Each machine may have a different backup target, so the bootstrap waits until every initial member has
+  // checked its own target.
+  const uncheckedMemberNames = responses.initialMembers.flatMap(({ name, response }) =>
     response?.kind === "empty" && response.awaitsTarget === true ? name : [],
   );
-  return names.length > 0
-    ? wait({ kind: "targets-unchecked", names })
+  return uncheckedMemberNames.length > 0
+    ? wait({ kind: "targets-unchecked", names: uncheckedMemberNames })
     : storeAgreement(input, decision.agreement);
 }
 
 /**
- * Waits for incoming connections before this member reports that it is empty. Members that joined later may
- * have the data that all initial members have lost. The flags don't name them, so only their connection
- * attempts reveal them. A broker dials once a second, and initial members that start together would agree
- * sooner than that.
+ * Delays the bootstrap for a moment, so that running members have time to dial this one. All initial members
+ * may have lost their data, while members that joined later still have the data. The flags don't name those
+ * later members, so only their connection attempts reveal them. A broker dials once a second, and initial
+ * members that start together would otherwise bootstrap sooner than that.
  */
 function awaitIncomingConnections(input: StartInput): Step | undefined {
   const { flags, responses, connectedMs } = input;
@@ -65,33 +67,33 @@ function awaitIncomingConnections(input: StartInput): Step | undefined {
 /** Returns the evidence that the cluster has run before, if there is any. */
 function findEarlierRun(
   input: StartInput,
-  self: bigint,
+  ownMemberId: bigint,
   decision: BootstrapDecision,
   initialMembers: readonly QueriedInitialMember[],
   notices: readonly PeerLeaderNotice[],
 ): EarlierRun | undefined {
-  // No initial member is asked about its own id. After a swap of volumes, the member with this id may run on
-  // another machine.
-  const runsElsewhere = notices.some(({ sender }) => sender === self);
-  if (decision.kind === "has-run") return { ...decision, hasLostData: decision.hasLostData || runsElsewhere };
+  // This member doesn't query its own member id. But after two members have swapped their volumes, another
+  // machine may run under this id, which its leader notice shows.
+  const isOwnIdRunningElsewhere = notices.some(({ sender }) => sender === ownMemberId);
+  if (decision.kind === "has-run") return { ...decision, hasLostData: decision.hasLostData || isOwnIdRunningElsewhere };
   // A member that was seen a while ago may only be restarting. It counts as having data, unless it reports
   // that it is empty, or the operator has excluded it.
-  const isEmptyOrExcluded = (member: string): boolean =>
+  const isEmptyOrExcluded = (memberName: string): boolean =>
     initialMembers.some(
       ({ id, name, response }) =>
-        name === member && (response?.kind === "empty" || input.flags.without.includes(id)),
+        name === memberName && (response?.kind === "empty" || input.flags.without.includes(id)),
     );
   const membersWithData = input.seenMembers.filter((name) => !isEmptyOrExcluded(name));
   const hasClusterRun = notices.length > 0 || membersWithData.length > 0 || !isAtBootstrapBrokers(input);
   if (!hasClusterRun) return undefined;
-  return { hasLostData: runsElsewhere, copies: membersWithData.map((name) => ({ name, copy: undefined })) };
+  return { hasLostData: isOwnIdRunningElsewhere, copies: membersWithData.map((name) => ({ name, copy: undefined })) };
 }
 
 function storeAgreement({ flags, directory: { record } }: StartInput, agreement: BootstrapAgreement): Step {
-  // A cluster id that is derived from the random directory ids is unique already, so its lineage needs no
-  // random mark.
-  const mark = flags.explicitIds && deriveLineageMark(agreement.directories);
-  return write({ ...record, agreement, lineage: { clusterId: agreement.clusterId, mark, ancestors: [] } });
+  // The lineage's `mark` is a nonce that tells two clusters with the same id apart. It is needed only if the
+  // flags set the cluster id. An id that is derived from the random directory ids is unique already.
+  const lineageNonce = flags.explicitIds && deriveLineageMark(agreement.directories);
+  return write({ ...record, agreement, lineage: { clusterId: agreement.clusterId, mark: lineageNonce, ancestors: [] } });
 }
 
 function beginAsAgreed(
@@ -100,8 +102,8 @@ function beginAsAgreed(
   { clusterId, hasInitialBackup }: BootstrapAgreement,
 ): Step {
   if (hasInitialBackup !== true) return startFirstRun(input, { memberId, clusterId, origin: "founder" });
-  // The backup is restored only into a directory that the agreement names. So an initial member that loses
-  // its disk later heals, and never restores again.
+  // The initial backup is restored only into a data directory that the bootstrap agreement lists. So an
+  // initial member that later loses its disk rejoins as a new member, and never restores the backup again.
   return input.flags.hasInitialBackup === true
     ? { kind: "finish", work: "initial-backup" }
     : refuse({ kind: "needs-initial-backup" });

@@ -13,52 +13,58 @@ export function connectTo(target: BrokerNetwork, current: BrokerNetwork | undefi
 /** Connects a member that knows its cluster to that cluster's brokers. */
 export function connectAsMember(input: StartInput, identity: Identity): Step | undefined {
   const target = networkForMember(input, identity);
-  // A possible clone avoids peers that haven't responded. They may respond later, while it waits to be
-  // healed, and then it must reconnect.
-  const hasGainedPeer = input.network?.blockedUrls?.some(
+  // A member that may be a clone doesn't dial peers that haven't responded to its probe. Such a peer may
+  // respond later, while the member waits to be healed. The member must then reconnect, so that its broker
+  // dials that peer too.
+  const hasNewlyAllowedPeer = input.network?.blockedUrls?.some(
     (url) => target.blockedUrls?.includes(url) === false && target.peers.includes(url),
   );
-  return connectTo(target, hasGainedPeer === true ? undefined : input.network);
+  return connectTo(target, hasNewlyAllowedPeer === true ? undefined : input.network);
 }
 
 /**
- * Connects a member at a new address. It first finds out who answers, because it must not call its original.
+ * Connects a member that starts at a new address, and so may be a clone. The member first probes the peer
+ * URLs that it knows, because a clone must not dial the cluster that it was copied from.
  */
 export function connectAsPossibleClone(input: StartInput, identity: Identity): Step | undefined {
   if (input.responses.serverInfos === undefined) return ask(serverInfoQuery(input, identity));
   return connectAsMember(input, identity);
 }
 
-/** Connects a member that `--force-new-cluster` gives this new identity. */
+/**
+ * Connects a member to the brokers of the new cluster that `--force-new-cluster` creates. `identity` has the
+ * new cluster's ids.
+ */
 export function connectAsForced(input: StartInput, identity: Identity): Step | undefined {
   return connectTo(networkForMember(input, identity), input.network);
 }
 
-/** Connects a member that takes over from etcd. */
+/** Connects a member that is taking over the data of a stopped etcd. */
 export function connectForTakeover({ network }: StartInput, { cluster, peers }: Identity): Step | undefined {
   return connectTo({ cluster, brokerCluster: cluster, ancestors: [], peers }, network);
 }
 
 /**
- * Reconfigures the embedded broker of a new member with what the member has learned from its peers:
- * ancestors, and addresses to avoid.
+ * Reconfigures the embedded broker of a new member with what the member has learned from its peers: the
+ * clusters that its cluster has replaced (`ancestors`), and the peer URLs that it must not dial.
  */
 export function updateOwnBroker(
   { flags, directory, network }: StartInput,
   { ancestors }: Lineage,
 ): Step | undefined {
   if (!flags.hasOwnBroker || network === undefined) return undefined;
-  // A member that found its cluster through an incoming connection didn't know the ancestors then. Its broker
-  // must announce them to returning members.
+  // A member that found its cluster through an incoming connection didn't yet know which clusters that
+  // cluster has replaced. Its broker must announce these ancestors, so that their returning members learn of
+  // the recovery.
   if (network.ancestors.length === 0 && ancestors.length > 0)
     return { kind: "connect", network: { ...network, ancestors } };
-  // In a clone of a cluster, `member add` prints the addresses of the originals. The broker must stop dialing
-  // them.
+  // In a cluster that was cloned from copied disks, `member add` prints the addresses of the original
+  // cluster's members. The broker must stop dialing those addresses.
   const { peers, blockedUrls = [] } = network;
   const dialedUrls = [...flags.seedPeerUrls, ...peers].filter((url) => !blockedUrls.includes(url));
-  const originals = vacatedUrls(directory.record.addresses).filter((url) => dialedUrls.includes(url));
-  if (originals.length === 0) return undefined;
-  return { kind: "connect", network: { ...network, blockedUrls: [...blockedUrls, ...originals] } };
+  const originalClusterUrls = vacatedUrls(directory.record.addresses).filter((url) => dialedUrls.includes(url));
+  if (originalClusterUrls.length === 0) return undefined;
+  return { kind: "connect", network: { ...network, blockedUrls: [...blockedUrls, ...originalClusterUrls] } };
 }
 
 function networkForMember(

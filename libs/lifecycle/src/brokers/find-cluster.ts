@@ -1,12 +1,12 @@
 /**
- * Finds the brokers of its cluster for a member without usable data.
+ * Finds the right brokers for a member without usable data.
  *
- * As in etcd, `--initial-cluster-token` counts only for a new cluster, so the name may have to come from the
- * other members. And the cluster may have been forced or recovered while this member was away, which gives
- * its brokers another name. So the member probes all addresses that it knows, and goes to the newest cluster
- * that it finds.
+ * As in etcd, `--initial-cluster-token` counts only for a new cluster, so the member may have to learn the
+ * cluster name from the other members. Also, `--force-new-cluster` or `quorate recover` may have run while
+ * this member was away, and both change the NATS cluster name of the brokers. So the member probes all
+ * addresses that it knows, and connects to the newest cluster that it finds.
  *
- * Each exported function returns `undefined` once the member is where it belongs.
+ * Each exported function returns `undefined` once the member is connected to the right brokers.
  */
 import { recoveryConfirmedAt, type RecoveryId } from "@quorate/lineage";
 import type { BrokerName, StartInput, PeerServerInfo, BrokerNetwork, ServerInfoFailure } from "../inputs";
@@ -30,31 +30,35 @@ export function findCluster(input: StartInput): Step | undefined {
   return searchPeers(withoutCancelledBrokers(input), addresses.rejoin);
 }
 
-/** Finds the brokers for a member whose data are retired because it must join another cluster. */
+/**
+ * Finds the brokers for a member that must give up its data and join another cluster, because a recovery has
+ * replaced its cluster or was cancelled.
+ */
 export function findClusterToRejoin(input: StartInput): Step | undefined {
   if (!input.flags.hasOwnBroker) return connectTo(bootstrapNetwork(input), input.network);
   return searchPeers(withoutCancelledBrokers(input), input.directory.record.addresses.rejoin ?? []);
 }
 
 /**
- * Waits until a member of the cluster shows up on shared brokers. No member listens at the addresses of
- * `--join` then, so the cluster can be found only by its name.
+ * Waits until a member of the cluster shows up on the external brokers of `--nats-url`. With such brokers, no
+ * member listens at the addresses of `--join`, so the cluster can be found only by its name.
  */
 function awaitAtSharedBrokers({ flags, responses: { notices }, elapsedMs }: StartInput): Step | undefined {
   if (notices === undefined) return ask({ about: "notices" });
   if (notices.length === 0)
     return elapsedMs < flags.joinWaitMs ? wait() : refuse({ kind: "brokers-unanswered" });
-  // The leader detects a duplicate name by the peer URLs, which raft-nodes lack. So this process would
-  // replace the running member as soon as that member restarts.
+  // The leader detects a duplicate member name by comparing peer URLs, but separate raft-nodes have none.
+  // Without this check, this process would replace the running member of the same name as soon as that member
+  // restarts.
   const isNameInUse = flags.isSeparateNode && notices.some(({ name }) => name === flags.name);
   return isNameInUse ? refuse({ kind: "name-in-use" }) : undefined;
 }
 
 /**
- * Probes the known peer URLs, and connects the embedded broker to the newest cluster that it finds.
+ * Probes the known peer URLs, and connects the embedded broker to the newest cluster that the probes find.
  *
- * @param rejoinUrls The peer URLs of a recovered cluster that the member must join, or of the predecessor
- *   that it goes back to.
+ * @param rejoinUrls The peer URLs of a cluster that the member must join: the one that a recovery has
+ *   created, or the former cluster if the recovery was cancelled.
  */
 function searchPeers(input: StartInput, rejoinUrls: readonly string[] | undefined): Step | undefined {
   const { flags, directory, responses, network } = input;
@@ -67,52 +71,54 @@ function searchPeers(input: StartInput, rejoinUrls: readonly string[] | undefine
 
   if (responses.serverInfos === undefined) return ask({ about: "serverInfos", urls, purpose: "check" });
   if (responses.callers === undefined) return ask({ about: "callers" });
-  const current = network ?? bootstrapNetwork(input);
-  const returnStep = leaveCancelledRecovery(input, current, urls);
-  if (returnStep !== undefined) return returnStep;
+  const currentNetwork = network ?? bootstrapNetwork(input);
+  const leaveRecoveryStep = leaveCancelledRecovery(input, currentNetwork, urls);
+  if (leaveRecoveryStep !== undefined) return leaveRecoveryStep;
   const serverInfos = successfulProbes(responses.serverInfos);
   const candidates = [...serverInfos, ...(isInitialMember ? responses.callers : [])].filter(
-    ({ cluster }) => cluster === current.cluster,
+    ({ cluster }) => cluster === currentNetwork.cluster,
   );
-  const [newest] = newestFirst(candidates);
-  if (newest === undefined) return connectTo(current, network);
-  const recovered = serverInfos.filter(
-    ({ brokerCluster, ancestors }) => ancestors.length > 0 && brokerCluster === newest.brokerCluster,
+  const [newestCluster] = newestFirst(candidates);
+  if (newestCluster === undefined) return connectTo(currentNetwork, network);
+  const recoveredClusterServers = serverInfos.filter(
+    ({ brokerCluster, ancestors }) => ancestors.length > 0 && brokerCluster === newestCluster.brokerCluster,
   );
-  // From now on this initial member begins no cluster, even if the recovered one is down at its next start.
-  if (isInitialMember && recovered.length > 0)
-    return write(withAddresses(directory.record, { rejoin: recovered.map(({ url }) => url) }));
-  const generationsAhead = generationOf(newest) - generationOf(current);
-  if (generationsAhead > 0) return connectTo(toNetwork(newest, urls), network);
-  // At older brokers, an initial member could begin an empty cluster, and a former member could join the
-  // cluster that was replaced.
-  const mayLeave = generationsAhead === 0 || (!isInitialMember && !isRejoining);
-  if (!mayLeave || candidates.some(({ brokerCluster }) => brokerCluster === current.brokerCluster))
-    return connectTo(current, network);
+  // A cluster that a recovery created is running. Storing its URLs keeps this initial member from ever
+  // bootstrapping an empty cluster, even if the recovered cluster is down at the member's next start.
+  if (isInitialMember && recoveredClusterServers.length > 0)
+    return write(withAddresses(directory.record, { rejoin: recoveredClusterServers.map(({ url }) => url) }));
+  const generationsAhead = generationOf(newestCluster) - generationOf(currentNetwork);
+  if (generationsAhead > 0) return connectTo(toNetwork(newestCluster, urls), network);
+  // Some members must not switch to the brokers of an older cluster. There, an initial member could bootstrap
+  // an empty cluster, and a rejoining member could join the cluster that a recovery has replaced.
+  const maySwitchBrokers = generationsAhead === 0 || (!isInitialMember && !isRejoining);
+  if (!maySwitchBrokers || candidates.some(({ brokerCluster }) => brokerCluster === currentNetwork.brokerCluster))
+    return connectTo(currentNetwork, network);
   if (network !== undefined && responses.notices === undefined) return ask({ about: "notices" });
-  return connectTo(responses.notices?.length ? current : toNetwork(newest, urls), network);
+  return connectTo(responses.notices?.length ? currentNetwork : toNetwork(newestCluster, urls), network);
 }
 
 /**
- * Connects a joining member. It learns the cluster's name from the first address at which a member responds,
- * or else from a cluster that dials it.
+ * Returns the step that connects a joining member to its cluster. The member learns the cluster's name from
+ * the first peer URL that responds, or else from a broker that dials the member.
  */
 function findClusterToJoin(input: StartInput, urls: readonly string[], isRejoining: boolean): Step {
   const { flags, responses, elapsedMs } = input;
   if (responses.serverInfos === undefined) return ask({ about: "serverInfos", urls, purpose: "join" });
   const token = flags.explicitCluster;
-  // The cluster that was replaced may still run at other addresses. A recovered one has brokers with a name
-  // of their own.
+  // When rejoining after a recovery, the replaced cluster may still run at other addresses. The recovered
+  // cluster is recognized by its NATS cluster name (`brokerCluster`), which differs from the plain cluster
+  // name.
   const isTargetCluster = ({ cluster, brokerCluster }: BrokerName): boolean =>
     isRejoining
       ? brokerCluster !== cluster || cancelledRecovery(input) !== undefined
       : cluster === (token ?? cluster);
-  const [newest] = newestFirst(successfulProbes(responses.serverInfos).filter(isTargetCluster));
-  if (newest !== undefined) return { kind: "connect", network: toNetwork(newest, urls) };
+  const [newestCluster] = newestFirst(successfulProbes(responses.serverInfos).filter(isTargetCluster));
+  if (newestCluster !== undefined) return { kind: "connect", network: toNetwork(newestCluster, urls) };
   if (responses.callers === undefined) return ask({ about: "callers" });
-  const caller = responses.callers.find(isTargetCluster);
-  if (caller !== undefined)
-    return { kind: "connect", network: { ...toNetwork(caller, urls), isFromIncomingConnection: true } };
+  const incomingBroker = responses.callers.find(isTargetCluster);
+  if (incomingBroker !== undefined)
+    return { kind: "connect", network: { ...toNetwork(incomingBroker, urls), isFromIncomingConnection: true } };
 
   const problems = responses.serverInfos.map(toUrlProblem);
   if (isRejoining) return wait({ kind: "rejoin-silent", problems });
@@ -130,65 +136,67 @@ function findClusterToJoin(input: StartInput, urls: readonly string[], isRejoini
 function findViaInitialCluster({ flags, responses }: StartInput, urls: readonly string[]): Step {
   if (responses.serverInfos === undefined) return ask({ about: "serverInfos", urls, purpose: "find" });
   const servers = successfulProbes(responses.serverInfos);
-  const weight = ({ cluster, brokerCluster }: PeerServerInfo): number =>
+  const nameScore = ({ cluster, brokerCluster }: PeerServerInfo): number =>
     servers.filter((other) => other.brokerCluster === brokerCluster).length +
     (cluster === flags.explicitCluster ? urls.length : 0);
-  const [best] = servers.toSorted((one, other) => weight(other) - weight(one));
-  if (best !== undefined) return { kind: "connect", network: toNetwork(best, urls) };
+  const [bestServer] = servers.toSorted((one, other) => nameScore(other) - nameScore(one));
+  if (bestServer !== undefined) return { kind: "connect", network: toNetwork(bestServer, urls) };
   return wait({ kind: "initial-cluster-silent", problems: responses.serverInfos.map(toUrlProblem) });
 }
 
 /**
- * Sends a member that waits to join a recovered cluster back to the predecessor. That happens if the
- * predecessor has outlived the recovered cluster, and no member of the recovered cluster runs any more.
+ * Handles a member that waits to join a recovered cluster, when that recovery has been cancelled: the member
+ * is sent back to the former cluster. A recovery counts as cancelled if the former cluster has taken writes
+ * since the recovery, and no member of the recovered cluster runs any more.
  */
 function leaveCancelledRecovery(
   input: StartInput,
-  current: BrokerNetwork,
+  currentNetwork: BrokerNetwork,
   urls: readonly string[],
 ): Step | undefined {
   const { flags, directory, responses } = input;
   const servers = successfulProbes(responses.serverInfos).filter(
-    ({ cluster }) => cluster === current.cluster,
+    ({ cluster }) => cluster === currentNetwork.cluster,
   );
-  if (isCancelled(current, input))
-    return servers[0] && connectTo(toNetwork(newestFirst(servers)[0]!, urls), current);
-  const report = responses.sideReports?.find(
-    ({ state, about }) => state === "outlived" && about === parseClusterIdSuffix(current),
+  if (belongsToCancelledRecovery(currentNetwork, input))
+    return servers[0] && connectTo(toNetwork(newestFirst(servers)[0]!, urls), currentNetwork);
+  const formerClusterReport = responses.sideReports?.find(
+    ({ state, about: otherClusterId }) => state === "outlived" && otherClusterId === parseClusterIdSuffix(currentNetwork),
   );
-  if (report === undefined || report.orderedAt < recoveryConfirmedAt(current)) return undefined;
+  if (formerClusterReport === undefined || formerClusterReport.orderedAt < recoveryConfirmedAt(currentNetwork)) return undefined;
   if (responses.notices === undefined) return ask({ about: "notices" });
-  const brokers = flags.brokerClusterName(current.cluster, report.from);
-  const rejoin = servers.flatMap(({ url, brokerCluster }) => (brokerCluster === brokers ? url : []));
-  if (responses.notices.length > 0 || rejoin.length === 0) return undefined;
-  const recovery = { clusterId: report.about, orderedAt: report.orderedAt };
+  const formerBrokerCluster = flags.brokerClusterName(currentNetwork.cluster, formerClusterReport.from);
+  const rejoinUrls = servers.flatMap(({ url, brokerCluster }) => (brokerCluster === formerBrokerCluster ? url : []));
+  if (responses.notices.length > 0 || rejoinUrls.length === 0) return undefined;
+  const recovery = { clusterId: formerClusterReport.about, orderedAt: formerClusterReport.orderedAt };
   return write({
-    ...withAddresses(directory.record, { rejoin }),
+    ...withAddresses(directory.record, { rejoin: rejoinUrls }),
     cancellation: { state: "cancelled", recovery },
   });
 }
 
 /**
- * Returns the input without the brokers of a cancelled recovery. Members that wait at those brokers look like
- * a newer cluster, and would keep each other there.
+ * Returns the input without the probe results and incoming connections that belong to a cancelled recovery's
+ * cluster. Members that still wait at that cluster's brokers look like a newer cluster, so they would keep
+ * each other from leaving.
  */
 function withoutCancelledBrokers(input: StartInput): StartInput {
   const { responses } = input;
   if (cancelledRecovery(input) === undefined) return input;
   const serverInfos = responses.serverInfos?.filter(
-    (probe) => "problem" in probe || !isCancelled(probe, input),
+    (probe) => "problem" in probe || !belongsToCancelledRecovery(probe, input),
   );
-  const callers = responses.callers?.filter((caller) => !isCancelled(caller, input));
+  const callers = responses.callers?.filter((caller) => !belongsToCancelledRecovery(caller, input));
   return {
     ...input,
     responses: { ...responses, ...(serverInfos && { serverInfos }), ...(callers && { callers }) },
   };
 }
 
-function isCancelled(brokers: BrokerIdentity, input: StartInput): boolean {
-  const cancelled = cancelledRecovery(input);
-  if (cancelled === undefined || parseClusterIdSuffix(brokers) !== cancelled.clusterId) return false;
-  return recoveryConfirmedAt({ ancestors: [], ...brokers }) <= cancelled.orderedAt;
+function belongsToCancelledRecovery(brokers: BrokerIdentity, input: StartInput): boolean {
+  const cancelledRecoveryId = cancelledRecovery(input);
+  if (cancelledRecoveryId === undefined || parseClusterIdSuffix(brokers) !== cancelledRecoveryId.clusterId) return false;
+  return recoveryConfirmedAt({ ancestors: [], ...brokers }) <= cancelledRecoveryId.orderedAt;
 }
 
 function cancelledRecovery({ directory: { record } }: StartInput): RecoveryId | undefined {
@@ -203,21 +211,22 @@ function toUrlProblem(probe: PeerServerInfo | ServerInfoFailure): {
 }
 
 /**
- * What is known of a cluster's brokers. An incoming connection reveals only their name, and a server info
- * also their ancestors.
+ * What is known about a cluster's brokers. An incoming connection reveals only their names. A server info
+ * (NATS `INFO`) also reveals the `ancestors`, the clusters that this cluster has replaced.
  */
 type BrokerIdentity = BrokerName & Partial<Pick<BrokerNetwork, "ancestors">>;
 
 /**
- * Ranks brokers by age: a later cluster has a higher generation. Each recovery adds an ancestor, and a forced
- * or recovered cluster renames its brokers.
+ * Returns a number by which clusters of the same name are ranked: a later cluster has a higher generation.
+ * Each recovery adds one replaced cluster to `ancestors`. One more is added if the NATS cluster name has an
+ * id suffix, as after `--force-new-cluster` or a recovery.
  */
 function generationOf({ cluster, brokerCluster, ancestors = [] }: BrokerIdentity): number {
   return ancestors.length + Number(brokerCluster !== cluster);
 }
 
-function newestFirst<T extends BrokerIdentity>(names: readonly T[]): T[] {
-  return names.toSorted((one, other) => generationOf(other) - generationOf(one));
+function newestFirst<T extends BrokerIdentity>(brokers: readonly T[]): T[] {
+  return brokers.toSorted((one, other) => generationOf(other) - generationOf(one));
 }
 
 function toNetwork(

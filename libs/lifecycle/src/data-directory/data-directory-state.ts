@@ -2,20 +2,21 @@ import type { LogEnd } from "@quorate/lineage";
 import type { Identity } from "../record";
 
 /**
- * What the subdirectory `member` holds. The *marker* of a takeover, an empty directory
- * `logEndAtTakeover-over-ID`, doesn't count as contents.
+ * What the subdirectory `member` of a data directory holds. The marker that a takeover from etcd leaves
+ * there, an empty directory named `taken-over-ID`, doesn't count as contents.
  */
 export type MemberDirContents = "nothing" | "etcd" | "quorate" | "other";
 
-type Ids = Pick<Identity, "memberId" | "clusterId">;
+type MemberAndClusterIds = Pick<Identity, "memberId" | "clusterId">;
 
 /**
- * What is in a data directory. Operators replace or remove its directory `member` as they do for etcd. After
- * a takeover, `member` has etcd's files, and Quorate's directory lies beside it.
+ * What a starting member finds in its data directory. Operators replace or remove the subdirectory `member`,
+ * as they do with etcd. After Quorate has taken over etcd's data, `member` still has etcd's files, and
+ * Quorate's own subdirectory lies beside it.
  *
- * Some fields are costly or can't be read in every directory, so each may be read only when it is needed.
- * Times are milliseconds since 1970. A wrong clock or a copy falsifies them, so they decide only in
- * directories without markers.
+ * Some fields are costly to read, or can't be read in every directory, so each field may be read only when it
+ * is needed. Times are in milliseconds since 1970. A wrong clock or copying the files falsifies the times, so
+ * they are used only for directories without marker files.
  */
 export interface DataDirectoryState {
   /** The path of the directory into which a restore did not finish, if there is one. */
@@ -24,16 +25,19 @@ export interface DataDirectoryState {
   /** Whether `member` contains another directory named `member`. */
   readonly isNested: boolean;
   /** The identity in the file `member.json` beside `member`. */
-  readonly storedIdentity: (Ids & Pick<Identity, "hasRun">) | undefined;
-  /** The ids in the anchor file of the log in `member`, if that is a log of Quorate. */
-  readonly anchorIds: Ids | undefined;
+  readonly storedIdentity: (MemberAndClusterIds & Pick<Identity, "hasRun">) | undefined;
+  /**
+   * The ids in the anchor file in `member`. That small file lies beside Quorate's Raft log, and records the
+   * term, the vote and the end of the log. `undefined` if `member` has no log of Quorate.
+   */
+  readonly anchorIds: MemberAndClusterIds | undefined;
   /** When `member` was created in, or moved into, the data directory. */
   readonly memberDirAddedAt: number;
   /** When Quorate last ran in `member`. `undefined`: the directory is a copy with new times. */
   readonly lastRanAt: number | undefined;
   /**
-   * Whether the last start put a marker on etcd's restored database, if the directory had one. A database
-   * without that marker then arrived later.
+   * Whether the last start recorded that it has marked every restored etcd database in this directory. If so,
+   * a restored database without the marker was put here after that start.
    */
   readonly marksRestores: boolean;
   readonly etcd: EtcdFiles;
@@ -43,7 +47,10 @@ export interface DataDirectoryState {
 
 /** etcd's files in `member`. */
 export interface EtcdFiles {
-  /** The last file of etcd's log. */
+  /**
+   * What the last file of etcd's write-ahead log says: the member id, the last entry, and the positions of
+   * snapshots.
+   */
   readonly log:
     | {
         readonly memberId: bigint | undefined;
@@ -52,13 +59,13 @@ export interface EtcdFiles {
       }
     | undefined;
   /**
-   * Where etcd's data end. That is past the end of its log if a leader has just sent a snapshot. `undefined`
-   * if they can't be read.
+   * The last entry whose effects etcd's data have. That entry lies beyond the end of etcd's log if a leader
+   * has just sent a snapshot. `undefined` if the data can't be read.
    */
   readonly end: LogEnd | undefined;
   /**
-   * Whether etcd's database comes from a restore, and has the marker that a member leaves once it has seen
-   * it.
+   * Whether etcd's database has the restore marker. A Quorate member writes that marker into a restored
+   * database when it starts from it, so that a later restore can be recognized.
    */
   readonly hasRestoreMarker: boolean;
   /** When etcd's log was last written. */
@@ -71,24 +78,33 @@ export interface EtcdFiles {
 
 /** The subdirectory that Quorate creates in a data directory that it takes over from etcd. */
 export interface TakeoverDirectory {
-  /** Whether `member` contains the marker of this takeover. */
+  /**
+   * Whether etcd's subdirectory `member` contains the marker directory (`taken-over-ID`) that this takeover
+   * from etcd creates.
+   */
   readonly hasMarker: boolean;
   /**
-   * Whether this takeover has put its marker into `member`. A `member` without the marker is then a different
-   * directory.
+   * Whether this takeover from etcd has already put its marker directory into `member`. If so, and `member`
+   * lacks the marker, then an operator has replaced `member`.
    */
   readonly expectsMarker: boolean;
-  /** Whether the takeover has come so far that the member no longer needs etcd's files. */
+  /** Whether the takeover from etcd has progressed so far that the member no longer needs etcd's files. */
   readonly hasData: boolean;
   readonly memberId: bigint | undefined;
   /** Where etcd's data ended when the takeover began. */
   readonly logEndAtTakeover: LogEnd | undefined;
   readonly takenOverAt: number;
-  /** Whether the member has voted in the ballot that chooses whose log the cluster continues. */
+  /**
+   * Whether the member has made a Paxos promise in the takeover's ballot, in which the members choose whose
+   * etcd log the new cluster continues.
+   */
   readonly hasPromised: boolean;
-  /** Whether that ballot has chosen a log. */
+  /** Whether the takeover's ballot has chosen the member whose etcd log the new cluster continues. */
   readonly isLogChosen: boolean;
-  /** The ends of etcd's logs in all subdirectories of the data directory that contain the marker. */
+  /**
+   * The last entry of etcd's log in each subdirectory that contains this takeover's marker. That includes a
+   * `member` directory that an operator has renamed.
+   */
   readonly markedLogEnds: readonly LogEnd[];
   readonly lastRanAt: number;
   /** Whether the file times are the original ones. False for a copy with new times. */

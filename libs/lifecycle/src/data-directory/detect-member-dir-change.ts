@@ -8,9 +8,15 @@ import { hasIgnoredReplacement, wasRenamedByOperator } from "../migrations";
  */
 export type DirectoryVerdict =
   | { readonly kind: "unchanged" }
-  /** The rest of the data directory is out of date, and is quarantined. */
+  /**
+   * `member` has changed, so the other files in the data directory are out of date. They are quarantined
+   * (moved to another directory).
+   */
   | { readonly kind: "outdated"; readonly change: DirectoryChange }
-  /** `member` was replaced, but the member has gone on with the former data since. */
+  /**
+   * `member` was replaced, but an earlier build ignored that and kept running with the former data. So the
+   * replacement stays ignored.
+   */
   | { readonly kind: "ignored" }
   | { readonly kind: "refused"; readonly problem: DirectoryProblem };
 
@@ -22,11 +28,14 @@ export type DirectoryProblem =
   /** `member/member` exists. */
   | { readonly kind: "nested" }
   | { readonly kind: "replaced-by-other-files" }
-  /** Files of a restore lie among the former data. */
+  /** Files from a restore were written into `member` without removing the former data. */
   | { readonly kind: "mixed" }
   /** The takeover is unfinished, and etcd's files are gone. */
   | { readonly kind: "etcd-data-gone" }
-  /** The takeover is unfinished, other members rely on this one's vote in it, and etcd has run again. */
+  /**
+   * etcd has run again in the middle of a takeover, after this member had voted in the takeover's ballot.
+   * Other members rely on that vote.
+   */
   | { readonly kind: "etcd-ran-during-takeover" }
   /** etcd and Quorate each have writes that the other lacks. The times are those of their last runs. */
   | { readonly kind: "diverged"; readonly etcdRanAt: number; readonly quorateRanAt: number };
@@ -41,8 +50,8 @@ const REMOVED: DirectoryVerdict = { kind: "outdated", change: "removed" };
 const REPLACED: DirectoryVerdict = { kind: "outdated", change: "replaced" };
 const MIXED = refused({ kind: "mixed" });
 /**
- * The term in which a restored log ends, both with etcd's restore and with Quorate's. The first leader begins
- * the next term.
+ * The Raft term of the last log entry after a restore, both with etcd's tools and with Quorate's. The first
+ * leader of the restored cluster has a higher term.
  */
 export const RESTORED_TERM = 1;
 /** Files whose times are closer than this may have been copied or touched by one command. */
@@ -52,25 +61,27 @@ const TIMESTAMP_TOLERANCE_MS = 1000;
 export function detectMemberDirChange(state: DataDirectoryState, flags: DirectoryFlags): DirectoryVerdict {
   const { halfRestoredPath, takeoverDir: takeover } = state;
   if (halfRestoredPath !== undefined) return refused({ kind: "half-restored", directory: halfRestoredPath });
-  return takeover === undefined ? classifyNative(state, flags) : classifyTakenOver(state, takeover, flags);
+  return takeover === undefined ? classifyNativeDirectory(state, flags) : classifyTakenOver(state, takeover, flags);
 }
 
 /**
- * Classifies a data directory that Quorate created. There `member` holds the data, and `member.json` beside
- * it says whose they are.
+ * Classifies a data directory that Quorate created itself, without a takeover from etcd. In such a directory,
+ * `member` holds the data, and the file `member.json` beside it has the ids of their member and cluster.
  */
-function classifyNative(state: DataDirectoryState, { forceNewCluster }: DirectoryFlags): DirectoryVerdict {
+function classifyNativeDirectory(state: DataDirectoryState, { forceNewCluster }: DirectoryFlags): DirectoryVerdict {
   const { storedIdentity, contents } = state;
   if (storedIdentity === undefined || contents === "other") return UNCHANGED;
   if (contents === "nothing") return storedIdentity.hasRun ? REMOVED : UNCHANGED;
   if (contents === "etcd") return REPLACED;
-  // An etcd that was started here by mistake has no snapshot in the first term.
+  // Only a restore leaves a snapshot of term 1 in etcd's log. An etcd that was started in this directory by
+  // mistake leaves no such snapshot.
   const isRestored = state.etcd.log?.snapshots.some(({ term }) => term === RESTORED_TERM) === true;
   const isNewRestore = (): boolean =>
     state.marksRestores || state.etcd.placedAt > (state.lastRanAt ?? Infinity);
   if (isRestored && !state.etcd.hasRestoreMarker && isNewRestore()) return MIXED;
   const dataIds = state.anchorIds ?? storedIdentity;
-  // --force-new-cluster changes the cluster's id in the data first.
+  // `--force-new-cluster` changes the cluster id in the data before it changes `member.json`, so with that
+  // flag the two ids may differ.
   const hasSameIds =
     dataIds.memberId === storedIdentity.memberId &&
     (forceNewCluster || dataIds.clusterId === storedIdentity.clusterId);
@@ -78,8 +89,8 @@ function classifyNative(state: DataDirectoryState, { forceNewCluster }: Director
 }
 
 /**
- * Classifies a data directory that was taken over from etcd. The data are in Quorate's own subdirectory, and
- * are valid as long as `member` has their marker.
+ * Classifies a data directory that was taken over from etcd. The data are in Quorate's own subdirectory. They
+ * stay valid as long as etcd's `member` directory contains the marker of that takeover.
  */
 function classifyTakenOver(
   state: DataDirectoryState,
@@ -105,9 +116,10 @@ function classifyWithoutData(
   if (contents === "other" && expectsMarker && !hasMarker)
     return refused({ kind: "replaced-by-other-files" });
   if (!takeover.hasData) {
-    // A new cluster without keys would look as if the takeover had worked.
-    const looksDone = takeover.isLogChosen && flags.initialClusterState === "new";
-    if (contents === "nothing" && !hasMarker && !looksDone) return REMOVED;
+    // If the directory were treated as empty, the member would bootstrap a new cluster without keys, and the
+    // operator would think that the takeover had worked.
+    const wouldLookLikeSuccess = takeover.isLogChosen && flags.initialClusterState === "new";
+    if (contents === "nothing" && !hasMarker && !wouldLookLikeSuccess) return REMOVED;
     return refused({ kind: "etcd-data-gone" });
   }
   return hasMarker || !expectsMarker || wasRenamedByOperator(takeover) ? UNCHANGED : REMOVED;
@@ -118,17 +130,17 @@ function classifyEtcdFiles(state: DataDirectoryState, takeover: TakeoverDirector
   const { logEndAtTakeover, hasMarker } = takeover;
   const log = logEndAtTakeover && etcd.log;
   if (logEndAtTakeover === undefined || log?.last === undefined) return UNCHANGED;
-  const comparison = compareLogEnds(log.last, logEndAtTakeover);
+  const logEndOrder = compareLogEnds(log.last, logEndAtTakeover);
   const isRestored = log.last.term === RESTORED_TERM;
   const isSameMember = log.memberId === (takeover.memberId ?? log.memberId);
-  if (isSameMember && !isRestored && comparison > 0) return classifyAfterEtcdRan(state, takeover);
+  if (isSameMember && !isRestored && logEndOrder > 0) return classifyAfterEtcdRan(state, takeover);
   if (
     !isSameMember ||
-    (comparison !== 0 && compareLogEnds(etcd.end ?? logEndAtTakeover, logEndAtTakeover) !== 0)
+    (logEndOrder !== 0 && compareLogEnds(etcd.end ?? logEndAtTakeover, logEndAtTakeover) !== 0)
   )
     return hasMarker ? REPLACED : classifyUnmarkedReplacement(state, takeover);
-  // The log ends where it did at the takeover. It may still be a new restore, because the logs of all
-  // restores of one cluster end at the same entry.
+  // etcd's log ends where it did at the takeover. The files may still come from a new restore, because every
+  // restore of one cluster produces a log that ends at the same entry.
   if (!isRestored || etcd.hasRestoreMarker) return UNCHANGED;
   if (state.marksRestores) return hasMarker ? MIXED : REPLACED;
   if (!takeover.hasOriginalTimes) return UNCHANGED;
@@ -141,8 +153,8 @@ function classifyEtcdFiles(state: DataDirectoryState, takeover: TakeoverDirector
 function classifyAfterEtcdRan({ etcd }: DataDirectoryState, takeover: TakeoverDirectory): DirectoryVerdict {
   if (takeover.hasData)
     return refused({ kind: "diverged", etcdRanAt: etcd.lastRanAt, quorateRanAt: takeover.lastRanAt });
-  // A member that has promised nothing in the takeover's ballot may begin again, because no other member
-  // relies on it.
+  // If the member has made no Paxos promise in the takeover's ballot, no other member relies on it, and it
+  // may start the takeover again.
   return takeover.hasPromised
     ? refused({ kind: "etcd-ran-during-takeover" })
     : { kind: "outdated", change: "etcd-ran-again" };

@@ -1,24 +1,27 @@
 import type { LogEnd } from "@quorate/lineage";
 import type { RequestedRole } from "./flags";
 
-/** The request with which a member without usable data asks the leader to admit it. */
+/** The request with which a member without usable data asks the leader to add it to the cluster. */
 export interface AdmissionRequest {
   readonly id: bigint;
   readonly requestedRole: RequestedRole;
   /** The cluster to which the member belongs, if it knows that. */
   readonly clusterId?: bigint | undefined;
   /**
-   * The member id in the data that the member still has. A member that an operator has removed must not come
-   * back by itself.
+   * The member id in the old data that the member still has. With it, the leader can refuse a member that an
+   * operator has removed on purpose.
    */
   readonly formerId?: bigint | undefined;
-  /** The last log entry that the member's old data know to be committed. */
+  /** The last committed log entry, according to the member's old data. */
   readonly committed?: LogEnd | undefined;
 }
 
 /** The leader's response to an {@link AdmissionRequest}. `why` is a text for the operator. */
 export type AdmissionVerdict =
-  /** `lacksEntry` is true if the leader lacks the entry that the requesting member knows to be committed. */
+  /**
+   * The member may join. `lacksEntry` is true if the leader's log lacks the entry that the request names as
+   * `committed`.
+   */
   | { readonly kind: "granted"; readonly clusterId: bigint; readonly lacksEntry?: boolean }
   | { readonly kind: "wait"; readonly why: string }
   /** The id was removed from the cluster. The member must ask with a new one. */
@@ -49,8 +52,8 @@ export type AdmissionRefusal =
   | { readonly kind: "name-ambiguous"; readonly name: string }
   | { readonly kind: "url-taken"; readonly holder: NamedMember; readonly isUnresponsive: boolean }
   /**
-   * The member list assigns the requester's peer URL to `owner`, which runs elsewhere. `first` is the member
-   * whose entry must be corrected first.
+   * The member list assigns the requester's peer URL to another member, `holder`, which now runs at a
+   * different address. `first` is the member whose URL in the list must be corrected first.
    */
   | {
       readonly kind: "url-outdated";

@@ -1,13 +1,12 @@
 import type { Identity, MemberRecord } from "../record";
 
 /**
- * Work that a start must finish before it may read the data.
- * - "settling": an operator may have replaced `member/`.
- * - "quarantine": a kill has interrupted the move of old data.
- * - "initial-backup": the initial members have agreed on a new cluster, and this one has not restored its
- *   first data yet.
- * - "recovery-in-place": the data go on under the id of a recovered cluster.
- * - "recovery-by-restore": `quorate recover` has restored a copy beside the data, which it replaces.
+ * Work that a starting member must finish before it may read its data.
+ * - "settling": check whether an operator has replaced or removed `member/`, and adapt the directory.
+ * - "quarantine": finish moving old data to another directory, which a crash has interrupted.
+ * - "initial-backup": restore `--initial-backup`, now that the initial members have agreed on a new cluster.
+ * - "recovery-in-place": give the data the id of the cluster that a recovery has created.
+ * - "recovery-by-restore": swap in the data that `quorate recover` has restored beside the current data.
  */
 export type UnfinishedWork =
   "settling" | "quarantine" | "initial-backup" | "recovery-in-place" | "recovery-by-restore";
@@ -18,23 +17,33 @@ export interface DiskState {
   readonly path: string;
   readonly unfinished?: UnfinishedWork | undefined;
   /**
-   * What the directory holds. "member" is a log with which the member may have voted. "unused-log" is left by
-   * a first start that ended before the member could vote.
+   * What the directory holds. "member" means a Raft log with which the member may have voted. "unused-log"
+   * means a log from a first start that ended before the member could vote.
    */
   readonly contents:
     "empty" | "unused-log" | "member" | "log-lost" | "other-files" | "half-restored" | "half-taken-over";
   readonly record: MemberRecord;
-  /** The ids in the anchor file of a separate raft-node. */
+  /**
+   * The ids in the anchor file, a small file beside the Raft log. Only set for a raft-node that runs as a
+   * separate service.
+   */
   readonly anchor?: Pick<Identity, "memberId" | "clusterId"> | undefined;
-  /** Whether data were quarantined here. Such a directory must never bootstrap a cluster. */
+  /**
+   * Whether earlier data in this directory were quarantined (moved aside as unusable). Such a directory must
+   * never bootstrap a cluster.
+   */
   readonly hasQuarantined?: boolean | undefined;
   readonly corruption?: Corruption | undefined;
-  /** The member whose data etcd has left here, until Quorate has data of its own. */
+  /**
+   * The identity of the etcd member whose data are in this directory. Only set until Quorate has taken these
+   * data over.
+   */
   readonly etcd?: Pick<Identity, "memberId" | "clusterId" | "cluster" | "peers"> | undefined;
 }
 
 /**
- * What a member recorded when it found its data corrupt. It is fenced until the corrupt part is quarantined.
+ * What a member recorded when it found its data corrupt. The member neither votes nor serves until the
+ * corrupt part has been moved aside (quarantined).
  */
 export interface Corruption {
   readonly part: "state" | "log";

@@ -1,12 +1,12 @@
 import type { BootstrapAgreement, Identity } from "../record";
 
 /**
- * The role that a process asks for if the cluster has no member of its name. Otherwise it replaces that
- * member, in the same role.
- * - "return": no new role. It only replaces its former self.
- * - "voter": a voter in place of a dead one, or else one more. It is a learner until it has caught up and
- *   been stable.
- * - "spare": a learner that replaces an unresponsive voter.
+ * The role that a joining process requests if the cluster has no member of its name. If the cluster has such
+ * a member, the process replaces that member and inherits its role.
+ * - "return": no new role. The process may only replace the member of its name.
+ * - "voter": a voter that replaces a dead voter, or else an additional voter. It stays a learner until it has
+ *   caught up and been stable.
+ * - "spare": a learner that replaces a voter once that voter is unresponsive.
  * - "standby": a learner that waits for a site switch or a failover.
  */
 export type RequestedRole = "return" | "voter" | "spare" | "standby";
@@ -21,23 +21,25 @@ export interface Flags {
   readonly peerUrls: readonly string[];
   /** `--moved-from`: the peer URL that this member has left for good. */
   readonly movedFrom?: string | undefined;
-  /** The name of the cluster, if it is a new one. */
+  /** The name that the cluster gets if this member bootstraps it. */
   readonly cluster: string;
   /** The same name as `cluster`, if the operator has set it with `--initial-cluster-token` or `--cluster`. */
   readonly explicitCluster: string | undefined;
   /**
-   * True for a raft-node that runs as a separate service. Its brokers don't let it request a member list that
-   * a majority confirms.
+   * True for a raft-node that runs as a separate service, and not inside `quorate member`. Its broker
+   * permissions don't allow it to request a member list that a majority has confirmed.
    */
   readonly isSeparateNode: boolean;
   /**
-   * `--member-id` and `--cluster-id`, which only a separate raft-node takes. Without them it discovers its
-   * ids, as a member does.
+   * `--member-id` and `--cluster-id`, which only a separate raft-node accepts. Without these flags, the
+   * raft-node discovers its ids as `quorate member` does.
    */
   readonly explicitIds: Pick<Identity, "memberId" | "clusterId"> | undefined;
   /**
-   * What an empty directory means: "found" for an initial member that bootstraps, "added" for a member that
-   * an operator has added, or "lost" for lost data.
+   * How to interpret an empty data directory.
+   * - "found": this is an initial member, which founds (bootstraps) the cluster.
+   * - "added": an operator has added this member to a running cluster.
+   * - "lost": the member has lost its data.
    */
   readonly whenEmpty: "found" | "added" | "lost";
   /** The members in `--initial-cluster`, with this one. */
@@ -48,7 +50,10 @@ export interface Flags {
   readonly seedPeerUrls: readonly string[];
   /** Whether `--initial-backup` is set, so that a new cluster begins with the data of a backup. */
   readonly hasInitialBackup?: boolean;
-  /** `--backup-target`. Backups of this cluster there show that it has run. */
+  /**
+   * The value of `--backup-target`. Backups of this cluster in that target prove that the cluster has run
+   * before.
+   */
   readonly backupTarget?: string | undefined;
   /** `--ignore-backups-until`, in milliseconds since 1970. */
   readonly ignoreBackupsUntil?: number | undefined;
@@ -69,7 +74,7 @@ export interface Flags {
   readonly incomingWaitMs: number;
   /** How long `--join` waits for the first response, in milliseconds. */
   readonly joinWaitMs: number;
-  /** Returns the id of the cluster that these initial members begin. */
+  /** Derives the id of a new cluster from the data directory ids of its initial members. */
   readonly deriveClusterId: (directories: BootstrapAgreement["directories"]) => bigint;
   /** Returns the NATS cluster name of a cluster's brokers. Only brokers with the same name connect. */
   readonly brokerClusterName: (cluster: string, clusterId: bigint) => string;

@@ -1,9 +1,10 @@
 /**
  * The messages that members and their brokers exchange.
  *
- * Members on connected brokers exchange *leader notices*. But the brokers of two clusters have different
- * names, and refuse to connect. All that one then learns of the other is its *server info*, the NATS `INFO`
- * line at the start of a connection, and the name under which it dials.
+ * Members on connected brokers exchange *leader notices*. But the brokers of two clusters have different NATS
+ * cluster names, and refuse to connect to each other. One cluster then learns only two things about the
+ * other: its *server info* (the NATS `INFO` line at the start of a connection), and the NATS cluster name
+ * with which it dials.
  */
 import type { Ancestor, ClusterIdentity, Lineage } from "@quorate/lineage";
 import type { BootstrapAgreement, VacatedAddress } from "../record";
@@ -12,8 +13,8 @@ export interface BrokerName {
   /** The name of the cluster. */
   readonly cluster: string;
   /**
-   * The NATS cluster name. Brokers connect only if it is equal. It is the name of the cluster, followed by
-   * the cluster id if the cluster was forced or recovered.
+   * The NATS cluster name. Only brokers with the same NATS cluster name connect. It equals `cluster`, with
+   * the cluster id as a suffix if `--force-new-cluster` or a recovery created the cluster.
    */
   readonly brokerCluster: string;
 }
@@ -21,15 +22,15 @@ export interface BrokerName {
 /** What the broker at a peer URL says about its member in its NATS `INFO` line. */
 export interface PeerServerInfo extends BrokerName {
   readonly url: string;
-  /** The name of the broker's member. */
+  /** The name of the member that runs this broker. */
   readonly name: string;
-  /** The clusters that the member's cluster has replaced. */
+  /** The earlier clusters that this member's cluster has replaced in recoveries. */
   readonly ancestors: readonly Ancestor[];
   /** Set if the broker is this process's own, which is reachable at more addresses than it advertises. */
   readonly isSelf?: boolean | undefined;
 }
 
-/** Why a peer URL gave no server info of a member. */
+/** Why probing a peer URL did not return the server info (NATS `INFO`) of a member's broker. */
 export interface ServerInfoFailure {
   readonly url: string;
   readonly problem: string;
@@ -50,35 +51,52 @@ export interface PeerLeaderNotice extends PeerGossip {
 
 /** What a running member tells its peers about other clusters. */
 export interface PeerGossip {
-  /** The addresses that the sender, or any of its peers, has moved away from. */
+  /** The former peer URLs that the sender, or any of its peers, has moved away from. */
   readonly vacated?: readonly VacatedAddress[] | undefined;
   /**
-   * A *rival* is another cluster of the same name that may have a leader. This is one that the sender has
-   * seen itself.
+   * Another cluster of the same name that may have a leader. Only set if the sender has seen that cluster
+   * itself, and not just heard of it from a peer.
    */
   readonly rival?: OtherCluster | undefined;
+  /**
+   * The sender's report about its own cluster, if that cluster is in conflict with another one after a
+   * recovery.
+   */
   readonly sideReport?: SideReport | undefined;
-  /** Set if a recovery has made the sender's cluster, and the sender knows of no client write since. */
+  /**
+   * Set if a recovery created the sender's cluster, and the sender knows of no client write since that
+   * recovery.
+   */
   readonly isUnused?: boolean | undefined;
 }
 
-/** What a member says about its own cluster when a predecessor and its successor meet. See `split-brain/`. */
+/**
+ * A member's report about its own cluster, for the other side of a possible split brain. It is sent when a
+ * cluster (the predecessor) meets the cluster that a recovery created to replace it (the successor). See
+ * `split-brain/`.
+ */
 export interface SideReport {
   /**
-   * From the predecessor, which has taken writes since the recovery:
-   * - "outlived": it has all that the successor began with, and has a leader. So the successor can go back to
-   *   it.
-   * - "leaderless": the same without a leader, so nobody could go back to it.
+   * The state of the sender's cluster.
+   *
+   * The predecessor (the replaced cluster), if it has taken writes since the recovery, sends one of these:
+   * - "outlived": it has a leader, and all data that the successor began with. So the successor's members can
+   *   return to it.
+   * - "leaderless": it has those data but no leader, so nobody can return to it now.
    * - "fenced": it has stopped serving.
    *
-   * From the successor:
-   * - "used": it won't go back.
+   * The successor (the cluster that the recovery created) sends:
+   * - "used": its members won't return to the predecessor.
    */
   readonly state: "outlived" | "leaderless" | "fenced" | "used";
-  /** The ids of the sender's cluster and of the other one. */
+  /** The id of the sender's cluster. */
   readonly from: bigint;
+  /** The id of the other cluster, to which the report is addressed. */
   readonly about: bigint;
-  /** The time of the successor's last recovery intent that the predecessor knows of. */
+  /**
+   * When the operator confirmed the recovery that this report refers to. If there were several confirmations,
+   * it is the latest one that the replaced cluster knows of.
+   */
   readonly orderedAt: number;
 }
 
@@ -103,26 +121,35 @@ export function parseSideState(name: string | null | undefined): SideReport["sta
 
 /** Another cluster of the same name that a member has detected. */
 export interface OtherCluster {
-  /** The peer URL or the name of one of its members. */
+  /** The peer URL or the name of a member of the other cluster. */
   readonly url: string;
   /** Whether `quorate recover` has replaced this member's cluster with the other one. */
   readonly isSuccessor: boolean;
-  /** Set if neither cluster was made from the other. */
+  /** Set if neither of the two clusters was recovered from the other. */
   readonly isUnrelated?: boolean | undefined;
-  /** Set if this member stays ready, as when the other cluster may have no leader. */
+  /**
+   * Set if this member stays ready despite the other cluster, for example because the other cluster probably
+   * has no leader.
+   */
   readonly mayBeIdle?: boolean | undefined;
   /**
-   * Set if the data of one cluster are a copy of the other's, and have kept its ids. It says which of the two
-   * the other cluster is.
+   * Set if one of the two clusters runs on copied disks of the other, with the same ids. The value says
+   * whether the other cluster is the original or the copy.
    */
   readonly twin?: "original" | "copy" | undefined;
   /**
-   * Set if a recovery has made one cluster from the other, and the older one has taken writes since. In a
-   * split brain it says what this side does: "held" (it is fenced) or "serving". "cancelling" means that the
-   * other cluster has taken no write, and returns to this one by itself.
+   * Set if a recovery created one of the two clusters from the other, and the older cluster has taken writes
+   * since.
+   * - "held": there is a split brain, and this side has stopped serving.
+   * - "serving": there is a split brain, and this side serves.
+   * - "cancelling": the other cluster has taken no write, so its members return to this cluster by
+   *   themselves.
    */
   readonly split?: "held" | "serving" | "cancelling" | undefined;
-  /** Set if members were restored to different points: all clusters that they have begun, this one first. */
+  /**
+   * Set if members were restored to different points in time, so that each group has formed its own cluster.
+   * Lists these groups, with this member's group first.
+   */
   readonly restorePoints?: readonly RestoredSide[] | undefined;
 }
 
@@ -145,7 +172,10 @@ export interface CopyStatus extends ClusterIdentity {
   readonly hasLeader: boolean;
 }
 
-/** The response in which an initial member tells another one whether it is empty or has begun. */
+/**
+ * An initial member's response when another initial member asks whether it is still empty or has already
+ * bootstrapped ("begun").
+ */
 export type InitialMemberResponse =
   | {
       readonly kind: "empty";
@@ -153,14 +183,17 @@ export type InitialMemberResponse =
       /** The ids of the initial members in the responder's `--initial-cluster-without`. */
       readonly without: readonly bigint[];
       readonly hasInitialBackup?: boolean | undefined;
-      /** Set if the responder has a backup target, and has not yet found it free of backups. */
+      /**
+       * Set if the responder has a `--backup-target`, and has not yet confirmed that the target holds no
+       * backups of an earlier cluster.
+       */
       readonly awaitsTarget?: boolean | undefined;
     }
   | {
       readonly kind: "begun";
       /**
-       * The bootstrap agreement. `undefined` if the responder's record has none, as after a restore, or if it
-       * joined later.
+       * The bootstrap agreement: the cluster id and data directories on which the initial members agreed.
+       * `undefined` if the responder has none stored, because it was restored or joined later.
        */
       readonly agreement: BootstrapAgreement | undefined;
       /** How much data the responder has. `undefined` while it is still starting. */

@@ -13,8 +13,9 @@ import type {
 } from "./messages";
 
 /**
- * A query that a decision makes of its host. Each costs time, so it is made only when a decision needs the
- * response. `about` names the field of {@link QueryResponses} that takes the response.
+ * A request for information from the lifecycle's decision logic to its host, the code that does the disk and
+ * network I/O. Each query costs time, so it is made only when a decision needs the response. `about` names
+ * the field of {@link QueryResponses} that receives the response.
  */
 export type HostQuery =
   | {
@@ -22,19 +23,21 @@ export type HostQuery =
       readonly urls: readonly string[];
       readonly purpose: ProbePurpose;
       /**
-       * The URLs for which the probe must wait, because a slow broker there must not be taken for an absent
-       * one.
+       * The URLs whose probes get a longer timeout, because a slow broker there must not be mistaken for an
+       * absent one.
        */
       readonly waitsFor?: readonly string[];
     }
   | { readonly about: "callers" | "notices" | "members" | "voters" | "log" | "backups" | "initialBackup" }
   | { readonly about: "storedPeerUrls"; readonly self: bigint }
-  /** `requiredIds` are the members to query in any case. */
+  /**
+   * Asks the running members for their member lists. The members in `requiredIds` are queried in any case.
+   */
   | { readonly about: "reports"; readonly requiredIds?: readonly bigint[] }
   | { readonly about: "initialMembers"; readonly self: bigint }
   /**
-   * Asks the leader for admission. A dry run changes nothing, and is granted if the member would be admitted
-   * now.
+   * Asks the leader to add this member to the cluster. A dry run changes nothing, and is granted if the real
+   * request would be granted now.
    */
   | {
       readonly about: "admission" | "dryRun";
@@ -47,14 +50,20 @@ export type HostQuery =
       readonly peerIds: readonly bigint[];
       readonly clusterIdentity: ClusterIdentity;
     }
-  /** `fork` is the log entry at which a successor has branched off this cluster. */
+  /**
+   * Reads this member's own data. `fork` is the last log entry of this cluster that a recovery has carried
+   * over into a new cluster.
+   */
   | { readonly about: "ownData"; readonly fromIndex: number | undefined; readonly fork?: LogEnd | undefined }
   | { readonly about: "diskSpace"; readonly part: Corruption["part"] };
 
 /**
- * Why peer URLs are probed for their server info, which decides how long the probe waits. "check" doesn't
- * wait long. "find" waits for all addresses, and "join" for the first member. "start" is a check that also
- * probes this member's own addresses, at which this process doesn't listen yet.
+ * Why peer URLs are probed for their server info (NATS `INFO`). The purpose decides how long the probe waits.
+ * - "check": waits only briefly.
+ * - "start": like "check", but also probes this member's own addresses, at which this process doesn't listen
+ *   yet.
+ * - "find": waits for all addresses.
+ * - "join": waits until the first member responds.
  */
 export type ProbePurpose = "start" | "check" | "find" | "join";
 
@@ -64,8 +73,8 @@ export interface QueryResponses {
   /** The brokers that have dialed this process lately, and are not connected to it. */
   readonly callers: readonly BrokerName[];
   /**
-   * What members of other clusters have reported in those connection attempts. It arrives together with
-   * `callers`.
+   * The split-brain reports that members of other clusters have sent in their connection attempts. The host
+   * returns them together with `callers`.
    */
   readonly sideReports: readonly SideReport[];
   readonly initialMembers: readonly QueriedInitialMember[];
@@ -76,16 +85,17 @@ export interface QueryResponses {
   /** The member list as each running member has applied it. */
   readonly reports: readonly MemberReport[];
   /**
-   * Whether this member has run before. "has-founded" means that the log doesn't say so, but the bootstrap
-   * agreement names a directory of this member. "unknown" means that no queried member lists it.
+   * Whether this member has run before, according to its peers. "has-founded" means that the replicated
+   * member list shows no start of it, but the bootstrap agreement lists a data directory for it. "unknown"
+   * means that no queried peer lists this member.
    */
   readonly runHistory: "has-run" | "has-founded" | "never-ran" | "unknown";
   readonly admission: AdmissionVerdict & { readonly requestedId: bigint };
   readonly dryRun: AdmissionVerdict;
   readonly ownData: OwnData | "unreadable";
   /**
-   * The owner and the end of this member's log, which costs much less than `ownData`. `readAt` is in
-   * milliseconds since 1970.
+   * The ids in this member's Raft log, and the log's last entry. Reading them costs much less than `ownData`.
+   * `readAt` is the time of the reading, in milliseconds since 1970.
    */
   readonly log:
     | {
@@ -100,20 +110,23 @@ export interface QueryResponses {
   readonly storedPeerUrls: readonly string[];
   /** The voters as this member's own data list them. None if the data can't be read. */
   readonly voters: readonly Voter[];
-  /** Whether there is disk space for a quarantine and a new copy of the data. If not, `problem` says why. */
+  /**
+   * Whether the disk has room to keep the old data aside and fetch the data again. If not, `problem` says
+   * why.
+   */
   readonly diskSpace: { readonly problem: string | undefined };
   /** What `--backup-target` has under the name of this cluster. */
   readonly backups: ListedBackups | { readonly kind: "unreadable"; readonly problem: string };
   /**
-   * The result of checking `--initial-backup`. It is "allowed" if its store has no later backups, except
-   * those that the operator has chosen to ignore.
+   * The result of checking `--initial-backup`. The result is "allowed" if the backup's store has no later
+   * backups, except those that the operator has chosen to ignore.
    */
   readonly initialBackup: "allowed" | OldInitialBackup;
 }
 
 /**
- * An `--initial-backup` that is not, or may not be, the newest state. Either `newest` is the id of the newest
- * backup, or `doubt` says why the backups don't show which that is.
+ * Describes an `--initial-backup` that is not, or may not be, the cluster's newest backup. If the newest
+ * backup is known, `newest` is its id. Otherwise `doubt` explains why the newest backup can't be determined.
  */
 export interface OldInitialBackup {
   readonly kind: "old-initial-backup";
@@ -136,7 +149,10 @@ export interface ListedMember {
   readonly id: bigint;
   readonly name?: string;
   readonly peerUrls: readonly string[];
-  /** A member publishes its client URLs at its first start. So a member that has some has run. */
+  /**
+   * The member's client URLs. A member publishes them at its first start, so an empty list means that it has
+   * never run.
+   */
   readonly clientUrls: readonly string[];
   readonly role: MemberRole;
 }
@@ -153,27 +169,31 @@ export interface MemberReport extends MemberList {
 }
 
 /**
- * The data of a stopped member, with every entry of its log applied. Times are in milliseconds since 1970.
+ * A summary of a stopped member's data, as they would be with every log entry applied. Times are in
+ * milliseconds since 1970.
  */
 export interface OwnData {
   readonly last: LogEnd;
   readonly committed: LogEnd;
   readonly revision: number;
-  /** The first revision that the entries from the query's `fromIndex` on may have written. */
+  /** The first revision that may have been written by a log entry at or after the query's `fromIndex`. */
   readonly fromRevision: number | undefined;
   /** The last time at which the member saw an election or a write. */
   readonly lastSawLeaderAt?: number | undefined;
   /** Whether the member is a learner, both at `committed` and at the end of its log. */
   readonly isLearner?: boolean | undefined;
-  /** Set if a recovery has made the member's cluster, and the log has no client write since. */
+  /** Set if a recovery created the member's cluster, and the log has no client write since that recovery. */
   readonly isUnused?: boolean | undefined;
-  /** The fork that the query named. */
+  /**
+   * The `fork` of the query: the log entry at which a recovered cluster branched off from this member's
+   * cluster.
+   */
   readonly fork?: LogEnd | undefined;
-  /** Set if the log certainly lacks the entry at `fork`. */
+  /** Set if this member's log certainly lacks the entry `fork`, at which a recovered cluster branched off. */
   readonly lacksFork?: boolean | undefined;
   /**
-   * An upper bound for the time of the last client write after `fork`. `undefined` if the log has no such
-   * write.
+   * The latest possible time of the last client write after the log entry `fork`. `undefined` if the log has
+   * no client write after that entry.
    */
   readonly lastWriteAt?: number | undefined;
 }

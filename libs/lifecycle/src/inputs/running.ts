@@ -16,7 +16,10 @@ export interface RunningMember {
   readonly writes: {
     /** A lower bound for the time of the member's newest revision, in milliseconds since 1970. */
     readonly writtenAfter: number;
-    /** Whether a recovery has made the member's cluster, and the member has applied no client write since. */
+    /**
+     * Whether a recovery created the member's cluster, and the member has applied no client write since that
+     * recovery.
+     */
     readonly isUnused: boolean;
     /** Whether the member's log certainly lacks this entry. */
     readonly lacksEntry: (entry: LogEnd) => boolean;
@@ -25,21 +28,36 @@ export interface RunningMember {
   readonly members: readonly Pick<ListedMember, "id" | "peerUrls">[];
 }
 
-/** Everything on which one review of a running member depends. */
+/**
+ * The input of `review`, the periodic check in which a running member looks for other clusters of the same
+ * name.
+ */
 export interface ReviewInput extends RunningMember {
-  /** Whether `quorate recover` has left a recovery intent in the directory. */
+  /**
+   * Whether `quorate recover` has left a recovery intent in the data directory. That is the stored
+   * instruction to turn this member's data into a new cluster.
+   */
   readonly hasRecoveryIntent?: boolean;
-  /** Whether a clone of this member's cluster has dialed it lately, to announce that it exists. */
+  /**
+   * Whether a clone of this cluster (one started from copied disks) has dialed this member lately to announce
+   * itself.
+   */
   readonly isDialedByClone?: boolean | undefined;
   /**
-   * The responses that the host has collected for this review. `initialMembers` has those of the other
-   * voters, which are queried only while this member has no leader.
+   * The query responses that were collected for this periodic review. `initialMembers` holds the responses of
+   * the other voters, which are queried only while this member has no leader.
    */
   readonly responses: Partial<
     Pick<QueryResponses, "initialMembers" | "notices" | "serverInfos" | "callers" | "sideReports">
   >;
-  /** The `otherRestores` of the last review. */
+  /**
+   * The leader notices of members that were restored to a different point in time, as the previous review
+   * returned them.
+   */
   readonly otherRestores?: readonly PeerLeaderNotice[] | undefined;
-  /** For how many milliseconds the reviews have reported `seesOtherBrokers`. */
+  /**
+   * For how many milliseconds the brokers of another cluster have been visible without a break, according to
+   * `seesOtherBrokers` of the earlier reviews.
+   */
   readonly otherBrokersSeenMs: number;
 }

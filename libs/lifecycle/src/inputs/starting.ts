@@ -8,19 +8,22 @@ import type { QueryResponses } from "./queries";
 export interface StartInput {
   readonly flags: Flags;
   readonly directory: DiskState;
-  /** The responses to the queries of this round. A missing response has not been requested yet. */
+  /**
+   * The responses to the queries that the decision has made so far. A field is missing if its query has not
+   * been made yet.
+   */
   readonly responses: Partial<QueryResponses>;
-  /** The names of all members that this process has seen running, in any round. */
+  /** The names of all members that this process has seen running at any time since it started. */
   readonly seenMembers: readonly string[];
   /** The brokers that this process is connected to. */
   readonly network: BrokerNetwork | undefined;
-  /** How the last attempt at a takeover from etcd has ended in this process. */
+  /** The outcome of this process's last attempt to take over etcd's data, if it has made one. */
   readonly takeover: TakeoverOutcome | undefined;
-  /** Milliseconds since this process began to decide. */
+  /** Milliseconds since this process began its startup decisions. */
   readonly elapsedMs: number;
   /**
-   * Milliseconds since the process connected to `network`. Its broker has seen incoming connections only
-   * since then.
+   * Milliseconds since the process connected to `network`. Its broker can have noticed incoming connections
+   * only during that time.
    */
   readonly connectedMs: number;
   readonly randomIds: RandomIds;
@@ -28,15 +31,18 @@ export interface StartInput {
 
 /** The brokers through which a member talks to its peers. */
 export interface BrokerNetwork extends BrokerName {
-  /** The clusters that this one has replaced. The member's broker names them in its server info. */
+  /**
+   * The earlier clusters that this cluster has replaced in recoveries. The member's broker announces them in
+   * its server info (NATS `INFO`).
+   */
   readonly ancestors: readonly Ancestor[];
   /** Peer URLs to dial, in addition to those in the flags. */
   readonly peers: readonly string[];
   /** Peer URLs that must not be dialed, even if the flags name them. */
   readonly blockedUrls?: readonly string[] | undefined;
   /**
-   * Set if no address of `--join` answered, but a broker of this cluster dialed this process. That broker may
-   * only be looking for a former member that had the same address.
+   * Set if no address of `--join` answered, and the cluster was found only because one of its brokers dialed
+   * this process. That broker may just be looking for a former member that had the same address.
    */
   readonly isFromIncomingConnection?: boolean | undefined;
 }
@@ -45,18 +51,23 @@ export interface BrokerNetwork extends BrokerName {
 export type TakeoverOutcome =
   | { readonly kind: "done" }
   /**
-   * The other members use the cluster name `cluster`, so this one must change to it. `gaveUpPreferredName`:
-   * this member's name comes first in the alphabet, but the others did not change to it.
+   * The other members use the cluster name `cluster`, so this member must switch to that name. Normally all
+   * adopt the name that sorts first. `gaveUpPreferredName` is true if this member's cluster name sorted
+   * first, but the others did not adopt it.
    */
   | { readonly kind: "renamed"; readonly cluster: string; readonly gaveUpPreferredName: boolean };
 
-/** Random ids that a decision may use. The host generates new ones after each change of the record. */
+/**
+ * Random ids for the startup decisions, which have no randomness of their own. The caller generates new ids
+ * after each change of the member record.
+ */
 export interface RandomIds {
   readonly directoryId: string;
   readonly memberId: bigint;
   /**
-   * Ids for a forced cluster: `renamed` if it gets a new name, and `separated` if it keeps its name, so that
-   * its brokers must differ from those of its former members.
+   * Two candidate ids for the cluster that `--force-new-cluster` creates. `renamed` is used if the cluster
+   * gets a new name. `separated` is used if it keeps its name: that id makes its NATS cluster name differ
+   * from the one that the former members use.
    */
   readonly clusterId: { readonly renamed: bigint; readonly separated: bigint };
 }

@@ -8,12 +8,12 @@ import { startFirstRun } from "./first-run";
 export type AdmissionOutcome =
   | Extract<AdmissionVerdict, { kind: "granted" }>
   | { readonly kind: "refused"; readonly verdict: LeaderRefusal }
-  /** The leader has not decided yet. `step` makes a query, or waits. */
+  /** The leader has not decided yet. `step` is what the member does meanwhile: make a query, or wait. */
   | { readonly kind: "pending"; readonly step: Step };
 
 /**
- * Whether an empty directory must ask the leader for a new id. It must never bootstrap a cluster, or take an
- * id that it had before.
+ * Whether a member with an empty directory must ask the leader for a new member id. Such a member must never
+ * bootstrap a cluster, or reuse an id that it had before.
  */
 export function needsNewId(input: StartInput): boolean {
   return input.flags.mustJoin || hasAbandonedFormerId(input);
@@ -27,9 +27,9 @@ export function hasAbandonedFormerId({ directory: { hasQuarantined, record } }: 
 }
 
 /**
- * Picks a random member id, and asks the leader until it has admitted that id as a learner.
+ * Picks a random member id, and asks the leader until the leader has added that id as a learner.
  *
- * @param clusterId The cluster in which a member has run in this directory.
+ * @param clusterId The id of the cluster to join. It is known if a member has run in this directory before.
  */
 export function joinUnderNewId(input: StartInput, clusterId = input.flags.explicitIds?.clusterId): Step {
   const { directory, randomIds } = input;
@@ -57,8 +57,8 @@ export function joinUnderNewId(input: StartInput, clusterId = input.flags.explic
 function findStoredId({ directory: { record }, responses: { admission } }: StartInput): bigint | undefined {
   const { membership, directoryId } = record;
   if (membership.state !== "joining" && membership.state !== "admitted") return undefined;
-  // An admitted record without a directory id has lost files. So the member may have voted under this id
-  // already.
+  // A record in the state "admitted" always has a directory id, unless files were lost. In that case the
+  // member may have voted under this member id already, and must not reuse it.
   if (membership.state === "admitted" && directoryId === undefined) return undefined;
   const isRemoved = admission?.kind === "expired" && admission.requestedId === membership.memberId;
   return isRemoved ? undefined : membership.memberId;
@@ -69,47 +69,49 @@ export function chooseRequestedRole(input: StartInput): RequestedRole {
   const { flags, directory, network } = input;
   const { addresses, membership } = directory.record;
   const isRejoining = addresses.rejoin !== undefined;
-  // A recovered cluster begins with one voter, and wants its former members back.
+  // A cluster that a recovery created begins with a single voter, so its former members should return as
+  // voters.
   if (["return", "voter"].includes(flags.requestedRole) && (isRejoining || isClusterRecovered(input))) {
-    // A quarantine takes the whole record of a separate raft-node, so only the quarantined directory shows
-    // that it was a member.
+    // When a separate raft-node quarantines its data, its member record is moved away too. So only the
+    // presence of quarantined data shows that it was a member.
     const wasMember =
       isRejoining ||
       membership.state === "active" ||
       (flags.isSeparateNode && directory.hasQuarantined === true) ||
       flags.requestedRole === "return";
-    // A former member that the operator has removed since a failover must not take a vote back to the lost
-    // site.
+    // After a site failover, a former member returns as a standby, even if the operator has removed it since.
+    // As a voter it would move a vote back to the lost site.
     return wasMember && isClusterFailedOver(input) ? "standby" : "voter";
   }
   return network?.isFromIncomingConnection === true ? "return" : flags.requestedRole;
 }
 
 /**
- * Asks the leader for admission, or for a dry run of it.
+ * Asks the leader to add this member to the cluster. With `queryKind` set to "dryRun", only asks whether the
+ * leader would do so.
  *
- * @param dataProblem Why the member gives up the data that it still has, for the log.
+ * @param dataProblem Why the member gives up the data that it still has. It is only used for log messages.
  */
 export function requestAdmission(
   { responses, directory }: StartInput,
-  about: "admission" | "dryRun",
+  queryKind: "admission" | "dryRun",
   request: AdmissionRequest,
   dataProblem?: UnusableDataReason,
 ): AdmissionOutcome {
-  const pending = (step: Step): AdmissionOutcome => ({ kind: "pending", step });
-  const delayed = (delay: AdmissionDelay): AdmissionOutcome =>
-    pending(wait({ kind: "admission", delay, ...(dataProblem && { dataProblem }) }));
-  if (responses.notices === undefined) return pending(ask({ about: "notices" }));
+  const pendingOutcome = (step: Step): AdmissionOutcome => ({ kind: "pending", step });
+  const delayedOutcome = (delay: AdmissionDelay): AdmissionOutcome =>
+    pendingOutcome(wait({ kind: "admission", delay, ...(dataProblem && { dataProblem }) }));
+  if (responses.notices === undefined) return pendingOutcome(ask({ about: "notices" }));
   const { id, clusterId } = request;
-  const leader = findLeader(
+  const leaderLookup = findLeader(
     responses.notices,
     clusterId === undefined ? undefined : lineageOf(directory.record, clusterId),
   );
-  if (leader.kind !== "leader")
-    return delayed({ ...leader, seesOtherLeader: responses.notices.some(isFromLeader) });
+  if (leaderLookup.kind !== "leader")
+    return delayedOutcome({ ...leaderLookup, seesOtherLeader: responses.notices.some(isFromLeader) });
   const admissionVerdict = responses.admission?.requestedId === id ? responses.admission : undefined;
-  const verdict = about === "dryRun" ? responses.dryRun : admissionVerdict;
-  if (verdict === undefined) return pending(ask({ about, leader: leader.notice, request }));
-  if (verdict.kind === "wait") return delayed({ kind: "leader-waits", why: verdict.why });
+  const verdict = queryKind === "dryRun" ? responses.dryRun : admissionVerdict;
+  if (verdict === undefined) return pendingOutcome(ask({ about: queryKind, leader: leaderLookup.notice, request }));
+  if (verdict.kind === "wait") return delayedOutcome({ kind: "leader-waits", why: verdict.why });
   return verdict.kind === "granted" ? verdict : { kind: "refused", verdict };
 }

@@ -14,7 +14,10 @@ export interface EarlierRun {
   readonly copies: readonly MemberWithData[];
 }
 
-/** Decides for an empty initial member that finds its cluster running. */
+/**
+ * Returns the next step of an initial member with an empty directory, when its cluster turns out to be
+ * running already.
+ */
 export function joinAsLateInitialMember(input: StartInput, memberId: bigint, earlierRun: EarlierRun): Step {
   const { hasLostData, copies } = earlierRun;
   const step =
@@ -25,26 +28,27 @@ export function joinAsLateInitialMember(input: StartInput, memberId: bigint, ear
 
 function joinAsMember(input: StartInput, memberId: bigint, { hasLostData }: EarlierRun): Step | undefined {
   // An initial member that has lost its data never votes, even if the majority needs it.
-  const list = queryMemberList(
+  const memberListOrStep = queryMemberList(
     input,
     (member) =>
       !hasEverStarted(member) && (member.id === memberId ? !hasLostData : hasOwnUrls(input, member)),
   );
-  if (list === undefined || "kind" in list) return list;
-  const initialMember = list.members.find(({ id }) => id === memberId);
+  if (memberListOrStep === undefined || "kind" in memberListOrStep) return memberListOrStep;
+  const initialMember = memberListOrStep.members.find(({ id }) => id === memberId);
   // The initial member may have been removed and added again, which gave it a new id.
-  const self = initialMember ?? list.members.find((member) => hasOwnUrls(input, member));
+  const self = initialMember ?? memberListOrStep.members.find((member) => hasOwnUrls(input, member));
   if (self === undefined || hasEverStarted(self) || (initialMember !== undefined && hasLostData))
     return healOrRefuse(input, self?.id);
   if (initialMember !== undefined && lacksResponseOfRunningMember(input)) return undefined;
-  // This initial member has never run, but it starts as a joining member. If two empty members started as
-  // initial members, they could elect one of themselves, although the third initial member has restored data.
-  return startFirstRun(input, { memberId: self.id, clusterId: list.clusterId, origin: "joined" });
+  // This initial member has never run, but it starts like a member that joins. If two empty members started
+  // as initial members, they could elect one of themselves, and ignore a third initial member that has
+  // restored data.
+  return startFirstRun(input, { memberId: self.id, clusterId: memberListOrStep.clusterId, origin: "joined" });
 }
 
 /**
- * Decides for a late initial member that is a separate raft-node. Its brokers don't let it request a
- * confirmed member list.
+ * Returns the next step of a separate raft-node that is an initial member and finds its cluster running
+ * already. Its broker permissions don't allow it to request a member list that a majority has confirmed.
  */
 function joinAsRaftNode(
   input: StartInput,

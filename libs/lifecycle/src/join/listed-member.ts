@@ -1,10 +1,10 @@
 /**
- * Decides for an empty directory whose member may be in the cluster's list already, because a person has
- * added it or it is a late initial member.
+ * Decides what a member with an empty directory does if the cluster may list it already. That is so if an
+ * operator has added the member, or if it is an initial member that starts late.
  *
- * Its flags stay the same at later starts. So an empty directory may mean its first start or lost data, and
- * its peers must tell which. A member that has run before has forgotten its votes, and must not come back
- * under its id.
+ * The member's flags stay the same at later starts. So an empty directory may mean either a first start or
+ * lost data, and only the peers can tell which. A member that has run before has forgotten its votes, and
+ * must not come back under its old id.
  */
 import { hasVote, majorityOf } from "@quorate/quorum";
 import { listedPeerUrls } from "../advice";
@@ -15,7 +15,7 @@ import { ask, refuse, wait, type Step } from "../step";
 import { requestAdmission, joinUnderNewId } from "./admission";
 import { startFirstRun } from "./first-run";
 
-/** Decides for a member or a raft-node that an operator has added. */
+/** Returns the next step of a member or a raft-node that an operator has added with `member add`. */
 export function joinAsAdded(input: StartInput): Step {
   if (!input.flags.isSeparateNode) return joinByPeerUrls(input);
   const ids = input.flags.explicitIds ?? input.directory.record.identity;
@@ -25,12 +25,12 @@ export function joinAsAdded(input: StartInput): Step {
 /** Joins as the member that has this process's peer URLs in the member list. */
 function joinByPeerUrls(input: StartInput): Step {
   const isSelf = (member: ListedMember): boolean => hasOwnUrls(input, member);
-  const list = queryMemberList(input, isSelf);
-  if (list === undefined) return wait({ kind: "member-id-unknown" });
-  if ("kind" in list) return list;
-  const self = list.members.find(isSelf);
+  const memberListOrStep = queryMemberList(input, isSelf);
+  if (memberListOrStep === undefined) return wait({ kind: "member-id-unknown" });
+  if ("kind" in memberListOrStep) return memberListOrStep;
+  const self = memberListOrStep.members.find(isSelf);
   if (self === undefined || hasEverStarted(self)) return healOrRefuse(input, self?.id);
-  return startFirstRun(input, { memberId: self.id, clusterId: list.clusterId, origin: "joined" });
+  return startFirstRun(input, { memberId: self.id, clusterId: memberListOrStep.clusterId, origin: "joined" });
 }
 
 /** Joins a raft-node that knows its ids, after asking its peers whether it has run before. */
@@ -40,16 +40,17 @@ function joinById(
 ): Step {
   const { flags, directory, responses, randomIds } = input;
   const { notices, runHistory } = responses;
-  const keepId = (): Step => startFirstRun(input, { memberId, clusterId, origin: "joined" });
-  // An interrupted first start resumes, unless the member has since run in another directory, such as the
-  // mount point of this one.
+  const startWithThisId = (): Step => startFirstRun(input, { memberId, clusterId, origin: "joined" });
+  // A stored identity means that a first start was interrupted. That start is resumed, unless the member has
+  // since run in another directory, for example in the bare mount point while this volume was not mounted.
   const isResumed = directory.record.identity !== undefined;
   if (notices === undefined) return ask({ about: "notices" });
-  const peers = notices.filter((notice) => isOfCluster(notice, { clusterId })).map(({ sender }) => sender);
-  if (isResumed && peers.length === 0) return keepId();
-  // Only the cluster's members know the random mark of its lineage. Without the mark, this member would
-  // accept messages from any cluster with the same id.
-  if (peers.length === 0)
+  const peerIds = notices.filter((notice) => isOfCluster(notice, { clusterId })).map(({ sender }) => sender);
+  if (isResumed && peerIds.length === 0) return startWithThisId();
+  // The member must wait for a peer, because only the cluster's members know the nonce (`mark`) that
+  // distinguishes this cluster from others with the same id. Without the nonce, this member would accept
+  // messages from any of them.
+  if (peerIds.length === 0)
     return wait({
       kind: "cluster-silent",
       cluster: flags.cluster,
@@ -57,27 +58,28 @@ function joinById(
       seesOtherCluster: notices.length > 0,
     });
   if (runHistory === undefined)
-    return ask({ about: "runHistory", self: memberId, peerIds: peers, clusterIdentity: { clusterId } });
-  // An initial member gives its directory an id before the others agree on it. So a directory without one is
-  // not the agreed one.
+    return ask({ about: "runHistory", self: memberId, peerIds, clusterIdentity: { clusterId } });
+  // An initial member stores a random directory id before the bootstrap agreement is made. So a directory
+  // without an id can't be the one that the agreement lists: that directory is lost.
   const hasLostDirectory = runHistory === "has-founded" && directory.record.directoryId === undefined;
   if (runHistory === "has-run" || hasLostDirectory) return healOrRefuse(input, memberId);
-  // Without a leader, the majority may need this member.
+  // While the cluster has no leader, it may need this member's vote to reach a majority.
   const isNeededForMajority = runHistory !== "unknown" && !notices.some(isFromLeader);
-  if (!flags.autoHeal || isNeededForMajority || isResumed) return keepId();
-  // The member may have healed before, and lost its data under a later id. The leader then knows its name.
+  if (!flags.autoHeal || isNeededForMajority || isResumed) return startWithThisId();
+  // The member may have replaced itself before (`--auto-heal`), and then lost its data again under that newer
+  // id. In that case the leader knows the member's name, and grants this dry run.
   const outcome = requestAdmission(input, "dryRun", {
     id: randomIds.memberId,
     requestedRole: "return",
     clusterId,
   });
   if (outcome.kind === "pending") return outcome.step;
-  return outcome.kind === "granted" ? joinUnderNewId(input) : keepId();
+  return outcome.kind === "granted" ? joinUnderNewId(input) : startWithThisId();
 }
 
 /**
- * Finds the id of a raft-node without `--member-id` in the member list: as an initial member, or by the peer
- * URL of `member add`.
+ * Looks up the id of a raft-node that has no `--member-id` in the member list. It searches first for
+ * `initialMemberId`, and then for the peer URL that was given to `member add`.
  */
 export function findOwnId(input: StartInput, initialMemberId?: bigint): Step {
   const { flags, responses } = input;
@@ -85,20 +87,21 @@ export function findOwnId(input: StartInput, initialMemberId?: bigint): Step {
   if (notices === undefined) return ask({ about: "notices" });
   if (reports === undefined)
     return ask({ about: "reports", requiredIds: notices.map(({ sender }) => sender) });
-  // The notices leave out a cluster that a failover has replaced.
-  const list = newestReport(
+  // Only member lists from clusters with a leader notice count. A cluster that a failover has replaced is
+  // thereby ignored, because its notices were filtered out earlier.
+  const memberList = newestReport(
     reports.filter(({ clusterId }) => notices.some((notice) => isOfCluster(notice, { clusterId }))),
   );
   const self =
-    list?.members.find(({ id }) => id === initialMemberId) ??
-    list?.members.find((member) => hasOwnUrls(input, member));
+    memberList?.members.find(({ id }) => id === initialMemberId) ??
+    memberList?.members.find((member) => hasOwnUrls(input, member));
   if (self !== undefined && runHistory === "has-founded") return healOrRefuse(input, self.id);
-  // "unknown" would pass for a first start, but the members that list this one may only have been slow to
-  // answer.
+  // With the run history "unknown", `joinById` would assume a first start. But the peers that list this
+  // member may only have been slow to answer, so the member waits instead.
   if (self !== undefined && runHistory !== "unknown")
-    return joinById(input, { memberId: self.id, clusterId: list!.clusterId });
-  if (self === undefined && list !== undefined && notices.some(isFromLeader))
-    return healOrRefuse(input, list.members.find(({ name }) => name === flags.name)?.id);
+    return joinById(input, { memberId: self.id, clusterId: memberList!.clusterId });
+  if (self === undefined && memberList !== undefined && notices.some(isFromLeader))
+    return healOrRefuse(input, memberList.members.find(({ name }) => name === flags.name)?.id);
   return wait({ kind: "node-id-unknown", cluster: flags.cluster });
 }
 
@@ -110,10 +113,11 @@ export function findOwnId(input: StartInput, initialMemberId?: bigint): Step {
 export function healOrRefuse(input: StartInput, formerId: bigint | undefined): Step {
   const { notices } = input.responses;
   if (notices === undefined) return ask({ about: "notices" });
-  // A recovered cluster takes its former members back also without `--auto-heal`.
+  // A cluster that a recovery created takes its former members back even without `--auto-heal`.
   if (input.flags.autoHeal || isClusterRecovered(input)) return joinUnderNewId(input);
-  // Only the notices tell a recovered cluster from a forced one. They may have been asked for before the
-  // brokers were connected.
+  // Only the leader notices show whether the cluster comes from a recovery or from `--force-new-cluster`.
+  // There may be none yet because the brokers had not connected when they were requested, so wait and ask
+  // again.
   if (notices.length === 0 && isAtRenamedBrokers(input)) return wait();
   return refuse(
     formerId === undefined ? { kind: "not-listed" } : { kind: "has-run-before", memberId: formerId },
@@ -123,8 +127,10 @@ export function healOrRefuse(input: StartInput, formerId: bigint | undefined): S
 /**
  * Returns the member list, or the step that queries it.
  *
- * @returns `undefined` if no majority confirms a list, and the cluster doesn't depend on the voter that
- *   `isAwaited` selects.
+ * @param isAwaited Selects this member. If the cluster needs this voter for a majority, an unconfirmed list
+ *   is accepted.
+ * @returns `undefined` if no majority confirms a list, and the cluster doesn't need this voter for a
+ *   majority.
  */
 export function queryMemberList(
   { responses }: StartInput,
@@ -138,12 +144,13 @@ export function queryMemberList(
 }
 
 /**
- * Finds a list of members for an empty voter without which the cluster has no majority. Usually a majority
- * confirms the list, but here none can before this voter runs. So, as in etcd, the voter goes by the list
+ * Finds a member list for an empty voter that the cluster needs to reach a majority. Usually a majority
+ * confirms the list, but that is impossible until this voter runs. So, as in etcd, the voter uses the list
  * that the running members have applied.
  *
- * @returns The newest report, if the answering voters are no majority, but would be one together with the
- *   voter that `isSelf` selects and the other voters that have never run.
+ * @returns The newest reported list, or `undefined` unless two conditions hold. The responding voters are not
+ *   a majority. And they would be a majority together with this voter (`isSelf`) and the other voters that
+ *   have never run.
  */
 export function reportForAwaitedVoter(
   reports: readonly MemberReport[],
@@ -153,11 +160,11 @@ export function reportForAwaitedVoter(
   const voters = newest?.members.filter(hasVote) ?? [];
   const self = voters.find(isSelf);
   if (self === undefined) return undefined;
-  const responding = voters.filter(({ id }) => reports.some(({ memberId }) => memberId === id));
+  const respondingVoters = voters.filter(({ id }) => reports.some(({ memberId }) => memberId === id));
   const majority = majorityOf(voters.length);
-  if (responding.includes(self) || responding.length >= majority) return undefined;
+  if (respondingVoters.includes(self) || respondingVoters.length >= majority) return undefined;
   const expectedVoters = voters.filter((voter) => voter === self || !hasEverStarted(voter));
-  return new Set([...responding, ...expectedVoters]).size >= majority ? newest : undefined;
+  return new Set([...respondingVoters, ...expectedVoters]).size >= majority ? newest : undefined;
 }
 
 /** Whether a listed member has ever started. A member publishes its client URLs at its first start. */

@@ -1,10 +1,11 @@
 /**
- * Lets an empty member start under the id that a restore on another machine has listed for it.
+ * Lets an empty member start under the id that a restore on another machine has put into the member list for
+ * it.
  *
- * The restored member has no majority alone, so no leader can admit the others, and no majority can confirm
- * the member list. So a listed member may start under its listed id if the running members respond that it
- * has never run (`runHistory` is "never-ran"). Only that guards against a member that has voted and lost its
- * disk, because a cluster stays a restored one after its first election.
+ * The restored member has no majority alone. So no leader can admit the other members, and no majority can
+ * confirm the member list. A listed member may therefore start under its listed id, if the running members
+ * respond that it has never run (`runHistory` is "never-ran"). This check is the only guard against a member
+ * that has voted and then lost its disk, because a cluster still counts as restored after its first election.
  */
 import type { StartInput, ListedMember } from "../inputs";
 import { isOfCluster } from "../observations";
@@ -22,7 +23,7 @@ import { hasOwnUrls, newestReport } from "./listed-member";
 export function joinRestoredCluster(input: StartInput, ownId: bigint | undefined): Step | undefined {
   const { flags, responses } = input;
   const { notices = [], reports, runHistory } = responses;
-  // Of two clusters, only one with a leader gets members.
+  // If two clusters are visible, the member joins the one that has a leader.
   const { lineage } = notices.find(({ leader }) => leader !== undefined) ?? notices[0] ?? {};
   if (lineage?.origin === undefined) return undefined;
   const { clusterId } = lineage;

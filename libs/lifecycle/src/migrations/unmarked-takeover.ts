@@ -3,8 +3,9 @@
 import { compareLogEnds, type LogEnd } from "@quorate/lineage";
 
 /**
- * Whether `member` is missing because its operator has chosen the data of Quorate. Those builds said to
- * rename it, after etcd had run again. The renamed directory then has a longer log than the takeover saw.
+ * Whether `member` is missing because the operator renamed it in order to keep Quorate's data. Early builds
+ * advised that step when etcd had run again after a takeover. The renamed directory is recognized by its log,
+ * which is longer than it was at the takeover.
  */
 export function wasRenamedByOperator(takeover: {
   readonly logEndAtTakeover: LogEnd | undefined;
@@ -17,14 +18,16 @@ export function wasRenamedByOperator(takeover: {
 }
 
 /**
- * Whether such a build has ignored a replaced `member`, and has gone on with the former data. Using the
- * replacement after an upgrade would drop all writes since.
+ * Whether an early build, which wrote no takeover marker, has ignored a replaced `member` directory and kept
+ * running with the former data. Switching to the replacement after an upgrade would drop all writes since
+ * then.
  */
 export function hasIgnoredReplacement(
   directory: { readonly memberDirAddedAt: number; readonly storedIdentity: object | undefined },
   takeover: { readonly hasOriginalTimes: boolean; readonly lastRanAt: number },
 ): boolean {
-  // `quorate restore` of a whole directory brings `member.json`, too.
+  // If `member.json` exists (`storedIdentity`), then `quorate restore` has replaced the whole data directory,
+  // and that replacement must not be ignored.
   return (
     takeover.hasOriginalTimes &&
     takeover.lastRanAt > directory.memberDirAddedAt &&

@@ -1,5 +1,5 @@
-// What a starting member can observe of other clusters. A function that returns a `HostQuery` needs that
-// query's response first.
+// What a starting member can observe of other clusters. If a function returns a `HostQuery`, the caller must
+// run that query and call the function again.
 import { findAncestor, ANCESTORS_MAX, supersedes, type Lineage } from "@quorate/lineage";
 import type { StartInput, HostQuery } from "../inputs";
 import { lineageOf, vacatedUrls, type Identity } from "../record";
@@ -7,22 +7,23 @@ import { successfulProbes, withoutOriginals } from "./server-infos";
 import { mustReactTo, toForeignMembers, selectSuccessors, type Successor } from "./successors";
 
 /**
- * Returns the members of clusters that have replaced this member's cluster. The one that decides comes first.
+ * Returns the visible members of successor clusters: the clusters that a recovery has created to replace this
+ * member's cluster. The member to act on comes first.
  */
 export function findSuccessors(input: StartInput, identity: Identity): Successor[] | HostQuery {
   const { flags, directory, responses } = input;
   const { record } = directory;
-  const own = lineageOf(record, identity.clusterId);
+  const ownLineage = lineageOf(record, identity.clusterId);
   if (!flags.hasOwnBroker)
     return selectSuccessors(
       record.notedSuccessor ? [{ lineage: record.notedSuccessor, where: "" }] : [],
-      own,
+      ownLineage,
     );
   if (responses.serverInfos === undefined) return serverInfoQuery(input, identity);
-  const sightings = toForeignMembers(
+  const visibleMembers = toForeignMembers(
     withoutOriginals(successfulProbes(responses.serverInfos), record.addresses),
   );
-  return selectSuccessors(sightings, own).filter((successor) => mustReactTo(successor, record, own));
+  return selectSuccessors(visibleMembers, ownLineage).filter((successor) => mustReactTo(successor, record, ownLineage));
 }
 
 /** Returns the query for the server info at each peer URL that this member knows. */
@@ -30,7 +31,10 @@ export function serverInfoQuery(input: StartInput, identity: Identity): HostQuer
   return { about: "serverInfos", urls: knownUrls(input, identity), purpose: "check" };
 }
 
-/** Whether any listed peer runs in a cluster that names this member's cluster as replaced. */
+/**
+ * Whether any listed peer now runs in a successor cluster, which is a cluster that a recovery has created to
+ * replace this member's cluster.
+ */
 export function hasSuccessorAtPeers(
   { flags, directory, responses }: StartInput,
   identity: Identity,
@@ -38,13 +42,14 @@ export function hasSuccessorAtPeers(
   if (!flags.hasOwnBroker) return false;
   if (responses.serverInfos === undefined)
     return { about: "serverInfos", urls: identity.peers, purpose: "check" };
-  const own = lineageOf(directory.record, identity.clusterId);
-  return selectSuccessors(toForeignMembers(successfulProbes(responses.serverInfos)), own).length > 0;
+  const ownLineage = lineageOf(directory.record, identity.clusterId);
+  return selectSuccessors(toForeignMembers(successfulProbes(responses.serverInfos)), ownLineage).length > 0;
 }
 
 /**
- * Returns the address at which this very member already runs, if this data directory is a clone. Two brokers
- * of one name don't connect, so only a probe finds the original, and only before this process listens itself.
+ * Checks whether this data directory is a clone of a member that is running, and returns that member's peer
+ * URL if so. Two brokers with the same server name don't connect, so only a probe can find the original. The
+ * probe must run before this process listens itself.
  */
 export function findRunningOriginal(input: StartInput, identity: Identity): string | undefined | HostQuery {
   const { flags, directory, responses, network } = input;
@@ -57,22 +62,22 @@ export function findRunningOriginal(input: StartInput, identity: Identity): stri
       purpose: "start",
       waitsFor: ownUrls,
     };
-  const brokers = flags.brokerClusterName(identity.cluster, identity.clusterId);
+  const ownBrokerCluster = flags.brokerClusterName(identity.cluster, identity.clusterId);
   return successfulProbes(responses.serverInfos).find(
     ({ url, name, brokerCluster }) =>
-      ownUrls.includes(url) && name === identity.name && brokerCluster === brokers,
+      ownUrls.includes(url) && name === identity.name && brokerCluster === ownBrokerCluster,
   )?.url;
 }
 
 /**
- * Returns the peer URLs at which this member has listened at its last start. On shared brokers it listens at
- * none.
+ * Returns the peer URLs at which this member listened at its last start. A member that uses external brokers
+ * listens at no peer URL.
  */
 export function lastListenedUrls({ flags, directory }: StartInput): readonly string[] {
   return flags.hasOwnBroker ? (directory.record.addresses.own ?? []) : [];
 }
 
-/** Whether `quorate recover` or a failover has made the cluster that this process has found. */
+/** Whether the cluster that this process has found was created by `quorate recover` or by a site failover. */
 export function isClusterRecovered({ network, responses }: StartInput): boolean {
   const lineages = [network, ...(responses.notices ?? []).map(({ lineage }) => lineage)];
   return lineages.some((lineage) => lineage?.ancestors.length);
@@ -83,38 +88,40 @@ export function isClusterFailedOver({ responses: { notices = [] } }: StartInput)
 }
 
 /**
- * Whether this process is connected to the brokers of the cluster that its flags would bootstrap. Any other
- * brokers show that the cluster has run.
+ * Whether this process is connected to the brokers that a newly bootstrapped cluster would use. A different
+ * NATS cluster name proves that the cluster has run before.
  */
 export function isAtBootstrapBrokers({ flags, network }: StartInput): boolean {
   return network?.brokerCluster === flags.cluster;
 }
 
 /**
- * Whether the name of the brokers shows that their cluster was forced or recovered. It doesn't show which of
- * the two.
+ * Whether the NATS cluster name differs from the cluster name. That is so after `--force-new-cluster` and
+ * after a recovery, and the name doesn't show which of the two happened.
  */
 export function isAtRenamedBrokers({ network }: StartInput): boolean {
   return network?.brokerCluster !== network?.cluster;
 }
 
 /**
- * Returns the input without what a recovery has made obsolete. On shared brokers, a member sees the replaced
- * cluster beside the new one, and the `--cluster-id` of a raft-node still names the cluster from before all
- * recoveries.
+ * Returns the input without what a recovery has made obsolete. This matters only with external brokers, where
+ * two things are corrected. The leader notices of the replaced cluster, which arrive beside those of the new
+ * cluster, are dropped. And a raft-node's `--cluster-id`, which still names the original cluster, is replaced
+ * by the current id.
  */
 export function withoutReplacedClusters(input: StartInput): StartInput {
   const { flags, directory, responses } = input;
   if (flags.hasOwnBroker) return input;
   const notices = responses.notices?.filter(({ lineage }) => !isSuperseded(lineage, input));
-  const current = { ...input, responses: notices === undefined ? responses : { ...responses, notices } };
-  const successor = findSuccessorOfExplicitId(current);
-  if (successor === undefined) return current;
-  // If the data belong to a successor, `--force-new-cluster` is a leftover. Obeying it would skip the checks
-  // of a normal start, and the member would restart for ever.
+  const filteredInput = { ...input, responses: notices === undefined ? responses : { ...responses, notices } };
+  const successorLineage = findSuccessorOfExplicitId(filteredInput);
+  if (successorLineage === undefined) return filteredInput;
+  // If the data already belong to the cluster that a recovery created, `--force-new-cluster` is left over
+  // from an earlier start. Obeying the flag would skip the checks of a normal start, and the member would
+  // restart for ever.
   const forceNewCluster = flags.forceNewCluster && directory.record.membership.state !== "active";
-  const explicitIds = { ...flags.explicitIds!, clusterId: successor.clusterId };
-  return { ...current, flags: { ...flags, forceNewCluster, explicitIds } };
+  const explicitIds = { ...flags.explicitIds!, clusterId: successorLineage.clusterId };
+  return { ...filteredInput, flags: { ...flags, forceNewCluster, explicitIds } };
 }
 
 function findSuccessorOfExplicitId({
@@ -128,8 +135,8 @@ function findSuccessorOfExplicitId({
     lineage !== undefined && findAncestor(lineage, explicitIds) !== undefined;
   if (record.membership.state !== "active")
     return responses.notices?.map(({ lineage }) => lineage).find(replacesExplicitId);
-  // After many recoveries the lineage may have dropped the given id. The member id still tells whether these
-  // are the right data.
+  // A lineage lists at most `ANCESTORS_MAX` replaced clusters, so after many recoveries it may no longer list
+  // the id in `--cluster-id`. The member id still shows whether these are the right data.
   const mayHaveDroppedId = record.lineage?.ancestors.length === ANCESTORS_MAX && !forceNewCluster;
   return replacesExplicitId(record.lineage) || mayHaveDroppedId ? record.lineage : undefined;
 }
@@ -139,15 +146,15 @@ function isSuperseded(
   { responses: { notices = [] }, directory }: StartInput,
 ): boolean {
   const knownLineages = [directory.record.notedSuccessor, ...notices.map((notice) => notice.lineage)];
-  // A member that has not met the successor yet doesn't know that its cluster has outlived it. A peer of it
-  // may.
-  const bestInformed =
+  // A cluster that has kept taking writes after a recovery is not replaced by it, and records that in
+  // `outlived`. Not every member of the cluster knows this yet, so prefer the lineage of a member that does.
+  const bestInformedLineage =
     knownLineages.find(
       (candidate) => candidate?.outlived !== undefined && candidate.clusterId === lineage?.clusterId,
     ) ?? lineage;
   return (
-    bestInformed !== undefined &&
-    knownLineages.some((other) => other !== undefined && supersedes(other, bestInformed))
+    bestInformedLineage !== undefined &&
+    knownLineages.some((other) => other !== undefined && supersedes(other, bestInformedLineage))
   );
 }
 

@@ -6,13 +6,13 @@ import { isOfCluster } from "./leaders";
 import { peerNotices } from "./peers";
 
 /**
- * Another cluster of the same name that is no successor of this one. `where` is the peer URL or the name of
- * one of its members.
+ * Another cluster of the same name, other than one that a recovery created to replace this cluster. `where`
+ * is the peer URL or the name of a member of the other cluster.
  */
 export type ForeignCluster =
   /**
-   * A cluster that this one has replaced. If it `yields`, it will join this one or be fenced. Otherwise it
-   * has kept serving.
+   * A cluster that this cluster has replaced in a recovery. If `yields` is true, its members will join this
+   * cluster or stop serving. Otherwise it has kept serving.
    */
   | { readonly kind: "predecessor"; readonly where: string; readonly yields: boolean }
   /**
@@ -20,7 +20,7 @@ export type ForeignCluster =
    * has left behind.
    */
   | { readonly kind: "unrelated"; readonly where: string; readonly mayHaveLeader: boolean }
-  /** This cluster runs on a clone of that one's data. */
+  /** The other cluster is the original, and this cluster runs on a copy of its disks. */
   | { readonly kind: "original"; readonly where: string }
   | { readonly kind: "clone" };
 
@@ -29,66 +29,70 @@ export function foreignClusterOnSameBrokers({
   responses: { notices = [] },
   lineage,
 }: ReviewInput): ForeignCluster | undefined {
-  const others = notices.filter(
+  const foreignNotices = notices.filter(
     (notice) => !isOfCluster(notice, lineage) && !supersedes(lineage, notice.lineage!),
   );
-  const withLeader = others.find(({ leader }) => leader !== undefined);
-  const other = withLeader ?? others[0];
-  return other && { kind: "unrelated", where: other.name, mayHaveLeader: withLeader !== undefined };
+  const noticeWithLeader = foreignNotices.find(({ leader }) => leader !== undefined);
+  const foreignNotice = noticeWithLeader ?? foreignNotices[0];
+  return foreignNotice && { kind: "unrelated", where: foreignNotice.name, mayHaveLeader: noticeWithLeader !== undefined };
 }
 
 /** Returns a cluster whose brokers aren't connected to this member's. */
 export function foreignClusterOnOtherBrokers(input: ReviewInput): ForeignCluster | undefined {
   const { flags, cluster, lineage, record, responses } = input;
-  const ownBrokers = flags.brokerClusterName(cluster, lineage.clusterId);
-  const isOther = (brokers: BrokerName): boolean =>
-    brokers.cluster === cluster && brokers.brokerCluster !== ownBrokers;
+  const ownBrokerCluster = flags.brokerClusterName(cluster, lineage.clusterId);
+  const isOtherCluster = (brokers: BrokerName): boolean =>
+    brokers.cluster === cluster && brokers.brokerCluster !== ownBrokerCluster;
   const serverInfos = successfulProbes(responses.serverInfos);
-  const running = withoutOriginals(serverInfos, record.addresses).filter(isOther);
-  const caller = responses.callers?.find(isOther);
-  if (running[0] !== undefined) return classifyForeignCluster(input, running[0], running[0].url, running);
-  if (caller !== undefined)
-    return classifyForeignCluster(input, caller, `the brokers named ${caller.brokerCluster}`, running);
-  const original = findOriginal(serverInfos, record.addresses, ownBrokers);
-  if (original !== undefined) return { kind: "original", where: original };
+  const foreignServers = withoutOriginals(serverInfos, record.addresses).filter(isOtherCluster);
+  const incomingBroker = responses.callers?.find(isOtherCluster);
+  if (foreignServers[0] !== undefined) return classifyForeignCluster(input, foreignServers[0], foreignServers[0].url, foreignServers);
+  if (incomingBroker !== undefined)
+    return classifyForeignCluster(input, incomingBroker, `the brokers named ${incomingBroker.brokerCluster}`, foreignServers);
+  const originalUrl = findOriginal(serverInfos, record.addresses, ownBrokerCluster);
+  if (originalUrl !== undefined) return { kind: "original", where: originalUrl };
   return input.isDialedByClone === true ? { kind: "clone" } : undefined;
 }
 
 /**
  * Works out how the cluster with these brokers is related to this member's.
  *
- * @param running The members of other clusters that respond at known addresses.
+ * @param foreignServers The members of other clusters that respond at known addresses.
  */
 function classifyForeignCluster(
   input: ReviewInput,
-  name: BrokerName,
-  where: string,
-  running: readonly PeerServerInfo[],
+  brokerName: BrokerName,
+  location: string,
+  foreignServers: readonly PeerServerInfo[],
 ): ForeignCluster {
   const { flags, cluster, lineage, record } = input;
-  const isThatCluster = (clusterId: bigint): boolean =>
-    flags.brokerClusterName(cluster, clusterId) === name.brokerCluster;
-  // A predecessor reports only to the members that it knows. One that has joined later learns of it from a
-  // peer's response.
-  const hasPeerResponded = peerNotices(input).some(
-    ({ sideReport }) => sideReport?.state === "used" && isThatCluster(sideReport.about),
+  const isForeignClusterId = (clusterId: bigint): boolean =>
+    flags.brokerClusterName(cluster, clusterId) === brokerName.brokerCluster;
+  // The cluster that a recovery has replaced sends its split-brain reports only to the members that it knows.
+  // A member that joined later gets none, and learns of that cluster from the reply ("used") in a peer's
+  // leader notice.
+  const hasPeerRepliedToPredecessor = peerNotices(input).some(
+    ({ sideReport }) => sideReport?.state === "used" && isForeignClusterId(sideReport.about),
   );
-  if (hasPeerResponded) return { kind: "predecessor", where, yields: true };
-  const ancestor = lineage.ancestors.find(({ clusterId }) => isThatCluster(clusterId));
-  if (ancestor !== undefined) return { kind: "predecessor", where, yields: continuesLog(ancestor) };
+  if (hasPeerRepliedToPredecessor) return { kind: "predecessor", where: location, yields: true };
+  const ancestor = lineage.ancestors.find(({ clusterId }) => isForeignClusterId(clusterId));
+  if (ancestor !== undefined) return { kind: "predecessor", where: location, yields: continuesLog(ancestor) };
 
-  // A server info doesn't say whether its cluster has a leader, so the rest is a guess. Members that were
-  // left behind have one only if they are a majority. Any other forced or recovered cluster begins with one.
-  const names = new Set(running.map((serverInfo) => serverInfo.name));
+  // A server info (NATS `INFO`) doesn't say whether its cluster has a leader, so the code below guesses.
+  // Members that `--force-new-cluster` or a restore has left behind can have a leader only if they are a
+  // majority. Any other cluster was itself forced or recovered, and such a cluster has a leader from the
+  // start.
+  const foreignMemberNames = new Set(foreignServers.map((serverInfo) => serverInfo.name));
   const { forcedFrom } = record.addresses;
-  if (forcedFrom !== undefined && forcedFrom.voters.length > 0 && isThatCluster(forcedFrom.clusterId)) {
-    const mayHaveLeader = includesMajority(forcedFrom.voters, (voter) => names.has(voter.name));
-    return { kind: "unrelated", where, mayHaveLeader };
+  if (forcedFrom !== undefined && forcedFrom.voters.length > 0 && isForeignClusterId(forcedFrom.clusterId)) {
+    const mayHaveLeader = includesMajority(forcedFrom.voters, (voter) => foreignMemberNames.has(voter.name));
+    return { kind: "unrelated", where: location, mayHaveLeader };
   }
-  const isFirstCluster = name.brokerCluster === cluster;
-  // A recovered cluster that doesn't name this restored one is older than the restore.
-  const precedesRestore = lineage.restoredIndex !== undefined && (running[0]?.ancestors.length ?? 0) > 0;
-  const isLeftBehind = isFirstCluster || precedesRestore;
-  const mayHaveLeader = !isLeftBehind || isMajority(names.size, Math.max(3, flags.initialMembers.length));
-  return { kind: "unrelated", where, mayHaveLeader };
+  const isOriginallyBootstrapped = brokerName.brokerCluster === cluster;
+  // This cluster was restored. If the other cluster comes from a recovery and doesn't list this one as
+  // replaced, then it dates from before the restore.
+  const precedesRestore = lineage.restoredIndex !== undefined && (foreignServers[0]?.ancestors.length ?? 0) > 0;
+  const isLeftBehind = isOriginallyBootstrapped || precedesRestore;
+  const mayHaveLeader = !isLeftBehind || isMajority(foreignMemberNames.size, Math.max(3, flags.initialMembers.length));
+  return { kind: "unrelated", where: location, mayHaveLeader };
 }

@@ -19,10 +19,11 @@ export function isFromLeader({ sender, leader }: PeerLeaderNotice): boolean {
 }
 
 /**
- * Returns the notice of the leader that a request must go to.
+ * Finds the leader to which a request must go, and returns its leader notice, or the reason why there is no
+ * single leader.
  *
- * @param clusterIdentity The requester's cluster. If `undefined`, it takes whatever cluster runs, if only one
- *   has a leader.
+ * @param clusterIdentity The requester's cluster. If `undefined`, any cluster will do, provided that only one
+ *   cluster has a leader.
  */
 export function findLeader(
   notices: readonly PeerLeaderNotice[],
@@ -30,11 +31,11 @@ export function findLeader(
 ): { readonly kind: "leader"; readonly notice: PeerLeaderNotice } | NoLeader {
   const ownNotices = notices.filter((notice) => isOfCluster(notice, clusterIdentity));
   const leaders = ownNotices.filter(isFromLeader).sort((a, b) => b.term - a.term);
-  const [newest] = leaders;
-  if (newest === undefined)
+  const [newestLeader] = leaders;
+  if (newestLeader === undefined)
     return { kind: "no-leader", reachable: ownNotices.map(({ name }) => name).sort() };
-  const other = leaders.find((leader) => !isOfCluster(leader, newest.lineage));
-  return other === undefined
-    ? { kind: "leader", notice: newest }
-    : { kind: "two-leaders", names: [newest.name, other.name] };
+  const otherClusterLeader = leaders.find((leader) => !isOfCluster(leader, newestLeader.lineage));
+  return otherClusterLeader === undefined
+    ? { kind: "leader", notice: newestLeader }
+    : { kind: "two-leaders", names: [newestLeader.name, otherClusterLeader.name] };
 }

@@ -11,15 +11,25 @@ export interface PeerObservations {
   readonly hasLeader: boolean;
   /** Whether none of the peers knows of a client write since the recovery. */
   readonly areUnused: boolean;
-  /** The recovery because of which one of the peers is fenced. */
+  /**
+   * Set if a peer has stopped serving (is fenced) because of a split brain. Identifies the recovery that
+   * created the other side.
+   */
   readonly fencedBy: RecoveryId | undefined;
-  /** The recoveries that the peers have outlived: their cluster has taken writes since. */
+  /**
+   * The recoveries that, according to the peers, don't replace this cluster, because it has taken writes
+   * since they were confirmed.
+   */
   readonly outlived: readonly RecoveryId[];
+  /** The other clusters of the same name that peers have seen, and that may have a leader. */
   readonly rivals: readonly OtherCluster[];
   readonly announcements: readonly AddressAnnouncement[];
 }
 
-/** The peer URLs that a member announces, and the vacated addresses that it knows of. */
+/**
+ * The peer URLs that a member announces, and the former peer URLs (`vacated`) that it or its peers have moved
+ * away from.
+ */
 export interface AddressAnnouncement {
   readonly sender: bigint;
   readonly peerUrls?: readonly string[] | undefined;
@@ -28,11 +38,11 @@ export interface AddressAnnouncement {
 
 export function observePeers(input: ReviewInput): PeerObservations {
   const notices = peerNotices(input);
-  const fenced = notices.find(({ sideReport }) => sideReport?.state === "fenced")?.sideReport;
+  const fencedPeerReport = notices.find(({ sideReport }) => sideReport?.state === "fenced")?.sideReport;
   return {
     hasLeader: notices.some(isFromLeader),
     areUnused: notices.every(({ isUnused }) => isUnused === true),
-    fencedBy: fenced && { clusterId: fenced.about, orderedAt: fenced.orderedAt },
+    fencedBy: fencedPeerReport && { clusterId: fencedPeerReport.about, orderedAt: fencedPeerReport.orderedAt },
     outlived: notices.flatMap(({ lineage }) => lineage?.outlived ?? []),
     rivals: notices.flatMap(({ rival }) => rival ?? []),
     announcements: notices,
@@ -53,8 +63,8 @@ export function advertisedPeerUrls(input: ReviewInput): string[] {
 }
 
 /**
- * Returns the peer URLs in the list of members. A member that has just joined has no list yet, and goes by
- * its record.
+ * Returns the peer URLs in the member list. A member that has just joined has no member list yet, and uses
+ * the URLs in its stored member record instead.
  */
 export function listedUrls({ record, members }: Pick<RunningMember, "record" | "members">): string[] {
   const listed = members.flatMap(({ peerUrls }) => peerUrls);

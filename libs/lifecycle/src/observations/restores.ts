@@ -1,7 +1,9 @@
 /**
- * Each restore point begins a cluster of its own, so members of different points never mix their logs. But a
- * majority of them serves, and to it the other members look lost. The usual advice, to empty those, could
- * destroy the state that the operator has wanted.
+ * Detects members that were restored to different points in time.
+ *
+ * Each restore point forms a cluster of its own, so members from different points never mix their logs. But
+ * one group may be a majority and serve, and to that group the other members look lost. The usual advice for
+ * lost members is to empty their disks, which could destroy the state that the operator wanted.
  */
 import { hexId } from "@quorate/base";
 import { supersedes, type Lineage } from "@quorate/lineage";
@@ -13,9 +15,9 @@ import { peerNotices } from "./peers";
 /** Whether a restore has made this member's cluster, and no leader has appended to its log yet. */
 export function isFreshRestore({
   lineage,
-  ownStatus: own,
+  ownStatus,
 }: Pick<RunningMember, "lineage" | "ownStatus">): boolean {
-  return lineage.origin !== undefined && own.lastIndex <= (lineage.restoredIndex ?? -1);
+  return lineage.origin !== undefined && ownStatus.lastIndex <= (lineage.restoredIndex ?? -1);
 }
 
 /** Like {@link isFreshRestore}, for another member. */
@@ -30,37 +32,40 @@ export function haveDifferentRestorePoints(notices: readonly PeerLeaderNotice[])
   );
 }
 
-/** Returns the last notices of the members that a restore has put into another cluster than this one. */
+/**
+ * Returns the last leader notice of each member that was restored to a different point in time than this
+ * member, and so belongs to a different cluster.
+ */
 export function findOtherRestores(input: ReviewInput): PeerLeaderNotice[] {
   const { lineage, members, responses } = input;
   const { notices = [] } = responses;
-  const running = notices.filter(
+  const runningMembers = notices.filter(
     (notice) =>
       !isOfCluster(notice, lineage) &&
       !supersedes(lineage, notice.lineage!) &&
       (isFromFreshRestore(notice) || isFreshRestore(input)),
   );
-  // Stopping such a member doesn't resolve the conflict. It counts until it joins this cluster, or is
-  // removed.
-  const stopped = (input.otherRestores ?? []).filter(
+  // Stopping a member that was restored to another point doesn't resolve the conflict. The member is still
+  // reported until it joins this cluster, or is removed.
+  const stoppedMembers = (input.otherRestores ?? []).filter(
     (notice) =>
       isFromFreshRestore(notice) &&
       members.some(({ id }) => id === notice.sender) &&
       !notices.some(({ sender }) => sender === notice.sender),
   );
-  return [...running, ...stopped];
+  return [...runningMembers, ...stoppedMembers];
 }
 
 /**
  * Groups the members by their clusters, with this member's cluster first.
  *
- * @param others The result of {@link findOtherRestores}.
+ * @param otherRestores The result of {@link findOtherRestores}.
  */
-export function groupByRestorePoint(input: ReviewInput, others: readonly PeerLeaderNotice[]): RestoredSide[] {
+export function groupByRestorePoint(input: ReviewInput, otherRestores: readonly PeerLeaderNotice[]): RestoredSide[] {
   const { flags, lineage } = input;
-  const own = [flags, ...peerNotices(input)].map(({ name }) => ({ name, lineage }));
-  const all: { readonly name: string; readonly lineage?: Lineage | undefined }[] = [...own, ...others];
-  const groups = Map.groupBy(all, (member) => `${member.lineage!.clusterId} ${member.lineage!.mark}`);
+  const ownClusterMembers = [flags, ...peerNotices(input)].map(({ name }) => ({ name, lineage }));
+  const allMembers: { readonly name: string; readonly lineage?: Lineage | undefined }[] = [...ownClusterMembers, ...otherRestores];
+  const groups = Map.groupBy(allMembers, (member) => `${member.lineage!.clusterId} ${member.lineage!.mark}`);
   return [...groups.values()].map((group) => ({
     members: group.map(({ name }) => name).sort(),
     clusterId: hexId(group[0]!.lineage!.clusterId),

@@ -13,8 +13,9 @@ export function parseClusterIdSuffix({ cluster, brokerCluster }: BrokerName): bi
 }
 
 /**
- * Drops the server infos from vacated addresses. A recovery or a split brain of the original doesn't concern
- * its clone.
+ * Drops the server infos that came from vacated addresses, the peer URLs that members have moved away from.
+ * If this cluster is a clone, its original answers there, and a recovery or split brain of the original
+ * doesn't concern the clone.
  */
 export function withoutOriginals(
   serverInfos: readonly PeerServerInfo[],
@@ -24,8 +25,9 @@ export function withoutOriginals(
 }
 
 /**
- * Returns the vacated address at which a member of this cluster answers. These data are then a clone, and
- * that member is an original.
+ * Checks whether a member of this cluster still answers at a vacated address (a peer URL that a member has
+ * moved away from), and returns that URL. If one does, this member's data are a clone, and the member that
+ * answers is an original.
  */
 export function findOriginal(
   serverInfos: readonly PeerServerInfo[],
@@ -37,19 +39,20 @@ export function findOriginal(
 }
 
 /**
- * Returns the addresses that the broker of a possible clone may dial.
+ * Returns the peer URLs that the broker may dial while this member may be a clone. If the original cluster
+ * answers, there are none.
  *
- * @param listed The listed addresses of its peers. A member at any other address may have joined the original
- *   after the clone was made.
+ * @param listedUrls The peers' URLs in the member list. Other URLs are never safe, because a member there may
+ *   have joined the original cluster after the clone was made.
  */
 export function safeUrlsToDial(
-  listed: readonly string[],
+  listedUrls: readonly string[],
   serverInfos: readonly PeerServerInfo[],
   addresses: Addresses,
   brokerCluster: string,
 ): string[] {
   if (findOriginal(serverInfos, addresses, brokerCluster) !== undefined) return [];
-  return listed.filter((url) =>
+  return listedUrls.filter((url) =>
     serverInfos.some((info) => info.url === url && info.brokerCluster === brokerCluster),
   );
 }

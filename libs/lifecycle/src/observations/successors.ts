@@ -21,38 +21,46 @@ import { parseClusterIdSuffix } from "./server-infos";
 /** A member of another cluster that this member has detected. */
 export interface ForeignMember {
   readonly lineage: Lineage;
-  /** Its peer URL, or on shared brokers its name. */
+  /** The member's peer URL, or its name if the members share external brokers. */
   readonly where: string;
-  /** `undefined` on shared brokers, where no member can be found by an address. */
+  /** The member's peer URL. `undefined` with external brokers, where members don't listen at peer URLs. */
   readonly peerUrl?: string | undefined;
 }
 
-/** A member of a cluster that the operator has put in the place of this one. */
+/**
+ * A member of a successor cluster: a cluster that a recovery or a failover has created to replace this
+ * member's cluster.
+ */
 export interface Successor extends ForeignMember {
   readonly recovery: OtherSide;
   /**
-   * The operator has given up this cluster's writes up to this time. `undefined` if an early build recorded
-   * no time.
+   * The operator has accepted the loss of this cluster's writes up to this time. `undefined` if the recovery
+   * was made by an early build, which recorded no time.
    */
   readonly lossConfirmedUntil: number | undefined;
-  /** The last entry of this cluster's log that the successor has, if that is known. */
+  /**
+   * The branch point: the last entry of this cluster's log that the recovery carried over into the successor
+   * cluster. `undefined` if it is unknown.
+   */
   readonly fork: Fork | undefined;
   /**
-   * Whether the successor's log continues this cluster's log, so that a member can follow it with its data.
+   * Whether the successor cluster (the one that the recovery created) continues this cluster's Raft log. If
+   * so, a member can switch to it and keep its data.
    */
   readonly continuesLog: boolean;
   readonly isFailover: boolean;
   /**
-   * The data that the successor began with.
-   * - "predecessor-log": this cluster's log up to `fork`.
-   * - "common-ancestor": no more than this cluster began with, which was recovered from the same ancestor.
-   * - "unknown": anything else, such as a later cluster. A successor that has recorded no revision is always
-   *   that, because it can't go back.
+   * The data with which the successor cluster (the one that the recovery created) began.
+   * - "predecessor-log": this cluster's log, up to the entry `fork`.
+   * - "common-ancestor": both clusters were recovered from the same earlier cluster, and the successor began
+   *   with no more data than this cluster did.
+   * - "unknown": anything else, such as the data of a later cluster. A successor that has not recorded its
+   *   first revision always counts as "unknown", because its recovery can't be cancelled.
    */
   readonly beganWith: "predecessor-log" | "common-ancestor" | "unknown";
   /**
-   * Whether the recovery may have meant another cluster with the same id, because it knew this one only by
-   * its id, or from a backup.
+   * Whether the recovery may have been meant to replace a different cluster with the same id. That is
+   * possible if the recovery knew this cluster only by its id, or only from a backup.
    */
   readonly mayTargetOtherCluster: boolean;
 }
@@ -66,15 +74,18 @@ export function toForeignMembers(serverInfos: readonly PeerServerInfo[]): Foreig
 }
 
 /**
- * Returns the members whose cluster replaces `own`. The newest cluster comes first, and within it the member
- * that knows the latest recovery intent. Clusters that `own` has outlived come last, or they would hide an
- * intent to which it has yet to react.
+ * Returns those `members` that belong to a successor cluster, one that a recovery has created to replace the
+ * cluster `ownLineage`.
+ *
+ * The newest cluster comes first. Within a cluster, the member that knows the operator's latest confirmation
+ * comes first. Successors that `ownLineage` has already outlived (by taking writes after the recovery) come last, so
+ * that they don't hide a recovery that still needs a reaction.
  */
-export function selectSuccessors(members: readonly ForeignMember[], own: Lineage): Successor[] {
+export function selectSuccessors(members: readonly ForeignMember[], ownLineage: Lineage): Successor[] {
   const successors = members
     .flatMap((member) => {
-      const replaced = findReplacement(member.lineage, own);
-      return replaced === undefined ? [] : [toSuccessor(member, replaced, own)];
+      const ownAsAncestor = findReplacement(member.lineage, ownLineage);
+      return ownAsAncestor === undefined ? [] : [toSuccessor(member, ownAsAncestor, ownLineage)];
     })
     .sort(
       (a, b) =>
@@ -83,50 +94,54 @@ export function selectSuccessors(members: readonly ForeignMember[], own: Lineage
         recoveryConfirmedAt(b.lineage) - recoveryConfirmedAt(a.lineage),
     );
   return sortTopologically(successors, (one, other) => supersedes(one.lineage, other.lineage)).sort(
-    (a, b) => Number(hasOutlived(own, a.lineage)) - Number(hasOutlived(own, b.lineage)),
+    (a, b) => Number(hasOutlived(ownLineage, a.lineage)) - Number(hasOutlived(ownLineage, b.lineage)),
   );
 }
 
 /**
- * Whether a cluster must react to this successor. A cluster that was restored on purpose need not, if the
- * recovery may have meant another cluster.
+ * Whether this cluster must react to a successor cluster, which claims to replace it. It need not react if an
+ * operator has restored it on purpose, and the recovery may have been meant for a different cluster with the
+ * same id.
  */
 export function mustReactTo(
   { mayTargetOtherCluster }: Successor,
   { etcdRestore }: MemberRecord,
-  own: Lineage,
+  ownLineage: Lineage,
 ): boolean {
-  return !mayTargetOtherCluster || etcdRestore.revivedClusterId !== own.clusterId;
+  return !mayTargetOtherCluster || etcdRestore.revivedClusterId !== ownLineage.clusterId;
 }
 
 /**
- * Describes a member of a successor.
+ * Builds the description of a member of a successor cluster (one that a recovery created to replace this
+ * cluster).
  *
- * @param replaced What the successor's lineage says about `own`.
+ * @param ownAsAncestor The entry for this cluster in the successor's list of replaced clusters.
  */
-function toSuccessor(member: ForeignMember, replaced: Ancestor, own: Lineage): Successor {
+function toSuccessor(member: ForeignMember, ownAsAncestor: Ancestor, ownLineage: Lineage): Successor {
   const { lineage } = member;
   return {
     ...member,
     recovery: { ...recoveryIdOf(lineage), nextRevision: lineage.ancestors[0]?.nextRevision },
-    lossConfirmedUntil: replaced.replacedAt,
-    fork: replaced.fork,
-    // A later recovery may have restored a copy, and so have begun a new log.
-    continuesLog: isSourceOf(lineage, replaced) && continuesLog(replaced),
-    isFailover: replaced.isFailover === true,
-    beganWith: classifyInitialData(lineage, replaced, own),
-    mayTargetOtherCluster: replaced.mark === ANY_MARK || !continuesLog(replaced),
+    lossConfirmedUntil: ownAsAncestor.replacedAt,
+    fork: ownAsAncestor.fork,
+    // The successor may result from several recoveries in a row. A later one may have restored a backup or
+    // other copy, which starts a new log. So the successor must also have been made directly from this
+    // cluster's data.
+    continuesLog: isSourceOf(lineage, ownAsAncestor) && continuesLog(ownAsAncestor),
+    isFailover: ownAsAncestor.isFailover === true,
+    beganWith: classifyInitialData(lineage, ownAsAncestor, ownLineage),
+    mayTargetOtherCluster: ownAsAncestor.mark === ANY_MARK || !continuesLog(ownAsAncestor),
   };
 }
 
-function classifyInitialData(successor: Lineage, replaced: Ancestor, own: Lineage): Successor["beganWith"] {
-  const [source] = successor.ancestors;
-  if (source?.nextRevision === undefined || source.fork === undefined) return "unknown";
-  if (isSourceOf(successor, replaced)) return "predecessor-log";
-  const [ownSource] = own.ancestors;
+function classifyInitialData(successor: Lineage, ownAsAncestor: Ancestor, ownLineage: Lineage): Successor["beganWith"] {
+  const [successorSource] = successor.ancestors;
+  if (successorSource?.nextRevision === undefined || successorSource.fork === undefined) return "unknown";
+  if (isSourceOf(successor, ownAsAncestor)) return "predecessor-log";
+  const [ownSource] = ownLineage.ancestors;
   const coversSuccessorSource =
     ownSource?.fork !== undefined &&
-    isSameCluster(ownSource, source) &&
-    compareLogEnds(ownSource.fork, source.fork) >= 0;
+    isSameCluster(ownSource, successorSource) &&
+    compareLogEnds(ownSource.fork, successorSource.fork) >= 0;
   return coversSuccessorSource ? "common-ancestor" : "unknown";
 }

@@ -14,18 +14,18 @@ export interface VoterObservations {
 
 export function observeVoters(input: ReviewInput): VoterObservations {
   const { initialMembers = [] } = input.responses;
-  const started = initialMembers.flatMap(({ id, name, response }) =>
+  const startedVoters = initialMembers.flatMap(({ id, name, response }) =>
     response?.kind === "begun"
       ? [{ name, copy: response.copy, isOther: isOfOtherCluster(id, response, input) }]
       : [],
   );
-  const namesWithResponse = (kind: "empty" | undefined): string[] =>
+  const namesByResponseKind = (kind: "empty" | undefined): string[] =>
     initialMembers.flatMap(({ name, response }) => (response?.kind === kind ? [name] : [])).sort();
   return {
-    copies: started.filter(({ isOther }) => !isOther),
-    inOtherCluster: started.filter(({ isOther }) => isOther),
-    empty: namesWithResponse("empty"),
-    unresponsive: namesWithResponse(undefined),
+    copies: startedVoters.filter(({ isOther }) => !isOther),
+    inOtherCluster: startedVoters.filter(({ isOther }) => isOther),
+    empty: namesByResponseKind("empty"),
+    unresponsive: namesByResponseKind(undefined),
   };
 }
 
@@ -34,14 +34,17 @@ function isOfOtherCluster(
   { copy, agreement: peerAgreement }: Extract<InitialMemberResponse, { kind: "begun" }>,
   { lineage, record: { agreement } }: ReviewInput,
 ): boolean {
-  // An initial member that still restores the initial backup knows only the agreement, whose id is not that
-  // of the restored cluster.
+  // An initial member that is still restoring `--initial-backup` reports only the bootstrap agreement. The
+  // cluster id in the agreement differs from the restored cluster's id, so an id that matches our own
+  // agreement says nothing.
   const clusterIdentity =
     copy ?? (peerAgreement?.clusterId === agreement?.clusterId ? undefined : peerAgreement);
-  // A state from before a recovery still lists the former voters, and it is they who must yield.
+  // The voter belongs to a cluster that a recovery has replaced with this one. This member's state may still
+  // list such former voters. They don't count as another cluster, because they must join this one.
   if (clusterIdentity !== undefined && findAncestor(lineage, clusterIdentity) !== undefined) return false;
   if (clusterIdentity !== undefined && !isSameCluster(clusterIdentity, lineage)) return true;
-  // Without lineage marks, only the agreed directory ids tell two clusters apart.
+  // If the clusters have no nonce (`mark`), two clusters with the same id differ only in the directory ids of
+  // their bootstrap agreements.
   const ownDirectoryId = agreement?.directories.get(id);
   const peerDirectoryId = peerAgreement?.directories.get(id);
   return ownDirectoryId !== undefined && peerDirectoryId !== undefined && ownDirectoryId !== peerDirectoryId;

@@ -16,21 +16,30 @@ import {
 } from "./successors";
 import { observeVoters, type VoterObservations } from "./voters";
 
-/** What a running member observes in one review. It has the same form for embedded and for shared brokers. */
+/**
+ * What a running member observes of its peers and of other clusters in one periodic review. The form is the
+ * same with an embedded broker and with external brokers.
+ */
 export interface Observations {
   readonly peers: PeerObservations;
   readonly voters: VoterObservations;
-  /** The members of clusters that have replaced this one. The one that decides comes first. */
+  /**
+   * The visible members of successor clusters: the clusters that a recovery has created to replace this one.
+   * The member to act on comes first.
+   */
   readonly successors: readonly Successor[];
-  /** A successor that this cluster need not react to, because it was restored on purpose. */
+  /**
+   * A member of a cluster that claims to have replaced this one in a recovery. The claim is ignored, because
+   * an operator has restored this cluster on purpose.
+   */
   readonly ignoredSuccessor: Successor | undefined;
-  /** What other clusters report about this one. */
+  /** The split-brain reports that other clusters have addressed to this cluster. */
   readonly reports: readonly ReceivedSideReport[];
   readonly onSameBrokers: ForeignCluster | undefined;
   readonly onOtherBrokers: ForeignCluster | undefined;
   /**
-   * An unrelated cluster that a peer has detected. The other side of a split brain doesn't count, although a
-   * peer that hasn't received its report yet takes it for unrelated.
+   * An unrelated cluster of the same name that a peer has detected. The other side of a split brain is left
+   * out, even if a peer calls it unrelated because that peer hasn't received its split-brain report yet.
    */
   readonly thirdCluster: OtherCluster | undefined;
   /** The addresses at which this member's own broker answers. */
@@ -39,11 +48,13 @@ export interface Observations {
   readonly safeUrls: readonly string[] | undefined;
 }
 
-/** A report that another cluster has sent about this one, with what is known about its sender. */
+/**
+ * A split-brain report that another cluster has sent to this cluster, with what is known about the sender.
+ */
 export interface ReceivedSideReport extends SideReport {
   /** The peer URLs at which the sender's cluster answers. */
   readonly urls: readonly string[];
-  /** A peer URL or the name of one of its members, if any is known. */
+  /** The peer URL or the name of a member of the sender's cluster, if any is known. */
   readonly where: string | undefined;
   /** Whether a member that leaves this cluster would find the sender's cluster. */
   readonly canBeJoined: boolean;
@@ -55,18 +66,18 @@ export function observe(input: ReviewInput): Observations {
   const { flags, cluster, record, lineage, responses } = input;
   const serverInfos = successfulProbes(responses.serverInfos);
   const peers = observePeers(input);
-  const successors = selectSuccessors(visibleMembers(input), lineage);
-  const reports = collectSideReports(input);
-  const isReporter = ({ url }: OtherCluster): boolean => reports.some(({ urls }) => urls.includes(url));
+  const successorClusterMembers = selectSuccessors(visibleMembers(input), lineage);
+  const sideReports = collectSideReports(input);
+  const hasSentSideReport = ({ url }: OtherCluster): boolean => sideReports.some(({ urls }) => urls.includes(url));
   return {
     peers,
     voters: observeVoters(input),
-    successors: successors.filter((successor) => mustReactTo(successor, record, lineage)),
-    ignoredSuccessor: successors.find((successor) => !mustReactTo(successor, record, lineage)),
-    reports,
+    successors: successorClusterMembers.filter((successor) => mustReactTo(successor, record, lineage)),
+    ignoredSuccessor: successorClusterMembers.find((successor) => !mustReactTo(successor, record, lineage)),
+    reports: sideReports,
     onSameBrokers: foreignClusterOnSameBrokers(input),
     onOtherBrokers: foreignClusterOnOtherBrokers(input),
-    thirdCluster: peers.rivals.find((rival) => rival.isUnrelated === true && !isReporter(rival)),
+    thirdCluster: peers.rivals.find((rival) => rival.isUnrelated === true && !hasSentSideReport(rival)),
     selfUrls: serverInfos.flatMap(({ url, isSelf }) => (isSelf === true ? url : [])),
     safeUrls: mayBeClone(record.addresses)
       ? safeUrlsToDial(
@@ -81,14 +92,14 @@ export function observe(input: ReviewInput): Observations {
 
 /** Whether a member of the cluster that this one has replaced is running, and may have kept serving. */
 export function seesPredecessor({ flags, cluster, lineage, responses }: ReviewInput): boolean {
-  const [source] = lineage.ancestors;
-  if (source === undefined) return false;
+  const [replacedCluster] = lineage.ancestors;
+  if (replacedCluster === undefined) return false;
   const { serverInfos, notices = [] } = responses;
   return flags.hasOwnBroker
     ? successfulProbes(serverInfos).some(
-        (info) => info.brokerCluster === flags.brokerClusterName(cluster, source.clusterId),
+        (info) => info.brokerCluster === flags.brokerClusterName(cluster, replacedCluster.clusterId),
       )
-    : notices.some((notice) => notice.leader !== undefined && notice.lineage?.clusterId === source.clusterId);
+    : notices.some((notice) => notice.leader !== undefined && notice.lineage?.clusterId === replacedCluster.clusterId);
 }
 
 function visibleMembers({
@@ -106,9 +117,9 @@ function collectSideReports({ flags, cluster, lineage, responses }: ReviewInput)
   return [...sideReports, ...notices.flatMap(({ sideReport }) => sideReport ?? [])]
     .filter(({ about }) => about === lineage.clusterId)
     .map((report) => {
-      const brokers = flags.brokerClusterName(cluster, report.from);
+      const senderBrokerCluster = flags.brokerClusterName(cluster, report.from);
       const urls = successfulProbes(serverInfos).flatMap(({ url, brokerCluster }) =>
-        brokerCluster === brokers ? url : [],
+        brokerCluster === senderBrokerCluster ? url : [],
       );
       return {
         ...report,

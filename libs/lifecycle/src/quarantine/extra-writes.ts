@@ -10,38 +10,39 @@ export function describeExtraWrites(data: QueryResponses["ownData"], fromRevisio
 }
 
 /**
- * Compares retired data with the cluster that would admit their member, and records the writes that this
- * cluster may lack. With three clusters, the member may have been retired for one of them and be admitted by
- * another.
+ * Checks whether this member's retired data (intact, but barred from voting) have writes that the cluster it
+ * is about to join may lack. If so, returns the step that records these writes. The check is needed when
+ * three clusters are involved: the data may have been retired because of one cluster, while the member now
+ * joins another.
  */
 export function recordExtraWrites(
   { directory: { record }, responses }: StartInput,
   retirement: Retired,
 ): Step | undefined {
-  const leader = findLeader(responses.notices ?? [], undefined);
-  const admittingLineage = leader.kind === "leader" ? leader.notice.lineage : undefined;
-  const own = lineageOf(record, retirement.clusterId);
+  const leaderLookup = findLeader(responses.notices ?? [], undefined);
+  const joinedClusterLineage = leaderLookup.kind === "leader" ? leaderLookup.notice.lineage : undefined;
+  const ownLineage = lineageOf(record, retirement.clusterId);
   if (
     retirement.extraWrites !== undefined ||
-    admittingLineage === undefined ||
-    isSameCluster(admittingLineage, own)
+    joinedClusterLineage === undefined ||
+    isSameCluster(joinedClusterLineage, ownLineage)
   )
     return undefined;
-  const isContained = (copy: Copy): boolean => compareWithCluster(copy, admittingLineage) === "behind";
-  if (sourcesIfCancelled(record, own).some(isContained)) return undefined;
+  const isContainedInJoinedCluster = (copy: Copy): boolean => compareWithCluster(copy, joinedClusterLineage) === "behind";
+  if (sourcesIfCancelled(record, ownLineage).some(isContainedInJoinedCluster)) return undefined;
   const { ownData } = responses;
   if (ownData === undefined) return ask({ about: "ownData", fromIndex: undefined });
-  if (ownData !== "unreadable" && isContained({ lineage: own, ...ownData })) return undefined;
+  if (ownData !== "unreadable" && isContainedInJoinedCluster({ lineage: ownLineage, ...ownData })) return undefined;
   return write({ ...record, retirement: { ...retirement, extraWrites: describeExtraWrites(ownData) } });
 }
 
 /**
- * Returns the copies from which a cancelled recovery began. Its cluster has taken no write, so it has only
- * what they had.
+ * If the recovery that created this member's cluster was cancelled, returns the data from which that recovery
+ * started. A cancelled recovery's cluster has taken no write, so the member has nothing beyond those data.
  */
-function sourcesIfCancelled({ cancellation }: MemberRecord, own: Lineage): Copy[] {
-  if (cancellation.state !== "cancelled" || cancellation.recovery.clusterId !== own.clusterId) return [];
-  return own.ancestors
-    .filter((ancestor) => isSourceOf(own, ancestor))
+function sourcesIfCancelled({ cancellation }: MemberRecord, ownLineage: Lineage): Copy[] {
+  if (cancellation.state !== "cancelled" || cancellation.recovery.clusterId !== ownLineage.clusterId) return [];
+  return ownLineage.ancestors
+    .filter((ancestor) => isSourceOf(ownLineage, ancestor))
     .flatMap(({ fork, ...source }) => (fork ? { lineage: { ...source, ancestors: [] }, last: fork } : []));
 }

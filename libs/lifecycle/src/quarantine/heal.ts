@@ -9,8 +9,9 @@ import { describeExtraWrites } from "./extra-writes";
 const DISK_SPACE_RETRY_MS = 2000;
 
 /**
- * Decides for data that are corrupt or retired, or whose log is gone. With `--auto-heal` they are
- * quarantined, and otherwise the start is refused.
+ * Returns the next step of a member whose data are corrupt, are retired (intact, but barred from voting), or
+ * have lost their Raft log. With `--auto-heal`, the member moves the data aside (quarantine) and fetches them
+ * again. Otherwise the start is refused.
  *
  * @returns `undefined` if the data are safe to vote with.
  */
@@ -32,16 +33,17 @@ export function healUnusableData(input: StartInput, identity: Identity): Step | 
   const { problem } = responses.diskSpace;
   if (problem !== undefined)
     return { kind: "wait", reason: { kind: "no-room", problem }, ms: DISK_SPACE_RETRY_MS };
-  // The log has the member's votes, so the member keeps its id and needs no leader's consent. It fetches the
-  // state again once it runs.
+  // Only the applied state is corrupt. The Raft log still has the member's votes, so the member keeps its id
+  // and needs no consent from the leader. It fetches the state again once it runs.
   if (isLogUsable)
     return { kind: "quarantine", part: "state", warning: { kind: "state-quarantined", dataProblem } };
   return connectAsMember(input, identity) ?? quarantineLog(input, identity, dataProblem);
 }
 
 /**
- * Quarantines the log once the leader would admit its member under a new id. Until then it stays in place,
- * because a cluster without a majority may still need it.
+ * Moves the member's Raft log aside (quarantine), but only once the leader confirms that it would add the
+ * member again under a new id. Until then the log stays in place, because a cluster without a majority may
+ * still need it for a recovery.
  */
 function quarantineLog(input: StartInput, identity: Identity, dataProblem: UnusableDataReason): Step {
   const { flags, directory, responses, randomIds, network } = input;
@@ -58,16 +60,19 @@ function quarantineLog(input: StartInput, identity: Identity, dataProblem: Unusa
   if (outcome.kind === "pending") return outcome.step;
   if (outcome.kind === "refused")
     return refuse({ kind: "healing-refused", verdict: outcome.verdict, dataProblem });
-  // The identity outlasts the quarantine, and `hasRun` tells later starts that the empty directory means lost
-  // data. The vacated addresses don't outlast it, so the peers that they have blocked must be dropped from
-  // the identity now.
+  // The stored identity survives the quarantine, so two things are saved in it now. `hasRun` tells later
+  // starts that the empty directory means lost data. And the peers that must not be dialed are removed,
+  // because the list of vacated (former) addresses that blocks them is moved away with the data.
   const peers = identity.peers.filter((url) => network?.blockedUrls?.includes(url) !== true);
   if (flags.explicitIds === undefined && (!identity.hasRun || peers.length < identity.peers.length))
     return write({ ...record, identity: { ...identity, hasRun: true, peers } });
   return { kind: "quarantine", part: "data", warning: { kind: "data-quarantined", dataProblem } };
 }
 
-/** Reads how far retired data reach, and records any committed writes in them that the leader lacks. */
+/**
+ * Reads the member's retired data (intact, but barred from voting). If they have committed writes that the
+ * leader lacks, returns the step that records the range of those revisions.
+ */
 function recordDivergedWrites(
   { directory: { record }, responses }: StartInput,
   retirement: Retired,

@@ -7,9 +7,10 @@ import { refuse, type Step } from "../step";
 import { recordExtraWrites } from "./extra-writes";
 
 /**
- * Decides for data whose cluster a recovery has replaced. They stay in place until the other cluster would
- * admit their member, because that cluster may be lost too. After the quarantine, the empty member joins
- * under a new id. It needs no `--auto-heal`: the operator has decided.
+ * Returns the next step of a member whose cluster a recovery has replaced. The member's data stay in place
+ * until the new cluster confirms that it would accept the member, because the new cluster may be lost too.
+ * Then the data are moved aside (quarantined), and the empty member joins under a new id. This needs no
+ * `--auto-heal`, because the operator has already decided by running the recovery.
  */
 export function quarantineReplacedData(input: StartInput, retirement: Retired): Step {
   const searchStep = findClusterToRejoin(input);
@@ -20,8 +21,8 @@ export function quarantineReplacedData(input: StartInput, retirement: Retired): 
   });
   if (outcome.kind === "pending") return outcome.step;
   if (outcome.kind === "refused") return refuse({ kind: "rejoin-refused", verdict: outcome.verdict });
-  const after = quarantineCause(input);
-  const warning = { kind: "member-quarantined", after, extraWrites: retirement.extraWrites } as const;
+  const cause = quarantineCause(input);
+  const warning = { kind: "member-quarantined", after: cause, extraWrites: retirement.extraWrites } as const;
   return recordExtraWrites(input, retirement) ?? { kind: "quarantine", part: "member", warning };
 }
 

@@ -1,12 +1,16 @@
-/** The peer URLs that a member remembers. Those of its present peers are in its `Identity`. */
+/**
+ * The peer URLs that a member stores across restarts. The URLs of its current peers are not here, but in its
+ * `Identity`.
+ */
 export interface Addresses {
   /**
-   * The member's own peer URLs at its last start. A clone of the data directory looks for its original there.
+   * The member's own peer URLs at its last start. If the data directory is cloned, the clone probes these
+   * URLs to find out whether the original still runs.
    */
   readonly own?: readonly string[] | undefined;
   /**
-   * The peer URLs of a cluster that the member must join, whatever its flags say. They outlast a quarantine,
-   * and are dropped once the member runs.
+   * The peer URLs of a cluster that the member must join, whatever its flags say. The URLs are kept when the
+   * member's data are moved aside (quarantined), and are dropped once the member runs.
    */
   readonly rejoin?: readonly string[] | undefined;
   /**
@@ -15,18 +19,18 @@ export interface Addresses {
    */
   readonly formerPeers?: readonly string[] | undefined;
   /**
-   * The peer URLs of all peers in the cluster that a recovery has replaced. During a split brain they are
-   * monitored, even if the operator has removed those members.
+   * The peer URLs of all peers in the cluster that a recovery has replaced. During a split brain, the member
+   * keeps probing these URLs, even if the operator has removed those peers from the member list.
    */
   readonly predecessorPeers?: readonly string[] | undefined;
   /**
-   * The peer URLs that this member or a peer has moved away from. If these data are a clone, their original
-   * may run there.
+   * The former peer URLs that this member or a peer has moved away from. If this member's data are a clone,
+   * the original cluster may still run at these URLs.
    */
   readonly vacated?: readonly VacatedAddress[] | undefined;
   /**
-   * The cluster that the member has left with `--force-new-cluster`, keeping its name. `voters` includes this
-   * member. The others may still serve.
+   * The cluster that this member left by `--force-new-cluster` without choosing a new cluster name. `voters`
+   * are that cluster's voters, including this member. The other voters may still be serving.
    */
   readonly forcedFrom?: { readonly clusterId: bigint; readonly voters: readonly Voter[] } | undefined;
 }
@@ -47,8 +51,8 @@ export function vacatedUrls({ vacated = [] }: Addresses): string[] {
 }
 
 /**
- * Whether these data may be a clone of a live cluster. That is so from when any member changes its address
- * until the move is over.
+ * Whether this member's data may be a clone of a live cluster. A clone looks like a member that has moved. So
+ * this is true from the time when any member changes its address until the member list has the new addresses.
  */
 export function mayBeClone({ vacated = [] }: Addresses): boolean {
   return vacated.length > 0;

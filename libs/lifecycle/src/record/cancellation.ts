@@ -2,14 +2,15 @@ import type { RecoveryId } from "@quorate/lineage";
 import type { StateMachine } from "./state-machine";
 
 /**
- * Whether a member of a recovered cluster goes back to the predecessor, because that has kept serving. Only a
- * recovery without writes is cancelled.
+ * The progress of cancelling a recovery, as stored by a member of the cluster that the recovery created. If
+ * the former cluster (the predecessor) has kept serving, the member returns to it. A recovery is cancelled
+ * only if its cluster has taken no client write.
  */
 export type Cancellation =
   | { readonly state: "none" }
   /**
-   * The predecessor runs at these peer URLs. A write may still arrive while Raft runs, so the next start
-   * checks the log.
+   * The former cluster runs at these peer URLs, and the member wants to return to it. A client write could
+   * still arrive while Raft runs, so the member restarts and checks its log for writes first.
    */
   | { readonly state: "checking"; readonly predecessorUrls: readonly string[] }
   /**
@@ -18,8 +19,9 @@ export type Cancellation =
    */
   | { readonly state: "ruled-out" }
   /**
-   * The member is returning to the predecessor, and ignores the brokers of this recovery. The state outlasts
-   * a quarantine.
+   * The recovery is cancelled. The member is returning to the former cluster, and ignores the brokers of the
+   * cluster that this recovery created. This state is kept when the member's data are moved aside
+   * (quarantined).
    */
   | { readonly state: "cancelled"; readonly recovery: RecoveryId };
 

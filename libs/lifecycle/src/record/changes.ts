@@ -1,4 +1,5 @@
-// The changes of a record that several callers share: the decisions, the hosts and the simulation.
+// Functions that change a member record. They are shared by the lifecycle decisions, the code that carries
+// those out, and the simulation tests.
 import { ANCESTORS_MAX, type Lineage, type RecoveryId } from "@quorate/lineage";
 import type { Addresses } from "./addresses";
 import type { Identity } from "./identity";
@@ -9,8 +10,8 @@ import type { RetirementCause } from "./retirement";
 import type { OtherSide } from "./split-brain";
 
 /**
- * A change of the record that a running member decides on. It describes the change instead of holding a new
- * record, because other parts of the member write the record at the same time.
+ * A change to the stored member record that a running member has decided on. It describes the change instead
+ * of holding a whole new record, because other parts of the member write the record at the same time.
  */
 export type RecordChange =
   | { readonly kind: "outlive"; readonly own: Lineage; readonly recovery: RecoveryId }
@@ -20,22 +21,26 @@ export type RecordChange =
   | { readonly kind: "check-cancellation"; readonly predecessorUrls: readonly string[] }
   | { readonly kind: "note-successor"; readonly successor: Lineage }
   | { readonly kind: "set-addresses"; readonly addresses: Addresses }
-  /** The member has a leader. So that leader lists it, and no proposed failover has replaced its cluster. */
+  /**
+   * The member has found a leader. That proves two things: the cluster lists this member, and no proposed
+   * failover has replaced the cluster.
+   */
   | { readonly kind: "found-leader" };
 
 export function applyChange(record: MemberRecord, change: RecordChange): MemberRecord {
   switch (change.kind) {
     case "outlive": {
-      const outlived = [change.recovery, ...(change.own.outlived ?? [])].slice(0, ANCESTORS_MAX);
-      return { ...record, lineage: { ...change.own, outlived }, notedSuccessor: undefined };
+      const outlivedRecoveries = [change.recovery, ...(change.own.outlived ?? [])].slice(0, ANCESTORS_MAX);
+      return { ...record, lineage: { ...change.own, outlived: outlivedRecoveries }, notedSuccessor: undefined };
     }
     case "fence": {
-      const { own, otherSide } = change;
-      // Gateways and backups must prefer the side that serves, so this cluster no longer counts as having
-      // outlived it.
-      const outlived = own.outlived?.filter(({ clusterId }) => clusterId !== otherSide.clusterId);
-      const lineage = { ...own, outlived: outlived?.length ? outlived : undefined };
-      const splitBrain = { state: "fenced", clusterId: own.clusterId, otherSide } as const;
+      const { own: ownLineage, otherSide } = change;
+      // This cluster stops serving, so gateways and backups must prefer the other side of the split brain.
+      // They would prefer a cluster that lists the other side's recovery in `outlived`, so that entry is
+      // removed.
+      const outlivedRecoveries = ownLineage.outlived?.filter(({ clusterId }) => clusterId !== otherSide.clusterId);
+      const lineage = { ...ownLineage, outlived: outlivedRecoveries?.length ? outlivedRecoveries : undefined };
+      const splitBrain = { state: "fenced", clusterId: ownLineage.clusterId, otherSide } as const;
       return { ...record, lineage, splitBrain, notedSuccessor: undefined };
     }
     case "serve-in-split-brain":
@@ -72,7 +77,10 @@ export function markActive(record: MemberRecord): MemberRecord {
   return { ...record, membership: { state: "active", admittedId: admittedIdOf(record.membership) } };
 }
 
-/** Returns the record of a member that runs in its cluster, without the state that it needed to get there. */
+/**
+ * Returns the record of a member that now runs in its cluster. Fields that were needed only for joining are
+ * cleared.
+ */
 export function markRunning(
   record: MemberRecord,
   identity: Identity,
@@ -91,11 +99,12 @@ export function markRetired(record: MemberRecord, cause: RetirementCause, cluste
 }
 
 /**
- * Returns the record with a recovery intent, which the next step carries out. If the intent is dropped, the
- * member goes on as before.
+ * Returns the record with a recovery intent: the stored instruction to move the data to a new cluster id,
+ * which the next startup step carries out. The previous recovery state is kept in `next`, in case the intent
+ * is dropped.
  */
-export function withRecoveryIntent(record: MemberRecord, intent: RecoveryIntent): MemberRecord {
+export function withRecoveryIntent(record: MemberRecord, recoveryIntent: RecoveryIntent): MemberRecord {
   const { recovery } = record;
-  const next = recovery.state === "applying" ? recovery.next : recovery.state;
-  return { ...record, recovery: { state: "applying", order: intent, next } };
+  const stateAfterIntent = recovery.state === "applying" ? recovery.next : recovery.state;
+  return { ...record, recovery: { state: "applying", order: recoveryIntent, next: stateAfterIntent } };
 }

@@ -21,8 +21,8 @@ export type RecordStates = { readonly [Machine in MachineName]: MemberRecord[Mac
 type Invariant = readonly [rule: string, holds: (record: MemberRecord) => boolean];
 
 /**
- * The invariants that must hold when a state machine enters a state. They may not hold for ever, because an
- * operator may change the files.
+ * The invariants that must hold when one of the member record's state machines enters a state. They are
+ * checked only on entry, because an operator may change the files later.
  */
 const ENTRY_INVARIANTS: {
   readonly [Machine in MachineName]: Partial<Record<RecordStates[Machine], Invariant>>;
@@ -51,14 +51,17 @@ const ENTRY_INVARIANTS: {
   splitBrain: {
     fenced: [
       "a fenced cluster doesn't rank above the side that serves",
-      ({ splitBrain: side, lineage }) =>
-        side.state === "fenced" &&
-        !lineage?.outlived?.some((recovery) => recovery.clusterId === side.otherSide.clusterId),
+      ({ splitBrain: splitBrainSide, lineage }) =>
+        splitBrainSide.state === "fenced" &&
+        !lineage?.outlived?.some((recovery) => recovery.clusterId === splitBrainSide.otherSide.clusterId),
     ],
   },
 };
 
-/** Returns the state of each machine, for data that belong to this cluster. */
+/**
+ * Returns the current state of each of the member record's state machines. States that were recorded for a
+ * cluster other than `clusterId` count as "none".
+ */
 export function recordStatesOf(record: MemberRecord, clusterId: bigint | undefined): RecordStates {
   return {
     membership: record.membership.state,
@@ -80,8 +83,8 @@ export function checkTransitions(before: RecordStates, after: RecordStates, reco
     const to = after[machine];
     if (from === to) continue;
     const transitions: StateMachine<{ state: string }> = STATE_MACHINES[machine];
-    const isListed = transitions.some(([sources, target]) => target === to && sources.includes(from));
-    invariant(isListed, "a record changes only as its tables allow", { machine, from, to });
+    const isAllowedTransition = transitions.some(([sources, target]) => target === to && sources.includes(from));
+    invariant(isAllowedTransition, "a record changes only as its tables allow", { machine, from, to });
     const entryInvariant = (ENTRY_INVARIANTS[machine] as Partial<Record<string, Invariant>>)[to];
     if (entryInvariant === undefined) continue;
     const [rule, holds] = entryInvariant;

@@ -6,18 +6,18 @@ export interface Identity {
   /** The name of the cluster. */
   readonly cluster: string;
   /**
-   * Decides how the first start creates the data. "founder" stands for an initial member: one that was in the
-   * first `--initial-cluster`.
+   * How the member came into the cluster, which decides how its first start creates the data. "founder" means
+   * an initial member: one that was in the first `--initial-cluster`.
    */
   readonly origin: "founder" | "joined";
-  /** Whether a member has run in this directory. From then on, missing data are lost data. */
+  /** Whether a member has run in this directory. If so, an empty directory means that the data were lost. */
   readonly hasRun: boolean;
   /** The last known peer URLs of the other members. */
   readonly peers: readonly string[];
   /**
-   * Set if the last start had `--force-new-cluster`. `token` is the `--initial-cluster-token` that came with
-   * it. `clusterId` is the id of the new cluster, so it equals the member's own once the flag has done its
-   * work.
+   * Set if the last start had `--force-new-cluster`. `token` is the `--initial-cluster-token` of that start.
+   * `clusterId` is the id of the new cluster. It equals the member's own cluster id once the flag has taken
+   * effect.
    */
   readonly forced?: { readonly clusterId: bigint; readonly token?: string | undefined } | undefined;
 }
@@ -26,10 +26,13 @@ export interface Identity {
 export interface BootstrapAgreement {
   readonly clusterId: bigint;
   /**
-   * The id of each initial member's data directory, by member id. An initial member with another directory
-   * has lost its disk since then.
+   * The random id of each initial member's data directory, by member id. If an initial member's directory has
+   * a different id, the member has lost its disk since the bootstrap.
    */
   readonly directories: ReadonlyMap<bigint, string>;
-  /** Set if an initial member had `--initial-backup`. Then none may begin without data. */
+  /**
+   * Set if any initial member had `--initial-backup`. Then every initial member must restore that backup
+   * before it starts.
+   */
   readonly hasInitialBackup?: boolean | undefined;
 }

@@ -18,7 +18,10 @@ import type { Side, SplitBrain } from "./split-brain";
 
 export interface MemberRecord {
   readonly membership: Membership;
-  /** Whether the data may still vote. Read it with {@link retirementIn}, which checks the cluster id. */
+  /**
+   * Whether the data are retired: intact, but barred from voting. Read this field with {@link retirementIn},
+   * which checks the cluster id.
+   */
   readonly retirement: Retirement;
   readonly recovery: Recovery;
   readonly cancellation: Cancellation;
@@ -38,17 +41,21 @@ export interface MemberRecord {
    * cluster id.
    */
   readonly lineage?: Lineage | undefined;
-  /** The bootstrap agreement. Only an initial member has one. */
+  /**
+   * The bootstrap agreement: the cluster id and the data directories on which the initial members agreed.
+   * Only an initial member has it.
+   */
   readonly agreement?: BootstrapAgreement | undefined;
   readonly addresses: Addresses;
   /**
-   * A successor that the running member has detected on shared brokers. It is stored because the next start
-   * could not find it by an address.
+   * The lineage of a successor cluster (one that a recovery created to replace this member's cluster) that
+   * the running member has seen on external brokers. It is stored for the next start, which could not find
+   * that cluster by probing peer URLs.
    */
   readonly notedSuccessor?: Lineage | undefined;
   /**
-   * The cluster ids of failovers that were proposed to this member, and may have begun. The next failover
-   * replaces them too.
+   * The cluster ids of site failovers that were proposed to this member. Such a failover may have created its
+   * cluster already, so the next failover replaces these clusters too.
    */
   readonly proposedFailovers?: readonly bigint[] | undefined;
   readonly etcdRestore: EtcdRestore;
@@ -57,18 +64,18 @@ export interface MemberRecord {
 /** What a member knows about a restore with etcd's tools into its directory. */
 export interface EtcdRestore {
   /**
-   * Set if the restore has brought back a cluster id that a recovery had replaced. These data are here on
-   * purpose, and don't yield to that recovery.
+   * Set if the restore has brought back the id of a cluster that a recovery had replaced. The operator
+   * restored these data on purpose, so the member doesn't give them up to join the recovered cluster.
    */
   readonly revivedClusterId?: bigint | undefined;
   /**
-   * Set if the last start put a marker on the restored database, if the directory had one. A database without
-   * the marker then arrived later.
+   * Set if the last start wrote a marker into the restored etcd database, or found no such database. A
+   * restored database without the marker was then put here after that start.
    */
   readonly isMarked?: boolean | undefined;
   /**
-   * When that database was written, in milliseconds. A backup from before the marker has the same time, and
-   * is no new restore.
+   * The modification time of the restored etcd database, in milliseconds. A file backup from before the
+   * marker was written lacks the marker but has this time, so it isn't mistaken for a new restore.
    */
   readonly writtenAt?: number | undefined;
 }
@@ -89,8 +96,8 @@ export const NO_RECORD: MemberRecord = {
 /** The record of a directory that a restore has filled, before its identity and lineage are added. */
 export const ACTIVE_RECORD: MemberRecord = { ...NO_RECORD, membership: { state: "active" } };
 
-// Data can move to another cluster while the record stays. So the next three functions ignore what the record
-// says about any other cluster.
+// A member's data can move to another cluster id while its record stays as it is. So the next three functions
+// ignore what the record says about any cluster other than `clusterId`.
 
 export function lineageOf({ lineage }: MemberRecord, clusterId: bigint): Lineage {
   return lineage?.clusterId === clusterId ? lineage : { clusterId, ancestors: [] };
@@ -107,7 +114,9 @@ export function splitBrainIn({ splitBrain }: MemberRecord, clusterId: bigint | u
   return splitBrain.state !== "none" && splitBrain.clusterId === clusterId ? splitBrain : undefined;
 }
 
-/** Returns the other side, if this member is fenced by a split brain. */
+/**
+ * If this member has stopped serving (is fenced) because of a split brain, returns the other side's cluster.
+ */
 export function fencedBy(record: MemberRecord, clusterId: bigint | undefined): Side["otherSide"] | undefined {
   const side = splitBrainIn(record, clusterId);
   return side?.state === "fenced" ? side.otherSide : undefined;

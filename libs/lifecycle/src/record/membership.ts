@@ -5,21 +5,22 @@ export type Membership =
   /** No member has voted with this directory, so nobody relies on it. */
   | { readonly state: "blank" }
   /**
-   * The member asks the leader for admission under a new id. The id is stored first, so that a restart asks
-   * for the same one.
+   * The member is asking the leader to add it under a new id. The id is stored first, so that the member asks
+   * for the same id after a restart.
    */
   | { readonly state: "joining"; readonly memberId: bigint }
   /** The leader has added `memberId` as a learner. */
   | { readonly state: "admitted"; readonly memberId: bigint }
   /**
-   * The member has a Raft log, and may have voted. `admittedId` is the id that an admission gave it, which
-   * overrides `--member-id`.
+   * The member has a Raft log, and may have voted. `admittedId` is set if the leader added the member under a
+   * newly generated id. That id overrides `--member-id`.
    */
   | { readonly state: "active"; readonly admittedId?: bigint | undefined };
 
 /**
- * The transitions of {@link Membership}. "active" is final: a member never forgets that it may have voted.
- * Only a quarantine moves the record away, with the data.
+ * The allowed transitions of {@link Membership}. "active" is final, because a member must never forget that
+ * it may have voted. The state is reset only when the record is moved aside together with the data
+ * (quarantine).
  */
 export const MEMBERSHIP: StateMachine<Membership> = [
   [["blank"], "active", "it bootstraps, or a person has added it"],
@@ -30,13 +31,16 @@ export const MEMBERSHIP: StateMachine<Membership> = [
   [["admitted"], "active", "it creates its log"],
 ];
 
-/** Returns the id under which the leader has admitted this directory, if it has. */
+/**
+ * Returns the newly generated member id under which the leader has added this member, or `undefined` if the
+ * member didn't get its id that way.
+ */
 export function admittedIdOf(membership: Membership): bigint | undefined {
   if (membership.state === "admitted") return membership.memberId;
   return membership.state === "active" ? membership.admittedId : undefined;
 }
 
-/** Whether this directory has asked the leader for an id of its own, and was not refused. */
+/** Whether this member has asked the leader to add it under a newly generated id, and was not refused. */
 export function hasRequestedId(membership: Membership): boolean {
   return membership.state === "joining" || admittedIdOf(membership) !== undefined;
 }

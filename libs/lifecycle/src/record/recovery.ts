@@ -1,17 +1,20 @@
 import type { Lineage } from "@quorate/lineage";
 import type { StateMachine } from "./state-machine";
 
-/** The progress of the member's data in moving to a recovered cluster that continues their log. */
+/**
+ * How far the member has come in switching its data to a cluster that a recovery created, when that cluster
+ * continues the member's Raft log.
+ */
 export type Recovery =
   | { readonly state: "none" }
   /**
-   * The data are changing their cluster id. A start finishes that before anything else, and then goes to the
-   * state `next`.
+   * The cluster id in the data is being changed, as the recovery intent `order` instructs. A starting member
+   * finishes this before anything else, and then enters the state `next`.
    */
   | { readonly state: "applying"; readonly order: RecoveryIntent; readonly next: "none" | "following" }
   /**
-   * The data belong to the new cluster, but its leader may not list this member. So the member must ask for
-   * admission under its id.
+   * The data now have the new cluster's id, but that cluster's member list may lack this member. So the
+   * member must ask the leader to add it under its existing id.
    */
   | { readonly state: "following" };
 
@@ -22,22 +25,28 @@ export type Recovery =
 export interface RecoveryIntent {
   readonly lineage: Lineage;
   /**
-   * Whether this member is the *source*, the copy that the operator has chosen. The source writes the
-   * recovery into its log, and the others get that entry from it.
+   * Whether this member is the *source* of the recovery: the member whose data the operator has chosen. The
+   * source appends the recovery as an entry to its Raft log, and replicates that entry to the other members.
    */
   readonly isSource: boolean;
-  /** The sites that vote afterwards. Default: the voters stay. */
+  /** The sites whose members are voters after the recovery. By default the voters don't change. */
   readonly sites?: readonly string[] | undefined;
-  /** The source's addresses. Default: those in the list of members. */
+  /**
+   * The peer URLs of the member from whose data the recovery starts. The default is its URLs in the member
+   * list.
+   */
   readonly peerUrls?: readonly string[] | undefined;
   readonly formerPeers?: readonly string[] | undefined;
-  /** Set if the member must ask the new leader for admission afterwards. */
+  /**
+   * Set if the new cluster may not list this member, so that the member must afterwards ask the leader to add
+   * it.
+   */
   readonly mayBeUnlisted?: boolean | undefined;
 }
 
 /**
- * The transitions of {@link Recovery}. `quorate recover` leaves its intent in a file beside the record, so
- * its source doesn't pass through "applying".
+ * The allowed transitions of {@link Recovery}. The member on which `quorate recover` runs never enters
+ * "applying", because that command stores its recovery intent in a separate file, not in the member record.
  */
 export const RECOVERY: StateMachine<Recovery> = [
   [["none", "following"], "applying", "it meets a successor, or is the source of a failover"],

@@ -1,19 +1,21 @@
 import type { StateMachine } from "./state-machine";
 
 /**
- * Whether the data may still vote. *Retired* data are intact, but must never vote in their cluster again.
- * They stay in place until a leader would admit their member under a new id, and are quarantined then.
+ * Whether the member's data may still be used for voting. *Retired* data are intact, but must never vote in
+ * their cluster again. They stay in place until a leader confirms that it would add their member under a new
+ * id. Then they are moved aside (quarantined).
  */
 export type Retirement = { readonly state: "none" } | Retired;
 
 export type Retired = RetirementCause & {
   /**
-   * The retirement holds only in this cluster, and not in one that `--force-new-cluster` or `quorate recover`
-   * makes of the data.
+   * The cluster in which the data must not vote again. The data may still become a new cluster, by
+   * `--force-new-cluster` or `quorate recover`.
    */
   readonly clusterId: bigint;
   /**
-   * Set if the data have writes that the cluster lacks. The operator is told of them after the quarantine.
+   * Set if the data have writes that the cluster lacks. The operator is told about these writes when the data
+   * are moved aside (quarantined).
    */
   readonly extraWrites?: ExtraWrites | undefined;
 };
@@ -27,12 +29,15 @@ export type RetirementCause =
   | { readonly state: "diverged"; readonly fromIndex?: number | undefined }
   | { readonly state: "removed" }
   /**
-   * The member must go to another cluster: the successor of its own, or the predecessor of a cancelled
-   * recovery.
+   * The member must join another cluster. Either a recovery has replaced its cluster, or the recovery that
+   * created its cluster was cancelled and it returns to the former one.
    */
   | { readonly state: "replaced" };
 
-/** The revisions that retired data have, and that their cluster may lack. */
+/**
+ * The range of revisions that a member's retired data (barred from voting) contain, and that the cluster may
+ * lack.
+ */
 export interface ExtraWrites {
   /** The first revision that the cluster may lack. `undefined`: it is unknown. */
   readonly fromRevision?: number | undefined;

@@ -2,11 +2,12 @@ import type { Ancestor, RecoveryId } from "@quorate/lineage";
 import type { StateMachine } from "./state-machine";
 
 /**
- * In a split brain, a cluster and the one that a recovery has made of it each have writes that the other
- * lacks.
+ * Whether the member is in a split brain. In a split brain, a cluster that a recovery created and the cluster
+ * that it was meant to replace each have writes that the other lacks.
  */
 export type SplitBrain = { readonly state: "none" } | Side;
 
+/** What a member stores about its own side of a split brain. */
 export interface Side {
   /**
    * The newer cluster is "serving". The older one is "fenced": it neither votes nor serves until
@@ -14,16 +15,16 @@ export interface Side {
    */
   readonly state: "serving" | "fenced";
   /**
-   * This member's cluster. The state holds only there, and not in one that `--force-new-cluster` makes of the
-   * data.
+   * The id of this member's cluster. The split-brain state applies only to that cluster, and not to a new
+   * cluster that `--force-new-cluster` creates from the same data.
    */
   readonly clusterId: bigint;
   readonly otherSide: OtherSide;
 }
 
 /**
- * The other cluster of a split brain. `quorate recover --keep` must continue above its `nextRevision`,
- * because its clients have seen that revision.
+ * The cluster on the other side of a split brain. `nextRevision` is the revision at which that cluster began.
+ * Its clients have seen that revision, so `quorate recover --keep` must continue at a higher one.
  */
 export type OtherSide = RecoveryId & Pick<Ancestor, "nextRevision">;
 

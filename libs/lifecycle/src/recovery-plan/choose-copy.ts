@@ -5,22 +5,26 @@ import type { CopyChoice, RecoveryDirectory, SplitBrainSide } from "./plans";
 import { ask, refuse, type RecoveryStep } from "./steps";
 
 /**
- * Returns the copy that becomes the cluster, or the step that must come first.
+ * Chooses the copy (a member's data or a backup) from which the new cluster is made. If a query or a refusal
+ * must come first, returns that step instead.
  *
- * @param side Set if this side of a split brain is fenced.
+ * @param splitBrainSide Set if this machine's member has stopped serving because of a split brain.
  */
 export function chooseCopy(
   input: RecoveryInput,
-  side: SplitBrainSide | undefined,
+  splitBrainSide: SplitBrainSide | undefined,
 ): CopyChoice | RecoveryStep {
-  const survey = confirmQuorumLoss(input, side !== undefined);
+  const survey = confirmQuorumLoss(input, splitBrainSide !== undefined);
   if ("kind" in survey) return survey;
-  const chosen = pickCopy(survey, input.options, side !== undefined);
-  const choice = "kind" in chosen ? chosen : assignDirectory(input, survey, chosen, side);
-  return "kind" in choice ? { ...choice, survey } : choice;
+  const copyOrStep = pickCopy(survey, input.options, splitBrainSide !== undefined);
+  const choiceOrStep = "kind" in copyOrStep ? copyOrStep : assignDirectory(input, survey, copyOrStep, splitBrainSide);
+  return "kind" in choiceOrStep ? { ...choiceOrStep, survey } : choiceOrStep;
 }
 
-/** Returns the survey once it shows that the cluster can't go on by itself. */
+/**
+ * Checks that the cluster has really lost its quorum, and then returns the survey of its members and backups.
+ * Otherwise returns a query or a refusal.
+ */
 function confirmQuorumLoss({ responses }: RecoveryInput, isFenced: boolean): Survey | RecoveryStep {
   if (responses.survey === undefined) return ask({ about: "survey" });
   const survey = responses.laterSurvey ?? responses.survey;
@@ -28,44 +32,46 @@ function confirmQuorumLoss({ responses }: RecoveryInput, isFenced: boolean): Sur
     ...new Set(survey.copies.filter(isActiveLocalCopy).map(({ lineage }) => lineage.clusterId)),
   ];
   if (clusterIds.length > 1) return refuse({ kind: "different-clusters", clusterIds });
-  // A fenced side has stopped serving, however many of its members run.
+  // The fenced side of a split brain has stopped serving, so it counts as without quorum however many of its
+  // members run.
   if (isFenced && survey.memberWithLeader === undefined) return survey;
-  const sign = findSignOfLife(survey);
-  if (sign === undefined) return survey;
+  const signOfLife = findSignOfLife(survey);
+  if (signOfLife === undefined) return survey;
   const hasMajority = findSignOfLife({ ...survey, memberWithLeader: undefined }) !== undefined;
   if (!hasMajority && responses.laterSurvey === undefined) return ask({ about: "laterSurvey" });
-  return { ...refuse({ kind: "cluster-lives", sign }), survey };
+  return { ...refuse({ kind: "cluster-lives", sign: signOfLife }), survey };
 }
 
 /**
- * Picks the most up-to-date copy. If an unseen copy may have more data, it refuses, because only the operator
- * may choose then.
+ * Picks the most up-to-date copy of the data. Refuses if a member or backup that could not be read may have
+ * more data, because then only the operator may choose.
  */
 function pickCopy(
-  { copies, gaps }: Survey,
-  { use, keep }: RecoveryOptions,
+  { copies, gaps: unreadableSources }: Survey,
+  { use: requestedCopyName, keep: keepsThisSide }: RecoveryOptions,
   isFenced: boolean,
 ): SurveyedCopy | RecoveryStep {
-  const own = keep === true ? copies.find(isActiveLocalCopy) : undefined;
-  const candidates = copies.filter(({ lineage }) => own === undefined || isSameCluster(lineage, own.lineage));
-  const chosen = mostUpToDateFirst(candidates).find(({ name }) => use === undefined || name === use);
+  const localCopy = keepsThisSide === true ? copies.find(isActiveLocalCopy) : undefined;
+  const candidates = copies.filter(({ lineage }) => localCopy === undefined || isSameCluster(lineage, localCopy.lineage));
+  const chosen = mostUpToDateFirst(candidates).find(({ name }) => requestedCopyName === undefined || name === requestedCopyName);
   if (chosen === undefined)
-    return refuse(use === undefined ? { kind: "no-copy" } : { kind: "no-such-copy", name: use });
+    return refuse(requestedCopyName === undefined ? { kind: "no-copy" } : { kind: "no-such-copy", name: requestedCopyName });
 
-  const unqueried = gaps.filter(({ mayRun }) => mayRun).map(({ name }) => name);
-  // The members of the other side may run at the addresses of this side's list.
-  if (unqueried.length > 0 && use === undefined && !isFenced)
-    return refuse({ kind: "members-not-asked", members: unqueried, chosen: chosen.name });
-  if (use === undefined && candidates.some(({ lineage }) => supersedes(lineage, chosen.lineage)))
+  const unqueriedMemberNames = unreadableSources.filter(({ mayRun }) => mayRun).map(({ name }) => name);
+  // In a split brain, processes at the listed addresses may belong to the other side. So a fenced member
+  // doesn't insist on querying them.
+  if (unqueriedMemberNames.length > 0 && requestedCopyName === undefined && !isFenced)
+    return refuse({ kind: "members-not-asked", members: unqueriedMemberNames, chosen: chosen.name });
+  if (requestedCopyName === undefined && candidates.some(({ lineage }) => supersedes(lineage, chosen.lineage)))
     return refuse({ kind: "no-newest-cluster", copies: newestOfEachCluster(candidates) });
   const isBackup = chosen.backupCreatedAt !== undefined;
   if (chosen.directory === undefined && !isBackup)
     return refuse({ kind: "copy-elsewhere", member: chosen.name });
-  const fixes = gaps.flatMap(({ howToRead = [], highestRevision = Infinity }) =>
+  const instructionsToRead = unreadableSources.flatMap(({ howToRead = [], highestRevision = Infinity }) =>
     !isBackup && highestRevision <= chosen.revision ? [] : howToRead,
   );
-  if (fixes.length > 0 && use === undefined && keep !== true)
-    return refuse({ kind: "unreadable-copies", fixes, chosen: chosen.name });
+  if (instructionsToRead.length > 0 && requestedCopyName === undefined && keepsThisSide !== true)
+    return refuse({ kind: "unreadable-copies", fixes: instructionsToRead, chosen: chosen.name });
   return chosen;
 }
 
@@ -76,15 +82,17 @@ function newestOfEachCluster(copies: readonly SurveyedCopy[]): string[] {
     .map(({ name }) => name);
 }
 
-/** Finds the directory and the member of the new cluster. */
+/**
+ * Determines the data directory in which the new cluster's only member will run, and which member that is.
+ */
 function assignDirectory(
   { directories, options }: RecoveryInput,
   survey: Survey,
   chosen: SurveyedCopy,
-  side: SplitBrainSide | undefined,
+  splitBrainSide: SplitBrainSide | undefined,
 ): CopyChoice | RecoveryStep {
   const directory = directories.find(({ path }) => path === chosen.directory) ?? directories[0]!;
-  const otherSide = options.keep === true ? (side?.otherSide ?? findOtherSide(survey, chosen)) : undefined;
+  const otherSide = options.keep === true ? (splitBrainSide?.otherSide ?? findOtherSide(survey, chosen)) : undefined;
   const isInPlace = isActiveLocalCopy(chosen) && chosen.isLogShort !== true;
   if (otherSide !== undefined && !isInPlace) return refuse({ kind: "keep-needs-intact-data" });
   const { path, record, hasEtcdData } = directory;
@@ -96,14 +104,15 @@ function assignDirectory(
 }
 
 /**
- * Finds the other side of a split brain in the survey. A member that has been stopped since the failover has
- * no record of it, but the other side responds.
+ * Finds the other side of a split brain among the surveyed members. This is needed for a member that has been
+ * stopped since the failover: it has recorded no split brain, but the other side's members respond to the
+ * survey.
  */
 function findOtherSide({ copies }: Survey, chosen: SurveyedCopy): Ancestor | undefined {
-  const other = copies.find(
+  const otherLineage = copies.find(
     ({ memberId, lineage }) => memberId !== undefined && !isSameCluster(lineage, chosen.lineage),
   )?.lineage;
-  return other && { clusterId: other.clusterId, mark: other.mark, replacedAt: recoveryConfirmedAt(other) };
+  return otherLineage && { clusterId: otherLineage.clusterId, mark: otherLineage.mark, replacedAt: recoveryConfirmedAt(otherLineage) };
 }
 
 function findMember(
@@ -113,12 +122,12 @@ function findMember(
   explicitName: string | undefined,
 ): CopyChoice["member"] | undefined {
   const id = ids?.memberId ?? identity?.memberId ?? quarantined?.memberId;
-  const onlyName = members.length === 1 ? members[0]!.name : undefined;
-  const name = identity?.name ?? quarantined?.name ?? explicitName ?? onlyName;
-  const listed = members.find((member) => member.id === id) ?? members.find((member) => member.name === name);
-  if (listed === undefined) return undefined;
-  // The flags of a raft-node may name its id.
-  return { ...listed, id: id ?? (isSeparateNode ? listed.id : undefined), name: name ?? listed.name };
+  const soleMemberName = members.length === 1 ? members[0]!.name : undefined;
+  const name = identity?.name ?? quarantined?.name ?? explicitName ?? soleMemberName;
+  const listedMember = members.find((member) => member.id === id) ?? members.find((member) => member.name === name);
+  if (listedMember === undefined) return undefined;
+  // A separate raft-node keeps its listed id, because its `--member-id` flag may name that id.
+  return { ...listedMember, id: id ?? (isSeparateNode ? listedMember.id : undefined), name: name ?? listedMember.name };
 }
 
 function isActiveLocalCopy({ directory, quarantined }: SurveyedCopy): boolean {

@@ -10,17 +10,20 @@ export interface RecoveryInput {
   /** The plan that the operator has confirmed at the prompt. */
   readonly confirmedPlan?: RecoveryPlan | undefined;
   /**
-   * The responses to the planner's questions. A confirmation clears them, because the prompt may have been
-   * open for long.
+   * The responses to the planner's queries. They are cleared when the operator confirms, because the prompt
+   * may have been open for a long time.
    */
   readonly responses: RecoveryResponses;
-  /** Returns the revision to which a cluster would jump now, if `newest` is the highest one that is known. */
+  /**
+   * Returns the revision at which a new cluster would start now. The revision is derived from the wall clock,
+   * and is above `newest`, the highest known revision.
+   */
   readonly revisionAfter: (newest: number) => number;
 }
 
 /** The flags of the command. */
 export interface RecoveryOptions {
-  /** The name of the copy that the operator has chosen. */
+  /** `--use`: the name of the member or backup whose data the operator has chosen. */
   readonly use?: string | undefined;
   /** The name of the member that is to run in an empty directory. */
   readonly name?: string | undefined;
@@ -32,12 +35,15 @@ export interface RecoveryOptions {
 
 export interface RecoveryResponses {
   readonly survey?: Survey;
-  /** A second survey, taken once the members have had time to notice that their leader lacks a majority. */
+  /**
+   * A second survey of the members, taken after they have had time to notice that their leader has lost its
+   * majority.
+   */
   readonly laterSurvey?: Survey;
   readonly witness?: WitnessReading;
   /**
-   * A second reading of the witness, taken when a voter writes its next witness note, or once that note is
-   * overdue.
+   * A second reading of the witness store. Running voters write a progress note there periodically. This
+   * reading is taken when the next note appears, or once that note is overdue.
    */
   readonly laterWitness?: WitnessReading;
 }

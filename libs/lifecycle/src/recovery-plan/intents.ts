@@ -1,4 +1,5 @@
-// Builds the recovery intents that a confirmed plan stores in the data directory.
+// Builds the recovery intents for a plan that the operator has confirmed. A recovery intent is the
+// instruction, stored in the data directory, that a member then carries out.
 import { ANY_MARK, withLossConfirmed } from "@quorate/lineage";
 import { hasVote, isStandby } from "@quorate/quorum";
 import { urlsAfterRecovery } from "../addresses";
@@ -7,7 +8,8 @@ import { createSourceIntent, type SurveyedCopy } from "../recovery";
 import type { CopyChoice, KeepPlan, NewClusterPlan } from "./plans";
 
 /**
- * Returns the intent that keeps the serving side of a split brain.
+ * Returns the recovery intent (the stored instruction) for `quorate recover --keep` on the side of a split
+ * brain that still serves.
  *
  * @param confirmedAt The time of the operator's confirmation.
  */
@@ -16,7 +18,8 @@ export function createKeepIntent({ lineage, otherSide }: KeepPlan, confirmedAt: 
 }
 
 /**
- * Returns the intent that continues the chosen copy's log as a new cluster.
+ * Returns the recovery intent (the stored instruction) that continues the chosen member's Raft log under a
+ * new cluster id.
  *
  * @param clusterId The id of the new cluster.
  * @param confirmedAt The time of the operator's confirmation.
@@ -27,7 +30,7 @@ export function createInPlaceIntent(
   confirmedAt: number,
 ): RecoveryIntent {
   const { chosen, revision, otherSide } = plan;
-  const intent = createSourceIntent({
+  const recoveryIntent = createSourceIntent({
     clusterId,
     source: chosen.lineage,
     fork: { ...chosen.last, revision: chosen.committed?.revision ?? chosen.revision },
@@ -41,33 +44,36 @@ export function createInPlaceIntent(
     isFailover: false,
     ...recoveredMemberUrls(plan),
   });
-  if (otherSide === undefined) return intent;
-  return { ...intent, lineage: withLossConfirmed(intent.lineage, otherSide, confirmedAt) };
+  if (otherSide === undefined) return recoveryIntent;
+  return { ...recoveryIntent, lineage: withLossConfirmed(recoveryIntent.lineage, otherSide, confirmedAt) };
 }
 
 /**
- * Returns the copies whose clusters the new one replaces. Other quarantined data are of clusters that ended
- * earlier, and a restore may have brought such an id back on purpose.
+ * Returns the surveyed copies whose clusters the new cluster replaces. Quarantined data are left out, unless
+ * they are the chosen copy. They belong to clusters that ended earlier, and an operator may since have
+ * restored a cluster with such an id on purpose.
  */
 export function replacedCopies({ chosen, survey }: CopyChoice): SurveyedCopy[] {
   return survey.copies.filter((copy) => copy === chosen || copy.quarantined === undefined);
 }
 
 /**
- * Returns the peer URLs of the new cluster's member, and those of the former members, which it keeps dialing.
+ * Returns the peer URLs of the new cluster's only member, and the peer URLs of the former members. The new
+ * cluster keeps dialing the former members.
  */
 export function recoveredMemberUrls({
   survey,
   directory,
   member,
 }: CopyChoice): ReturnType<typeof urlsAfterRecovery> {
-  const listed = survey.members.flatMap(({ peerUrls }) => peerUrls);
-  return urlsAfterRecovery(directory.record.addresses, member.peerUrls, listed);
+  const listedUrls = survey.members.flatMap(({ peerUrls }) => peerUrls);
+  return urlsAfterRecovery(directory.record.addresses, member.peerUrls, listedUrls);
 }
 
 /** Returns the number of voters that the new cluster should get back. */
 export function votersToRegain({ survey: { members }, member }: CopyChoice): number {
-  const voters = members.filter(hasVote).length;
-  // The site of a standby votes afterwards, and it may be smaller.
-  return isStandby(member) ? Math.min(voters, members.filter(isStandby).length) : voters;
+  const voterCount = members.filter(hasVote).length;
+  // If the chosen member is a standby, the members of its site become the voters, and that site may have
+  // fewer members.
+  return isStandby(member) ? Math.min(voterCount, members.filter(isStandby).length) : voterCount;
 }

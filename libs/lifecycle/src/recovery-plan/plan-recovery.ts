@@ -1,10 +1,11 @@
 /**
- * Decides what `quorate recover` does. The command only responds to the queries, prints, and carries out the
- * recovery intent. So the simulations run the same decisions as the command.
+ * Decides what `quorate recover` does. The command itself only runs the queries, prints, and carries out the
+ * result. So the simulation tests run the same decisions as the command.
  *
- * A recovery of a cluster that is still alive causes a split brain, and one from a lagging copy loses writes.
- * So the planner refuses unless it has seen enough, or the operator has named a copy. The prompt may stay
- * open for minutes, so the planner checks everything again afterwards.
+ * Recovering a cluster that is still alive causes a split brain, and recovering from a lagging member loses
+ * writes. So the planner refuses unless it has seen enough of the cluster, or the operator has named the data
+ * to use. The confirmation prompt may stay open for minutes, so the planner checks everything again
+ * afterwards.
  */
 import { hexId, maxOf } from "@quorate/base";
 import { compareLogEnds } from "@quorate/lineage";
@@ -19,19 +20,19 @@ import { findCleanStopNotes, evaluateWitness, provesLoss, type WitnessFinding } 
 import { isFullyRead, mayBeAlive, findNewNote, type WitnessReading } from "./witness-reading";
 
 /**
- * Returns the next step. If a decision needs missing information, the step is a query, and the host calls
- * again with the response.
+ * Returns the next step of `quorate recover`. If a decision lacks information, the step is a query. The
+ * caller runs the query, and calls this function again with the response.
  */
 export function planRecovery(input: RecoveryInput): RecoveryStep {
-  const { directories, options, confirmedPlan: confirmed } = input;
-  const side = directories.map(findSplitBrainSide).find((candidate) => candidate !== undefined);
-  if (confirmed !== undefined) return revalidatePlan(input, confirmed, side) ?? executeStep(input, confirmed);
+  const { directories, options, confirmedPlan } = input;
+  const splitBrainSide = directories.map(findSplitBrainSide).find((candidate) => candidate !== undefined);
+  if (confirmedPlan !== undefined) return revalidatePlan(input, confirmedPlan, splitBrainSide) ?? executeStep(input, confirmedPlan);
 
-  const unfinished = directories.find(({ hasUnfinishedRecovery }) => hasUnfinishedRecovery);
-  if (unfinished !== undefined) return { kind: "finish", directory: unfinished };
-  if (side !== undefined && options.keep !== true) return refuse({ kind: "split-brain" });
-  if (side?.isFenced === false) return planKeep(input, side);
-  const choice = chooseCopy(input, side);
+  const directoryWithUnfinishedRecovery = directories.find(({ hasUnfinishedRecovery }) => hasUnfinishedRecovery);
+  if (directoryWithUnfinishedRecovery !== undefined) return { kind: "finish", directory: directoryWithUnfinishedRecovery };
+  if (splitBrainSide !== undefined && options.keep !== true) return refuse({ kind: "split-brain" });
+  if (splitBrainSide?.isFenced === false) return planKeep(input, splitBrainSide);
+  const choice = chooseCopy(input, splitBrainSide);
   if ("kind" in choice) return choice;
   return { ...planNewCluster(input, choice), survey: choice.survey };
 }
@@ -62,49 +63,50 @@ function planNewCluster(input: RecoveryInput, choice: CopyChoice): RecoveryStep 
   if (firstReading === undefined) return ask({ about: "witness", survey, directory });
   if (responses.laterWitness === undefined && isFullyRead(firstReading) && mayBeAlive(firstReading, survey))
     return ask({ about: "laterWitness", survey, directory, before: firstReading });
-  const witness = responses.laterWitness ?? firstReading;
-  const noteRefusal = refuseAfterNewNote(firstReading, witness, survey);
+  const witnessReading = responses.laterWitness ?? firstReading;
+  const newNoteRefusal = refuseAfterNewNote(firstReading, witnessReading, survey);
   const isClone = mayBeClone(directory.record.addresses);
-  if (noteRefusal !== undefined && !isClone) return noteRefusal;
+  if (newNoteRefusal !== undefined && !isClone) return newNoteRefusal;
 
-  const cleanStopNotes = findCleanStopNotes(witness, chosen, survey.members);
-  const gaps = survey.gaps.filter(
+  const cleanStopNotes = findCleanStopNotes(witnessReading, chosen, survey.members);
+  const unreadableSources = survey.gaps.filter(
     ({ memberId }) => !cleanStopNotes.some(({ member }) => member === memberId),
   );
   const plan: NewClusterPlan = {
     kind: "new-cluster",
     ...choice,
     revision: firstRevision(input, choice),
-    losses: reportLosses(chosen, { ...survey, gaps }, otherSide !== undefined),
-    witness,
-    finding: evaluateWitness(witness, chosen, survey.members),
-    clone: isClone ? { isOriginalAlive: noteRefusal !== undefined } : undefined,
+    losses: reportLosses(chosen, { ...survey, gaps: unreadableSources }, otherSide !== undefined),
+    witness: witnessReading,
+    finding: evaluateWitness(witnessReading, chosen, survey.members),
+    clone: isClone ? { isOriginalAlive: newNoteRefusal !== undefined } : undefined,
   };
   const isCopyExplicit = options.use !== undefined || options.keep === true;
-  if (!isFullyRead(witness) && !isCopyExplicit && !isClone)
+  if (!isFullyRead(witnessReading) && !isCopyExplicit && !isClone)
     return { ...refuse({ kind: "unreadable-witness", chosen: chosen.name }), plan };
   return propose(input, plan);
 }
 
 function firstRevision({ options, revisionAfter }: RecoveryInput, { survey, otherSide }: CopyChoice): number {
-  // A copy may lack the entry of its last recovery, whose revisions clients have seen.
+  // A member may have joined a recovered cluster without having received the recovery's log entry, which
+  // makes the revision jump. Clients have seen the revision after that jump, so `nextRevision` counts too.
   const knownRevisions = survey.copies.flatMap(({ revision, lineage }) => [
     revision,
     lineage.ancestors[0]?.nextRevision ?? 0,
   ]);
-  const newest = maxOf([otherSide?.nextRevision ?? 0, ...knownRevisions]);
-  const clockRevision = revisionAfter(newest);
+  const highestKnownRevision = maxOf([otherSide?.nextRevision ?? 0, ...knownRevisions]);
+  const clockRevision = revisionAfter(highestKnownRevision);
   if (options.bumpRevision === undefined) return clockRevision;
   const mayHaveFailedOver = otherSide !== undefined || survey.members.some(isStandby);
-  return Math.max(newest + options.bumpRevision, mayHaveFailedOver ? clockRevision : 0);
+  return Math.max(highestKnownRevision + options.bumpRevision, mayHaveFailedOver ? clockRevision : 0);
 }
 
 function propose(input: RecoveryInput, plan: RecoveryPlan): RecoveryStep {
   if (input.options.dryRun === true) return { kind: "end-dry-run", plan };
-  // Waiting for a witness note can take as long as a prompt, so the plan must be checked again after that
-  // too.
-  const isCurrent = input.options.yes === true && input.responses.laterWitness === undefined;
-  return isCurrent ? executeStep(input, plan) : { kind: "confirm", plan };
+  // If the command has waited for a voter's next progress note in the witness store, that may have taken as
+  // long as a prompt. So the plan is then checked again, even with `--yes`.
+  const canExecuteAtOnce = input.options.yes === true && input.responses.laterWitness === undefined;
+  return canExecuteAtOnce ? executeStep(input, plan) : { kind: "confirm", plan };
 }
 
 function executeStep({ directories }: RecoveryInput, plan: RecoveryPlan): RecoveryStep {
@@ -122,35 +124,35 @@ function executeStep({ directories }: RecoveryInput, plan: RecoveryPlan): Recove
 function revalidatePlan(
   input: RecoveryInput,
   plan: RecoveryPlan,
-  side: SplitBrainSide | undefined,
+  splitBrainSide: SplitBrainSide | undefined,
 ): RecoveryStep | undefined {
-  const changed = input.directories.find(
+  const changedDirectory = input.directories.find(
     (current) =>
       current.hasUnfinishedRecovery ||
-      (current.path === plan.directory.path && hasChanged(plan.directory, current)),
+      (current.path === plan.directory.path && hasDirectoryChanged(plan.directory, current)),
   );
-  if (changed !== undefined) return refuse({ kind: "directory-changed", path: changed.path });
+  if (changedDirectory !== undefined) return refuse({ kind: "directory-changed", path: changedDirectory.path });
   if (plan.kind === "keep-side") return undefined;
 
-  const choice = chooseCopy(input, side);
+  const choice = chooseCopy(input, splitBrainSide);
   if ("kind" in choice) return choice;
   const { survey, chosen, directory } = plan;
   if (choice.chosen.name !== chosen.name || compareLogEnds(choice.chosen.last, chosen.last) !== 0)
     return refuse({ kind: "fuller-copy" });
   if (plan.clone !== undefined) return undefined;
 
-  const { witness } = input.responses;
-  if (witness === undefined) return ask({ about: "witness", survey, directory });
-  const finding = evaluateWitness(witness, chosen, survey.members);
-  const isNewLoss = provesLoss(finding) && !isSameLoss(finding, plan.finding);
+  const { witness: witnessReading } = input.responses;
+  if (witnessReading === undefined) return ask({ about: "witness", survey, directory });
+  const witnessFinding = evaluateWitness(witnessReading, chosen, survey.members);
+  const isNewLoss = provesLoss(witnessFinding) && !isSameLoss(witnessFinding, plan.finding);
   return (
-    refuseAfterNewNote(plan.witness, witness, survey) ??
+    refuseAfterNewNote(plan.witness, witnessReading, survey) ??
     (isNewLoss ? refuse({ kind: "witness-claimed" }) : undefined)
   );
 }
 
-/** Whether the directory has gone to another cluster, or into or out of a split brain. */
-function hasChanged(before: RecoveryDirectory, current: RecoveryDirectory): boolean {
+/** Whether the data directory now belongs to another cluster, or has entered or left a split brain. */
+function hasDirectoryChanged(before: RecoveryDirectory, current: RecoveryDirectory): boolean {
   const sideBefore = findSplitBrainSide(before);
   const sideNow = findSplitBrainSide(current);
   return (
@@ -161,20 +163,24 @@ function hasChanged(before: RecoveryDirectory, current: RecoveryDirectory): bool
 }
 
 /**
- * Compares two findings by their JSON, which works because they have only strings and numbers, in a fixed
- * order.
+ * Whether two findings from the witness store are equal. Comparing their JSON works because findings contain
+ * only plain values, with their fields in a fixed order.
  */
 function isSameLoss(one: WitnessFinding | undefined, other: WitnessFinding | undefined): boolean {
   return JSON.stringify(one) === JSON.stringify(other);
 }
 
+/**
+ * Refuses the recovery if a voter has written a progress note to the witness store between two readings. That
+ * voter runs, or has only just stopped.
+ */
 function refuseAfterNewNote(
   before: WitnessReading,
   after: WitnessReading,
   { members }: Survey,
 ): RecoveryStep | undefined {
-  const note = findNewNote(before, after);
-  if (note === undefined) return undefined;
-  const member = members.find(({ id }) => id === note.member)?.name ?? hexId(note.member);
-  return refuse({ kind: "witness-note", member, isAlive: !note.isStopped && isFullyRead(before) });
+  const newProgressNote = findNewNote(before, after);
+  if (newProgressNote === undefined) return undefined;
+  const memberName = members.find(({ id }) => id === newProgressNote.member)?.name ?? hexId(newProgressNote.member);
+  return refuse({ kind: "witness-note", member: memberName, isAlive: !newProgressNote.isStopped && isFullyRead(before) });
 }

@@ -8,7 +8,10 @@ import type { WitnessReading } from "./witness-reading";
 export interface RecoveryDirectory {
   readonly path: string;
   readonly record: MemberRecord;
-  /** The ids in its data. `undefined`: it has none, or they can't be read. */
+  /**
+   * The cluster id and member id in the directory's data. `undefined` if the directory has no data, or they
+   * can't be read.
+   */
   readonly ids: { readonly clusterId: bigint; readonly memberId: bigint } | undefined;
   /** True for the directory of a raft-node, false for that of `quorate member`. */
   readonly isSeparateNode: boolean;
@@ -31,21 +34,27 @@ export interface SplitBrainSide {
 export type RecoveryPlan = KeepPlan | NewClusterPlan;
 
 /**
- * The serving side of a split brain stays the cluster. One of its members only records that the operator has
- * given up the other side.
+ * The plan for keeping the side of a split brain that still serves. No new cluster is created. One member
+ * only records that the operator has given up the other side's writes.
  */
 export interface KeepPlan extends SplitBrainSide {
   readonly kind: "keep-side";
 }
 
-/** The copy that becomes the cluster, with the directory and the member that it runs as. */
+/**
+ * The copy (a member's data or a backup) from which the new cluster is made, and the data directory and
+ * member that will run it.
+ */
 export interface CopyChoice {
   readonly survey: Survey;
   readonly chosen: SurveyedCopy;
   readonly directory: RecoveryDirectory;
-  /** The only voter of the new cluster. Without an id, it gets a new one. */
+  /** The only voter of the new cluster. If `id` is `undefined`, the member gets a new id. */
   readonly member: Omit<KnownMember, "id"> & { readonly id: bigint | undefined };
-  /** True if the copy's log goes on where it is. Otherwise its state is restored as a new member. */
+  /**
+   * True if the new cluster continues the chosen member's Raft log in its current directory. Otherwise the
+   * chosen data are restored into a new member.
+   */
   readonly isInPlace: boolean;
   /** The other side of a split brain, whose writes the operator gives up. */
   readonly otherSide: Ancestor | undefined;
@@ -57,11 +66,11 @@ export interface NewClusterPlan extends CopyChoice {
   readonly revision: number;
   readonly losses: LossReport;
   readonly witness: WitnessReading;
-  /** `undefined` if the cluster has no witness. */
+  /** What the witness store shows about possible losses. `undefined` if the cluster has no witness. */
   readonly finding: WitnessFinding | undefined;
   /**
-   * Set if the data have run at other addresses, so that they may be a clone of a live cluster. The witness
-   * is then the original's, and is left alone.
+   * Set if the data have run at other addresses before, so that they may be a clone of a live cluster. The
+   * witness store then belongs to the original cluster, and the recovery doesn't touch it.
    */
   readonly clone: { readonly isOriginalAlive: boolean } | undefined;
 }

@@ -3,8 +3,8 @@ import type { RecoveryPlan, RecoveryDirectory } from "./plans";
 import type { WitnessReading } from "./witness-reading";
 
 /**
- * What the command does next. It first shows the survey and the plan that the step has, unless it has shown
- * them already.
+ * What `quorate recover` does next. If the step has a `survey` or a `plan` that the command has not printed
+ * yet, the command prints these first.
  */
 export type RecoveryStep = { readonly survey?: Survey; readonly plan?: RecoveryPlan } & (
   | { readonly kind: "ask"; readonly query: RecoveryQuery }
@@ -12,8 +12,12 @@ export type RecoveryStep = { readonly survey?: Survey; readonly plan?: RecoveryP
   /** Carries out the recovery that was confirmed earlier in this directory. */
   | { readonly kind: "finish"; readonly directory: RecoveryDirectory }
   | { readonly kind: "end-dry-run"; readonly plan: RecoveryPlan }
-  /** Prompts the operator, unless `--yes` is given, and goes on with the plan as `confirmed`. */
+  /**
+   * Asks the operator for confirmation, unless `--yes` is given. Then the planner is called again with this
+   * plan as `confirmedPlan`.
+   */
   | { readonly kind: "confirm"; readonly plan: RecoveryPlan }
+  /** Carries out the plan, by storing its recovery intent in the data directory. */
   | { readonly kind: "order"; readonly plan: RecoveryPlan }
 );
 
@@ -27,20 +31,26 @@ export type RecoveryQuery =
   | (WitnessQuery & { readonly about: "laterWitness"; readonly before: WitnessReading });
 
 interface WitnessQuery {
-  /** The survey, which names the voters and their witness keys. */
+  /** The survey of the cluster, which names the voters and the keys of their objects in the witness store. */
   readonly survey: Survey;
   /** The directory whose member knows how to reach the witness. */
   readonly directory: RecoveryDirectory;
 }
 
-/** Why nothing was changed. `chosen` is the name of the copy that `--use` would take nevertheless. */
+/**
+ * Why `quorate recover` refuses to act. `chosen` names the best copy that was found, which the operator can
+ * force with `--use`.
+ */
 export type RecoveryRefusal =
   | { readonly kind: "split-brain" | "use-on-serving-side" | "keep-needs-intact-data" | "no-copy" }
   | { readonly kind: "different-clusters"; readonly clusterIds: readonly bigint[] }
   | { readonly kind: "cluster-lives"; readonly sign: SignOfLife }
   | { readonly kind: "no-such-copy"; readonly name: string }
   | { readonly kind: "copy-elsewhere"; readonly member: string }
-  /** The clusters of these copies have replaced or outlived each other in a cycle. */
+  /**
+   * No cluster among these copies is the newest, because their recoveries form a cycle: each cluster
+   * supersedes another one.
+   */
   | { readonly kind: "no-newest-cluster"; readonly copies: readonly string[] }
   | { readonly kind: "members-not-asked"; readonly members: readonly string[]; readonly chosen: string }
   | { readonly kind: "unreadable-copies"; readonly fixes: readonly string[]; readonly chosen: string }
@@ -52,8 +62,12 @@ export type RecoveryRefusal =
    * running.
    */
   | { readonly kind: "witness-note"; readonly member: string; readonly isAlive: boolean }
-  /** This refusal and the next report what changed while the prompt was open. */
+  /**
+   * While the prompt was open, a more up-to-date copy appeared ("fuller-copy"), or the witness store showed a
+   * new loss of writes ("witness-claimed").
+   */
   | { readonly kind: "fuller-copy" | "witness-claimed" }
+  /** The data directory changed while the prompt was open. */
   | { readonly kind: "directory-changed"; readonly path: string };
 
 export function ask(query: RecoveryQuery): RecoveryStep {

@@ -6,7 +6,10 @@ import type { VoterNote, WitnessReading } from "./witness-reading";
 
 type ChosenCopy = Pick<SurveyedCopy, "name" | "memberId" | "revision" | "last" | "lineage">;
 
-/** The half of the voters that has claimed the witness, and so has served alone. */
+/**
+ * A claim in the witness store. Half of the voters have claimed the witness as a tie-breaker, which allowed
+ * that half to serve without the other half.
+ */
 interface WitnessClaim {
   readonly half: readonly string[];
   readonly claimedAt: number | undefined;
@@ -14,14 +17,18 @@ interface WitnessClaim {
 
 /** What the witness shows about a recovery from the chosen copy. Times are in milliseconds since 1970. */
 export type WitnessFinding =
-  /** The copy has followed an earlier recovery, and knows only the witness key of the cluster before it. */
+  /**
+   * The chosen member has switched to the cluster of an earlier recovery, but still knows only the former
+   * cluster's object in the witness store.
+   */
   | { readonly kind: "outdated-object" }
   | { readonly kind: "unreadable"; readonly error: string }
   | { readonly kind: "missing" }
   | { readonly kind: "later-writes"; readonly member: string; readonly writtenAt: number }
   /**
-   * No half has claimed the witness. But a majority needs no claim, and may even have switched to a witness
-   * key that this copy doesn't know.
+   * Neither half of the voters has claimed the witness in order to serve alone. But if the other voters are a
+   * majority, they can serve without a claim. They may even have switched to a witness object that the chosen
+   * copy doesn't know.
    */
   | { readonly kind: "open"; readonly areOthersMajority: boolean }
   | ({ readonly kind: "claimed-by-own-half"; readonly areOthersMajority: boolean } & WitnessClaim)
@@ -30,8 +37,9 @@ export type WitnessFinding =
   | { readonly kind: "stopped-without-writes"; readonly half: readonly string[]; readonly stoppedAt: number };
 
 /**
- * Works out what the witness shows about a recovery from the chosen copy. A joint configuration has two
- * witness objects, and each half may have claimed one. The one that shows the greater loss counts.
+ * Works out what the witness store shows about writes that a recovery from the chosen copy would lose. During
+ * a joint Raft configuration there are two witness objects, and each may have been claimed by a different
+ * half of the voters. The object that shows the greater loss counts.
  *
  * @returns `undefined` if the cluster has no witness.
  */
@@ -40,31 +48,31 @@ export function evaluateWitness(
   chosen: ChosenCopy,
   members: Survey["members"],
 ): WitnessFinding | undefined {
-  const isOwn = (half: readonly bigint[]): boolean => half.some((id) => id === chosen.memberId);
-  const claimed = objects.filter((object) => typeof object !== "string" && object.kind === "claimed");
+  const includesChosenMember = (half: readonly bigint[]): boolean => half.some((id) => id === chosen.memberId);
+  const claimedObjects = objects.filter((object) => typeof object !== "string" && object.kind === "claimed");
   const worstObject =
-    claimed.find(({ half }) => !isOwn(half)) ??
+    claimedObjects.find(({ half }) => !includesChosenMember(half)) ??
     objects.find((object) => typeof object === "string" || object.kind === "missing") ??
-    claimed[0] ??
+    claimedObjects[0] ??
     objects[0];
   if (worstObject === undefined) return undefined;
   if (missingRecoveryEntry(chosen.lineage, chosen.last) !== undefined) return { kind: "outdated-object" };
   if (typeof worstObject === "string") return { kind: "unreadable", error: worstObject };
   if (worstObject.kind === "missing") return { kind: "missing" };
   const nameOf = (id: bigint): string => members.find((member) => member.id === id)?.name ?? hexId(id);
-  const notes = allNotes.filter((note) => isSameCluster(note, chosen.lineage));
-  const noteAhead = notes.find(({ committed }) => compareLogEnds(committed, chosen.last) > 0);
-  if (noteAhead !== undefined && (worstObject.kind === "open" || isOwn(worstObject.half)))
-    return { kind: "later-writes", member: nameOf(noteAhead.member), writtenAt: noteAhead.writtenAt };
+  const progressNotes = allNotes.filter((note) => isSameCluster(note, chosen.lineage));
+  const noteAheadOfChosen = progressNotes.find(({ committed }) => compareLogEnds(committed, chosen.last) > 0);
+  if (noteAheadOfChosen !== undefined && (worstObject.kind === "open" || includesChosenMember(worstObject.half)))
+    return { kind: "later-writes", member: nameOf(noteAheadOfChosen.member), writtenAt: noteAheadOfChosen.writtenAt };
   const majorityRisk = { areOthersMajority: areOthersMajority(chosen, members) };
   if (worstObject.kind === "open") return { kind: "open", ...majorityRisk };
-  const half = worstObject.half.map(nameOf);
-  const [stop] = findCleanStopNotes({ objects, notes }, chosen, members);
-  if (stop !== undefined) return { kind: "stopped-without-writes", half, stoppedAt: stop.writtenAt };
+  const claimingMemberNames = worstObject.half.map(nameOf);
+  const [cleanStopNote] = findCleanStopNotes({ objects, notes: progressNotes }, chosen, members);
+  if (cleanStopNote !== undefined) return { kind: "stopped-without-writes", half: claimingMemberNames, stoppedAt: cleanStopNote.writtenAt };
   const { claimedAt } = worstObject;
-  return isOwn(worstObject.half)
-    ? { kind: "claimed-by-own-half", half, claimedAt, ...majorityRisk }
-    : { kind: "claimed-by-other-half", half, claimedAt };
+  return includesChosenMember(worstObject.half)
+    ? { kind: "claimed-by-own-half", half: claimingMemberNames, claimedAt, ...majorityRisk }
+    : { kind: "claimed-by-other-half", half: claimingMemberNames, claimedAt };
 }
 
 export function provesLoss(finding: WitnessFinding | undefined): boolean {
@@ -72,33 +80,34 @@ export function provesLoss(finding: WitnessFinding | undefined): boolean {
 }
 
 /**
- * Returns the last witness notes of the half that has served alone, if it has shut down cleanly, and the
- * chosen copy has all that it committed.
+ * Checks whether the half of the voters that served alone has shut down cleanly, with no committed entry that
+ * the chosen copy lacks. If so, returns the final progress notes that these voters wrote to the witness
+ * store. Otherwise returns an empty list.
  */
 export function findCleanStopNotes(
   { objects, notes }: WitnessReading,
   chosen: ChosenCopy,
   members: Survey["members"],
 ): VoterNote[] {
-  const [object] = objects;
-  // A half's notes say nothing of what a majority has committed, nor of the other object of a joint
-  // configuration.
+  const [witnessObject] = objects;
+  // The progress notes of one half of the voters prove nothing if a majority could have committed entries
+  // without the witness, or if a joint configuration has a second witness object.
   if (
-    typeof object !== "object" ||
-    object.kind !== "claimed" ||
+    typeof witnessObject !== "object" ||
+    witnessObject.kind !== "claimed" ||
     objects.length > 1 ||
     areOthersMajority(chosen, members)
   )
     return [];
-  const stops = notes.filter(
+  const cleanStopNotes = notes.filter(
     (note) =>
       note.isStopped &&
       note.member !== chosen.memberId &&
-      object.half.includes(note.member) &&
+      witnessObject.half.includes(note.member) &&
       isSameCluster(note, chosen.lineage) &&
       compareLogEnds(note.committed, chosen.last) <= 0,
   );
-  return stops.length === object.half.length ? stops : [];
+  return cleanStopNotes.length === witnessObject.half.length ? cleanStopNotes : [];
 }
 
 function areOthersMajority({ memberId }: ChosenCopy, members: Survey["members"]): boolean {

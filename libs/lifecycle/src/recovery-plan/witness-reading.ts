@@ -1,7 +1,10 @@
 import type { LogEnd } from "@quorate/lineage";
 import type { Survey } from "../recovery";
 
-/** What the witness holds about a cluster. `@quorate/witness` explains its objects and notes. */
+/**
+ * What the witness store holds about a cluster: the objects that half of the voters can claim as a
+ * tie-breaker, and the voters' progress notes. `@quorate/witness` explains both.
+ */
 export interface WitnessReading {
   /** The state of each of the voters' witness objects, or the error message if it can't be read. */
   readonly objects: readonly (WitnessObject | string)[];
@@ -13,7 +16,10 @@ type WitnessObject =
   | { readonly kind: "missing" }
   | { readonly kind: "claimed"; readonly half: readonly bigint[]; readonly claimedAt?: number | undefined };
 
-/** How far a voter had committed when it last wrote to the witness. */
+/**
+ * A voter's progress note in the witness store: the last entry that the voter had committed when it wrote the
+ * note.
+ */
 export interface VoterNote {
   readonly member: bigint;
   readonly clusterId: bigint;
@@ -28,20 +34,20 @@ export function isFullyRead({ objects }: WitnessReading): boolean {
 }
 
 /**
- * Whether a voter that the survey hasn't found may still be running. Only voters with a witness note count,
- * because waiting would show nothing of the others.
+ * Whether a voter that the survey hasn't found may still be running. Only voters with a progress note in the
+ * witness store count. For any other voter, waiting for a new note would show nothing.
  */
 export function mayBeAlive({ notes }: WitnessReading, { copies }: Survey): boolean {
-  const isFound = (member: bigint): boolean => copies.some(({ memberId }) => memberId === member);
-  return notes.some(({ member, isStopped }) => !isStopped && !isFound(member));
+  const wasSurveyed = (member: bigint): boolean => copies.some(({ memberId }) => memberId === member);
+  return notes.some(({ member, isStopped }) => !isStopped && !wasSurveyed(member));
 }
 
 /**
- * Returns a note that was written between two readings. Only a voter that runs, or that has just stopped,
- * writes one.
+ * Returns a progress note that a voter wrote to the witness store between two readings, if there is one. Such
+ * a note proves that the voter is running, or has only just stopped.
  */
 export function findNewNote(before: WitnessReading, after: WitnessReading): VoterNote | undefined {
-  const isSame = (one: VoterNote, other: VoterNote): boolean =>
+  const isSameNote = (one: VoterNote, other: VoterNote): boolean =>
     one.member === other.member && one.writtenAt === other.writtenAt && one.isStopped === other.isStopped;
-  return after.notes.find((note) => !before.notes.some((old) => isSame(old, note)));
+  return after.notes.find((note) => !before.notes.some((old) => isSameNote(old, note)));
 }

@@ -28,8 +28,9 @@ import type { QueryResponses, DiskState } from "../inputs";
 import { NONE, retirementIn, withAddresses, type RecoveryIntent, type MemberRecord } from "../record";
 
 /**
- * How long the intent of a failover stays valid. A source that has not begun by then drops it, because the
- * operator has probably taken another course.
+ * How long the stored instruction for a site failover (its recovery intent) stays valid. If the chosen member
+ * has not begun the failover by then, it drops the instruction, because the operator has probably taken
+ * another course.
  */
 export const FAILOVER_INTENT_TTL_MS = 60_000;
 
@@ -37,37 +38,44 @@ export const FAILOVER_INTENT_TTL_MS = 60_000;
 export interface RecoveryRequest extends Pick<RecoveryIntent, "sites" | "peerUrls" | "formerPeers"> {
   /** The id of the new cluster. */
   readonly clusterId: bigint;
-  /** The cluster of the chosen copy, and the end of that copy. */
+  /** The cluster whose data the recovery starts from. */
   readonly source: Lineage;
+  /** The last log entry of the chosen data. The new cluster branches off after this entry. */
   readonly fork: Fork;
   /** Further clusters whose members shall join the new one. */
   readonly others: readonly Lineage[];
-  /** When the operator confirmed it, in milliseconds since 1970. */
+  /** When the operator confirmed the recovery, in milliseconds since 1970. */
   readonly confirmedAt: number;
   /** The revision at which the new cluster begins. */
   readonly revision: number;
   readonly isFailover: boolean;
 }
 
-/** Why a recovery intent must be dropped: the data are not those that the operator was shown. */
+/**
+ * Why a member must drop a recovery intent (the stored instruction to recover) without carrying it out. In
+ * most cases, the data are no longer those that the operator was shown.
+ */
 export type IntentObstacle = "unreadable" | "other-cluster" | "corrupt" | "log-changed" | "retired" | "late";
 
-/** Returns the recovery intent that the source stores. */
+/**
+ * Returns the recovery intent (the stored instruction to recover) for the source member, the one whose data
+ * the operator has chosen.
+ */
 export function createSourceIntent(request: RecoveryRequest): RecoveryIntent {
-  const { clusterId, source, fork, others, confirmedAt, revision, isFailover, sites, peerUrls, formerPeers } =
+  const { clusterId, source: sourceLineage, fork, others: otherLineages, confirmedAt, revision, isFailover, sites, peerUrls, formerPeers } =
     request;
-  const [parent, ...olderAncestors] = ancestorsAfterRecovery(source, fork, others, confirmedAt).map(
+  const [sourceAncestor, ...olderAncestors] = ancestorsAfterRecovery(sourceLineage, fork, otherLineages, confirmedAt).map(
     (ancestor) =>
       isFailover && ancestor.replacedAt === confirmedAt ? { ...ancestor, isFailover } : ancestor,
   );
-  const ancestors = [{ ...parent!, isInPlace: true, nextRevision: revision }, ...olderAncestors];
+  const ancestors = [{ ...sourceAncestor!, isInPlace: true, nextRevision: revision }, ...olderAncestors];
   return { lineage: { clusterId, ancestors }, isSource: true, sites, peerUrls, formerPeers };
 }
 
 /**
- * Checks that a recovery intent still fits the data.
+ * Checks that a recovery intent (the stored instruction to recover) still fits the member's data.
  *
- * @returns `undefined` if the intent may be carried out.
+ * @returns The reason to drop the intent, or `undefined` if it may be carried out.
  */
 export function findObstacle(
   { lineage, isSource }: RecoveryIntent,
@@ -75,7 +83,8 @@ export function findObstacle(
   log: QueryResponses["log"],
 ): IntentObstacle | undefined {
   if (log === "unreadable") return "unreadable";
-  // An earlier attempt has changed the log already.
+  // An earlier, interrupted attempt has already given the log the new cluster id, so the recovery must be
+  // finished.
   if (log.clusterId === lineage.clusterId) return undefined;
   const { clusterId, fork, replacedAt = 0, isFailover, nextRevision } = lineage.ancestors[0]!;
   if (!isSource && findAncestor(lineage, { clusterId: log.clusterId }) !== undefined) return undefined;
@@ -84,29 +93,30 @@ export function findObstacle(
   if (compareLogEnds(log.last, fork!) !== 0) return "log-changed";
   if (isFailover !== true) return undefined;
   if (retirementIn(record, clusterId) !== undefined) return "retired";
-  // An intent without a revision was stored before the last upgrade.
+  // A recovery intent without `nextRevision` was stored by an older build, before the last upgrade, so it
+  // counts as too late.
   const isLate = nextRevision === undefined || Math.abs(log.readAt - replacedAt) > FAILOVER_INTENT_TTL_MS;
   return isLate ? "late" : undefined;
 }
 
 /**
- * Returns the record once the data belong to the new cluster. A stored intent stays in it until
- * {@link withoutRecoveryIntent}.
+ * Returns the member record as it must be once the data belong to the new cluster. A recovery intent in the
+ * record stays there until {@link withoutRecoveryIntent} removes it.
  */
-export function recordAfterRecovery(record: MemberRecord, intent: RecoveryIntent): MemberRecord {
+export function recordAfterRecovery(record: MemberRecord, recoveryIntent: RecoveryIntent): MemberRecord {
   const { identity, addresses, recovery } = record;
-  const { lineage, formerPeers = addresses.formerPeers } = intent;
+  const { lineage, formerPeers = addresses.formerPeers } = recoveryIntent;
   const { clusterId } = lineage;
-  // A `--force-new-cluster` that is still among the flags must stay without effect.
-  const forced = identity?.forced && { ...identity.forced, clusterId };
-  const next = intent.mayBeUnlisted === true ? "following" : "none";
+  // If `--force-new-cluster` is still among the flags, it must count as already used in the new cluster too.
+  const forceFlagRecord = identity?.forced && { ...identity.forced, clusterId };
+  const nextRecoveryState = recoveryIntent.mayBeUnlisted === true ? "following" : "none";
   // The operator has chosen the source's data as the cluster, so they may start at any address, as after a recovery by restore.
-  const own = intent.isSource ? undefined : addresses.own;
+  const own = recoveryIntent.isSource ? undefined : addresses.own;
   return {
     ...withAddresses(record, { own, formerPeers, predecessorPeers: identity?.peers, rejoin: undefined }),
-    identity: identity && { ...identity, clusterId, forced },
+    identity: identity && { ...identity, clusterId, forced: forceFlagRecord },
     lineage,
-    recovery: recovery.state === "applying" ? { ...recovery, next } : { state: next },
+    recovery: recovery.state === "applying" ? { ...recovery, next: nextRecoveryState } : { state: nextRecoveryState },
     cancellation: NONE,
     splitBrain: NONE,
     notedSuccessor: undefined,

@@ -14,25 +14,31 @@ export interface LostWrites {
   readonly isSerious: boolean;
 }
 
-/** What is lost, or may be, if `chosen` becomes the cluster. */
+/** The writes that are lost, or may be lost, if the new cluster is made from the copy `chosen`. */
 export interface LossReport {
   readonly chosen: SurveyedCopy;
   readonly lost: readonly LostWrites[];
   /** The members that may have later writes, because they could not be queried, or only in part. */
   readonly unseen: readonly string[];
   /**
-   * Whether an earlier recovery has replaced the chosen copy's cluster, and no copy of its successor was
-   * found.
+   * Whether an earlier recovery has replaced the chosen copy's cluster, and no data of that newer cluster
+   * were found.
    */
   readonly isSuccessorMissing: boolean;
   /**
-   * The copies whose writes could not be compared. Their logs end earlier, which proves nothing if a disk has
-   * gone back in time.
+   * The names of the copies whose writes could not be compared with the chosen copy. Their logs end earlier
+   * than the chosen log. But they may still have other writes if a disk was rolled back to an earlier state.
    */
   readonly uncompared: readonly string[];
-  /** The other choices, if this one has a serious loss. */
+  /**
+   * The other copies that the operator could choose, with their losses. Only filled if the chosen copy loses
+   * acknowledged writes or has another serious loss.
+   */
   readonly alternatives: readonly Alternative[];
-  /** Voters that are a majority, and have all that was found. Starting them is better than a recovery. */
+  /**
+   * The names of voters that together are a majority and have all the data that was found. Starting these
+   * voters is better than a recovery. `undefined` if there is no such majority.
+   */
   readonly restartable: readonly string[] | undefined;
 }
 
@@ -41,8 +47,8 @@ export interface Alternative {
   readonly chosen: SurveyedCopy;
   readonly lost: readonly LostWrites[];
   /**
-   * Whether any other copy has writes that this one lacks. That includes what an earlier recovery gave up,
-   * which `lost` leaves out.
+   * Whether any other copy has writes that this copy lacks. Unlike `lost`, this also counts writes whose loss
+   * the operator accepted in an earlier recovery.
    */
   readonly lacksAnyWrites: boolean;
 }
@@ -55,39 +61,40 @@ export interface Alternative {
  */
 export function reportLosses(chosen: SurveyedCopy, survey: Survey, keepsSide = false): LossReport {
   const copies = mostUpToDateFirst(survey.copies);
-  const lost = findLostWrites(chosen, copies);
-  const withoutChosen = (all: readonly SurveyedCopy[]): SurveyedCopy[] =>
-    all.filter((copy) => copy !== chosen);
-  const addsNothing = (copy: SurveyedCopy): boolean => computeLoss(copy, chosen) === undefined;
-  const unseen = [
+  const lostWrites = findLostWrites(chosen, copies);
+  const withoutChosen = (someCopies: readonly SurveyedCopy[]): SurveyedCopy[] =>
+    someCopies.filter((copy) => copy !== chosen);
+  const hasNoExtraWrites = (copy: SurveyedCopy): boolean => computeLoss(copy, chosen) === undefined;
+  const unqueriedMembers = [
     ...survey.gaps.filter(({ memberId }) => memberId !== undefined),
-    ...withoutChosen(survey.copies).filter((copy) => copy.mayHaveLongerLog === true && addsNothing(copy)),
+    ...withoutChosen(survey.copies).filter((copy) => copy.mayHaveLongerLog === true && hasNoExtraWrites(copy)),
   ];
-  const uncompared = withoutChosen(copies)
-    .filter((copy) => copy.mayHaveLongerLog !== true && addsNothing(copy))
+  const uncomparedCopies = withoutChosen(copies)
+    .filter((copy) => copy.mayHaveLongerLog !== true && hasNoExtraWrites(copy))
     .filter(({ changes }) => findDivergence(changes, chosen.changes) === undefined);
-  const choices = !keepsSide && lost.some(({ isSerious }) => isSerious) ? withoutChosen(copies) : [];
+  const alternativeCopies = !keepsSide && lostWrites.some(({ isSerious }) => isSerious) ? withoutChosen(copies) : [];
   return {
     chosen,
-    lost,
-    unseen: unseen.map(({ name }) => name),
+    lost: lostWrites,
+    unseen: unqueriedMembers.map(({ name }) => name),
     isSuccessorMissing: isSuccessorMissing(chosen, copies),
-    uncompared: uncompared.map(({ name }) => name),
-    alternatives: choices.map((choice) => ({
+    uncompared: uncomparedCopies.map(({ name }) => name),
+    alternatives: alternativeCopies.map((choice) => ({
       chosen: choice,
       lost: findLostWrites(choice, copies),
       lacksAnyWrites: copies.some((other) => other !== choice && computeLoss(other, choice) !== undefined),
     })),
-    restartable: keepsSide ? undefined : findRestartable(survey),
+    restartable: keepsSide ? undefined : findRestartableVoters(survey),
   };
 }
 
 function findLostWrites(chosen: SurveyedCopy, copies: readonly SurveyedCopy[]): LostWrites[] {
   return copies.flatMap((copy) => {
     const loss = copy === chosen ? undefined : computeLoss(copy, chosen);
-    if (loss === undefined || wasGivenUp(copy, chosen, loss)) return [];
-    // A backup without a lineage doesn't name the clusters before its own. An old one of an earlier cluster
-    // is no reason for alarm.
+    if (loss === undefined || wasAbandonedEarlier(copy, chosen, loss)) return [];
+    // A backup that has no lineage doesn't say which clusters came before its own, so its cluster may only
+    // seem unrelated. If such a backup has no higher revision than the chosen copy, it is just old, and the
+    // loss is not serious.
     const isOldBackup =
       loss.kind === "unrelated" && copy.backupCreatedAt !== undefined && copy.revision <= chosen.revision;
     return [{ copy, loss, isSerious: loss.kind !== "unacknowledged" && !isOldBackup }];
@@ -95,12 +102,13 @@ function findLostWrites(chosen: SurveyedCopy, copies: readonly SurveyedCopy[]): 
 }
 
 /**
- * Whether an earlier recovery or restore has already left the `other` data behind, so that this choice
- * changes nothing for them.
+ * Whether an earlier recovery or restore has already abandoned the writes in `other`. If so, choosing
+ * `chosen` now loses nothing new.
  */
-function wasGivenUp(other: SurveyedCopy, chosen: SurveyedCopy, { kind }: Loss): boolean {
+function wasAbandonedEarlier(other: SurveyedCopy, chosen: SurveyedCopy, { kind }: Loss): boolean {
   if (other.quarantined === undefined || chosen.quarantined !== undefined) return false;
-  // A backup may be older than the data.
+  // The chosen backup may be older than the quarantined data. So those data count as abandoned only if the
+  // backup's cluster has replaced theirs.
   if (chosen.backupCreatedAt !== undefined) return findAncestor(chosen.lineage, other.lineage) !== undefined;
   return kind !== "successor" && !isSameCluster(other.lineage, chosen.lineage);
 }
@@ -113,18 +121,19 @@ function isSuccessorMissing(chosen: SurveyedCopy, copies: readonly SurveyedCopy[
 }
 
 /**
- * Returns the voters that only need to be started, if they are a majority. They need no recovery if the
- * leader that they would elect has all data that were found.
+ * Returns the names of the voters whose data were found, if starting these voters would make a recovery
+ * unnecessary. That is so if they are a majority, and the leader that they would elect has all the data that
+ * was found.
  */
-function findRestartable(survey: Survey): string[] | undefined {
-  const voting = survey.copies.filter(
+function findRestartableVoters(survey: Survey): string[] | undefined {
+  const copiesThatMayVote = survey.copies.filter(
     ({ memberId, retiredAs }) => memberId !== undefined && retiredAs === undefined,
   );
   const majority = majorityAmong(
-    voting.map(({ memberId }) => memberId),
+    copiesThatMayVote.map(({ memberId }) => memberId),
     survey,
   );
   if (majority === undefined) return undefined;
-  const lost = findLostWrites(mostUpToDateFirst(voting)[0]!, survey.copies);
-  return lost.some(({ isSerious }) => isSerious) ? undefined : majority;
+  const lostWrites = findLostWrites(mostUpToDateFirst(copiesThatMayVote)[0]!, survey.copies);
+  return lostWrites.some(({ isSerious }) => isSerious) ? undefined : majority;
 }

@@ -1,10 +1,11 @@
 /**
- * Works out what one copy has, and a recovery from another copy would lose.
+ * Works out which writes of one copy (a member's data or a backup) would be lost in a recovery from another
+ * copy.
  *
- * The copy with the newest log is not always enough. Disks that went back in time leave copies that each have
- * acknowledged writes of their own, and a backup may be of another cluster than the directories beside it. So
- * the chosen copy is compared with every other one. The result names revisions only as far as they are
- * proven, and says so where they can't be known.
+ * Choosing the copy with the newest log does not always avoid a loss. If disks were rolled back to an earlier
+ * state, several copies may each have acknowledged writes that the others lack. And a backup may come from a
+ * different cluster than the data directories. So the chosen copy is compared with every other copy. The
+ * result names revisions only as far as they are proven, and says so where they can't be known.
  */
 import {
   findAncestor,
@@ -17,16 +18,21 @@ import {
 import { mayPrecedeRestore } from "./rank-copies";
 import type { SurveyedCopy } from "./survey";
 
-/** The writes that one copy has, and the chosen copy lacks. They end with the last revision of that copy. */
+/**
+ * The writes that another copy has and the chosen copy lacks. The lost range always ends at the other copy's
+ * last revision.
+ */
 export type Loss =
   /**
-   * `isExact` is false if the loss may also begin later. `fromRevision` is `undefined` if it may begin
-   * anywhere.
+   * Acknowledged writes are lost, starting at `fromRevision`. If `isExact` is false, the loss may start at a
+   * later revision. If `fromRevision` is `undefined`, the start is unknown.
    */
   | { readonly kind: "acknowledged"; readonly fromRevision: number | undefined; readonly isExact: boolean }
   /** A deposed leader wrote these revisions, and by Raft's rules no majority had them. */
   | { readonly kind: "unacknowledged"; readonly fromRevision: number }
-  /** The copy is of a cluster that has replaced the chosen one. */
+  /**
+   * The other copy belongs to a newer cluster, which a recovery created to replace the chosen copy's cluster.
+   */
   | { readonly kind: "successor" }
   | { readonly kind: "unrelated" };
 
@@ -39,8 +45,8 @@ export function computeLoss(other: SurveyedCopy, chosen: SurveyedCopy): Loss | u
   if (isSameCluster(other.lineage, chosen.lineage)) return lossInOneCluster(other, chosen, relation);
   if (findAncestor(other.lineage, chosen.lineage) !== undefined) return { kind: "successor" };
   if (relation === "behind") return undefined;
-  // The recovered cluster has also kept the entries that its source didn't know to be committed, so it may
-  // have more than the fork says.
+  // The loss is not exact. The recovered cluster also kept log entries that were not yet known to be
+  // committed, so it may have revisions beyond `fork.revision`, the recorded branch point.
   const fork = ancestorOfCopy(chosen, other.lineage)?.fork;
   const hasOnlyClusterWrites = other.hasOwnWrites !== true;
   return {
@@ -52,15 +58,15 @@ export function computeLoss(other: SurveyedCopy, chosen: SurveyedCopy): Loss | u
 
 function lossInOneCluster(other: SurveyedCopy, chosen: SurveyedCopy, relation: Relation): Loss | undefined {
   const divergence = findDivergence(other.changes, chosen.changes);
-  // Only after disks have gone back in time does the newer log have fewer revisions than another member has
-  // applied.
+  // Normally the newer log has at least as many revisions as any other member has committed. It can have
+  // fewer only if disks were rolled back to an earlier state.
   const isFullyApplied = (chosen.unappliedEntries ?? 0) === 0 && chosen.mayHaveLongerLog !== true;
-  const lacksRevisions = isFullyApplied && (other.committed?.revision ?? 0) > chosen.revision;
-  if ((relation === "behind" || relation === "equal") && lacksRevisions)
+  const lacksCommittedRevisions = isFullyApplied && (other.committed?.revision ?? 0) > chosen.revision;
+  if ((relation === "behind" || relation === "equal") && lacksCommittedRevisions)
     return { kind: "acknowledged", fromRevision: undefined, isExact: false };
   if (relation === "behind" || relation === "equal") {
-    // A cluster that was just recovered has no changes to compare, but its last revision still tells what it
-    // lacks.
+    // A cluster that was just recovered has no recent changes to compare. But its last revision still shows
+    // which revisions it lacks.
     const fromRevision =
       divergence?.revision ?? (chosen.changes && other.changes ? chosen.revision + 1 : Infinity);
     return fromRevision <= other.revision ? { kind: "unacknowledged", fromRevision } : undefined;
@@ -69,8 +75,8 @@ function lossInOneCluster(other: SurveyedCopy, chosen: SurveyedCopy, relation: R
     return { kind: "acknowledged", fromRevision: divergence.revision, isExact: true };
   if (divergence !== undefined || relation === "diverged")
     return { kind: "acknowledged", fromRevision: undefined, isExact: false };
-  // The chosen log is a prefix of the other one, except for entries of an earlier term that were never
-  // committed.
+  // The chosen log is a prefix of the other log, unless it ends in an earlier term. In that case its last
+  // entries may never have been committed, and only its committed revisions are certainly shared.
   const isPrefix = chosen.last.term === other.last.term && chosen.mayHaveLongerLog !== true;
   const lastSharedRevision = isPrefix ? chosen.revision : chosen.committed?.revision;
   const isExact = lastSharedRevision === chosen.revision && (chosen.unappliedEntries ?? 0) === 0;

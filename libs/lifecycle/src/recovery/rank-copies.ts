@@ -8,24 +8,24 @@ import {
 import type { SurveyedCopy } from "./survey";
 
 /**
- * Returns the copies, the most up-to-date first. Within one cluster, that is the rule of Raft's elections, so
- * that the first has every acknowledged write that any of them has. A recovered cluster comes before the one
- * that it has replaced.
+ * Sorts copies (members' data and backups) so that the most up-to-date comes first. Within one cluster the
+ * order follows Raft's election rule, so the first copy has every acknowledged write that any of the others
+ * has. A cluster that a recovery created ranks above the cluster that it replaced.
  *
- * Where the comparison gives no order, the members' own cluster comes first, and quarantined data come last.
- * Among equal copies, a directory on this machine comes first.
+ * Where these rules give no order, copies of the members' current cluster come first, and quarantined data
+ * come last. Among equal copies, a directory on this machine comes first.
  */
 export function mostUpToDateFirst(copies: readonly SurveyedCopy[]): SurveyedCopy[] {
-  const own = copies.find(
+  const currentLineage = copies.find(
     ({ backupCreatedAt, quarantined }) => backupCreatedAt === undefined && quarantined === undefined,
   )?.lineage;
-  const isOwn = ({ lineage }: SurveyedCopy): number =>
-    Number(own !== undefined && isSameCluster(lineage, own));
-  const isInUse = ({ quarantined }: SurveyedCopy): number => Number(quarantined === undefined);
+  const currentClusterRank = ({ lineage }: SurveyedCopy): number =>
+    Number(currentLineage !== undefined && isSameCluster(lineage, currentLineage));
+  const inUseRank = ({ quarantined }: SurveyedCopy): number => Number(quarantined === undefined);
   const presorted = copies.toSorted(
     (a, b) =>
-      isInUse(b) - isInUse(a) ||
-      isOwn(b) - isOwn(a) ||
+      inUseRank(b) - inUseRank(a) ||
+      currentClusterRank(b) - currentClusterRank(a) ||
       compareLogEnds(b.last, a.last) ||
       Number(b.directory !== undefined) - Number(a.directory !== undefined),
   );
@@ -39,9 +39,9 @@ function ranksAbove(copy: SurveyedCopy, other: SurveyedCopy): boolean {
 }
 
 /**
- * Whether `copy` may have been quarantined by the restore that made the other copy's cluster. etcd's restore
- * repeats the cluster id and restarts the terms, so without both lineage marks the older data would seem to
- * be ahead.
+ * Whether `copy` may be old data that were moved aside (quarantined) when `other` was restored in their
+ * place. etcd's restore reuses the cluster id and resets the Raft terms. So unless both clusters have a nonce
+ * (`mark`) that tells them apart, the older data would seem to be ahead.
  */
 export function mayPrecedeRestore(copy: SurveyedCopy, other: SurveyedCopy): boolean {
   if (

@@ -4,27 +4,38 @@ import { hasVote } from "@quorate/quorum";
 import { mostUpToDateFirst } from "./rank-copies";
 import type { SurveyedCopy, SurveyGap, KnownMember, Survey } from "./survey";
 
-/** What a survey learns from one directory, member or backup store. */
+/**
+ * What `quorate recover` learns from one data directory, member or backup store when it surveys the cluster.
+ */
 export interface SurveyResponse {
   readonly copy?: SurveyedCopy;
+  /** Set instead of `copy` if the data could not be read. */
   readonly gap?: SurveyGap;
   readonly members?: readonly KnownMember[];
   readonly joint?: Survey["joint"];
   readonly witnessObjects?: Survey["witnessObjects"];
   readonly isRunning?: boolean;
   readonly hasLeader?: boolean;
-  /** The name of the cluster. Only the data of a stopped member provide it. */
+  /**
+   * The name of the cluster. It is only set if the response was read from the data directory of a stopped
+   * member.
+   */
   readonly cluster?: string;
 }
 
-/** Returns the member with its id as its name if it has none, which is so until its first start. */
+/**
+ * Returns the member with a name for display. A member has no name until its first start, so until then its
+ * id is used.
+ */
 export function withDisplayName(member: KnownMember): KnownMember {
   return { ...member, name: member.name || hexId(member.id) };
 }
 
 /** All responses of a survey, by their source. */
 export interface SurveyResponses {
-  /** The responses about data that members use. The first is from this machine, if it has such data. */
+  /**
+   * The responses about the members' current data. If this machine has such data, their response comes first.
+   */
   readonly inUse: readonly SurveyResponse[];
   readonly backups: readonly SurveyResponse[];
   readonly quarantined: readonly SurveyResponse[];
@@ -33,47 +44,47 @@ export interface SurveyResponses {
 /** Returns the listed members that have not answered yet. */
 export function membersToQuery(responses: SurveyResponses): KnownMember[] {
   const { members = [] } = findNewestMemberList(responses) ?? {};
-  // During a healing, a voter and its replacement share their addresses. The process that runs there is
-  // queried once.
-  const isReplaced = (member: KnownMember): boolean =>
+  // While a voter replaces itself (healing), the old voter and the new learner have the same name and
+  // addresses. Only the learner is queried, so that the process at those addresses is asked once.
+  const isBeingReplaced = (member: KnownMember): boolean =>
     hasVote(member) && members.some((other) => !hasVote(other) && other.name === member.name);
-  return members.filter((member) => !hasResponded(member, responses) && !isReplaced(member));
+  return members.filter((member) => !hasResponded(member, responses) && !isBeingReplaced(member));
 }
 
 /**
  * Merges the responses into a survey.
  *
- * @param ignoresOtherClusters If true, members of another cluster than this machine's don't count as a sign
- *   of life.
+ * @param ignoresOtherClusters If true, members that belong to a different cluster than this machine's data
+ *   don't count as evidence that the cluster is still running.
  */
 export function buildSurvey(responses: SurveyResponses, ignoresOtherClusters: boolean): Survey {
   const { members = [], joint, witnessObjects } = findNewestMemberList(responses) ?? {};
-  const inUse = responses.inUse.map(blankAsGap);
-  const [own] = inUse.flatMap(({ copy }) => copy ?? []);
-  const isOther = ({ copy }: SurveyResponse): boolean =>
-    own !== undefined && copy !== undefined && !isSameCluster(copy.lineage, own.lineage);
-  const counted = inUse.filter((response) => !(ignoresOtherClusters && isOther(response)));
-  const all = [...deduplicate(inUse), ...responses.backups, ...responses.quarantined];
-  const missing = members
+  const currentDataResponses = responses.inUse.map(treatEmptyMemberAsGap);
+  const [localCopy] = currentDataResponses.flatMap(({ copy }) => copy ?? []);
+  const isFromOtherCluster = ({ copy }: SurveyResponse): boolean =>
+    localCopy !== undefined && copy !== undefined && !isSameCluster(copy.lineage, localCopy.lineage);
+  const relevantResponses = currentDataResponses.filter((response) => !(ignoresOtherClusters && isFromOtherCluster(response)));
+  const allResponses = [...deduplicate(currentDataResponses), ...responses.backups, ...responses.quarantined];
+  const missingMembers = members
     .filter((member) => !hasResponded(member, responses))
     .map(({ id, name }) => ({ name, memberId: id, why: `its data as member ${hexId(id)} were not found` }));
   return {
     members,
     joint,
     witnessObjects,
-    copies: withUniqueNames(all.flatMap(({ copy }) => copy ?? [])),
-    gaps: [...all.flatMap(({ gap }) => gap ?? []), ...missing],
-    running: counted.flatMap((response) => (response.isRunning === true ? (memberIdOf(response) ?? []) : [])),
-    memberWithLeader: counted.find(({ hasLeader }) => hasLeader)?.copy?.name,
+    copies: withUniqueNames(allResponses.flatMap(({ copy }) => copy ?? [])),
+    gaps: [...allResponses.flatMap(({ gap }) => gap ?? []), ...missingMembers],
+    running: relevantResponses.flatMap((response) => (response.isRunning === true ? (memberIdOf(response) ?? []) : [])),
+    memberWithLeader: relevantResponses.find(({ hasLeader }) => hasLeader)?.copy?.name,
   };
 }
 
 /**
- * Returns the response with the newest member list. Data in use come first, then backups, then quarantined
- * data.
+ * Returns the response with the newest member list. The members' current data are preferred, then backups,
+ * and last the data that were moved aside (quarantined).
  */
 function findNewestMemberList({ inUse, backups, quarantined }: SurveyResponses): SurveyResponse | undefined {
-  return newestWithMembers(inUse) ?? newestWithMembers(backups) ?? newestWithMembers(quarantined);
+  return findNewestWithMemberList(inUse) ?? findNewestWithMemberList(backups) ?? findNewestWithMemberList(quarantined);
 }
 
 function hasResponded({ id }: KnownMember, { inUse }: SurveyResponses): boolean {
@@ -81,8 +92,8 @@ function hasResponded({ id }: KnownMember, { inUse }: SurveyResponses): boolean 
 }
 
 /**
- * Drops duplicate responses: a running member may have responded through several brokers. But each stopped
- * directory counts, since a member may have left several.
+ * Drops duplicate responses, because a running member may have responded through several brokers. Responses
+ * from the directories of stopped members are all kept, because one member may have left several directories.
  */
 function deduplicate(responses: readonly SurveyResponse[]): SurveyResponse[] {
   const dedupKey = (response: SurveyResponse): string | bigint | undefined =>
@@ -95,8 +106,8 @@ function deduplicate(responses: readonly SurveyResponse[]): SurveyResponse[] {
 }
 
 /**
- * Numbers the copies that share a name, so that `--use` can choose each. The most up-to-date one keeps the
- * plain name.
+ * Appends a number to the names of copies that share a name, so that `--use` can select each of them. The
+ * most up-to-date copy keeps the plain name.
  */
 function withUniqueNames(copies: readonly SurveyedCopy[]): SurveyedCopy[] {
   const ranked = mostUpToDateFirst(copies);
@@ -107,10 +118,11 @@ function withUniqueNames(copies: readonly SurveyedCopy[]): SurveyedCopy[] {
 }
 
 /**
- * Turns the response of a member that was admitted, and has fetched nothing yet, into a gap. It belongs to
- * the newest cluster, but must not be taken for its most up-to-date copy.
+ * If the response comes from a member that has joined but received no data yet, turns it into a `gap` (a
+ * member whose data could not be seen). Such a member belongs to the newest cluster, so it would otherwise
+ * rank as the most up-to-date copy.
  */
-function blankAsGap(response: SurveyResponse): SurveyResponse {
+function treatEmptyMemberAsGap(response: SurveyResponse): SurveyResponse {
   const { copy, members } = response;
   if (copy === undefined || members?.length !== 0) return response;
   return {
@@ -118,7 +130,7 @@ function blankAsGap(response: SurveyResponse): SurveyResponse {
   };
 }
 
-function newestWithMembers(responses: readonly SurveyResponse[]): SurveyResponse | undefined {
+function findNewestWithMemberList(responses: readonly SurveyResponse[]): SurveyResponse | undefined {
   const [newest] = mostUpToDateFirst(
     responses.flatMap(({ copy, members }) => (members?.length ? (copy ?? []) : [])),
   );

@@ -10,17 +10,30 @@ import { lineageOf, retirementIn, type MemberRecord, type Retired } from "../rec
 
 /** The data of a member, or a backup, as `quorate recover` has found them. */
 export interface SurveyedCopy extends Copy {
-  /** The member's name, "backup", or for quarantined data the member's name and their directory. */
+  /**
+   * The name of this copy: the member's name, or "backup". For quarantined (set-aside) data, it is the
+   * member's name plus the directory.
+   */
   readonly name: string;
-  /** `undefined` for a backup, and for quarantined data: no member can vote with them. */
+  /**
+   * The id of the member that has this copy. `undefined` for a backup and for quarantined (set-aside) data,
+   * because no member can vote with those.
+   */
   readonly memberId?: bigint | undefined;
+  /** Where the copy was found, as a text for the operator. */
   readonly where: string;
   readonly revision: number;
-  /** How many log entries a running member has not applied yet. It can't report their revisions. */
+  /**
+   * How many log entries a running member has not applied yet. The member can't report the revisions of those
+   * entries.
+   */
   readonly unappliedEntries?: number;
-  /** Why the data are retired, if their member must not vote with them again. */
+  /** Set if the data are retired (intact, but barred from voting). The value is the reason. */
   readonly retiredAs?: Retired["state"] | undefined;
-  /** Set for quarantined data, with the names that their member and its cluster had. */
+  /**
+   * Set if the data are quarantined (moved aside as unusable). Has their directory, and the names that their
+   * member and cluster had.
+   */
   readonly quarantined?: {
     readonly directory: string;
     readonly name: string;
@@ -28,18 +41,19 @@ export interface SurveyedCopy extends Copy {
     readonly memberId?: bigint;
   };
   /**
-   * Set if the copy's log may be longer than `last`. At its client address, a member may report only its term
-   * and its commit index.
+   * Set if the copy's log may extend beyond `last`. That happens if the member was queried at its client
+   * address, where it may report only its term and its commit index.
    */
   readonly mayHaveLongerLog?: boolean;
   /** The path of the member's data directory, if that is on this machine. */
   readonly directory?: string;
   /** When a backup was made, in milliseconds since 1970. */
   readonly backupCreatedAt?: number;
-  /** When the leader wrote its newest revision, in milliseconds since 1970. */
+  /** When the leader wrote the newest revision of this copy, in milliseconds since 1970. */
   readonly writtenAt?: number | undefined;
   /**
-   * Set if the copy's log has lost entries that its state has applied, so that the log can't be continued.
+   * Set if the copy's Raft log ends before the index that its state has applied. A recovery can't continue
+   * such a log in place.
    */
   readonly isLogShort?: boolean;
 }
@@ -53,8 +67,8 @@ export function copyFieldsFromRecord(
   clusterId: bigint,
 ): Pick<SurveyedCopy, "lineage" | "retiredAs" | "hasOwnWrites"> {
   const { state, extraWrites } = retirementIn(record, clusterId) ?? {};
-  // The extra writes of a replaced member are those that its successor lacks, not those that its own cluster
-  // lacks.
+  // `hasOwnWrites` means writes that the member's own cluster lacks. In the state "replaced", `extraWrites`
+  // doesn't count, because those writes are missing only in the cluster that a recovery created.
   const hasOwnWrites = state === "diverged" || (state !== "replaced" && extraWrites !== undefined);
   return { lineage: lineageOf(record, clusterId), retiredAs: state, hasOwnWrites };
 }
@@ -64,16 +78,16 @@ export interface SurveyGap {
   readonly name: string;
   readonly memberId?: bigint | undefined;
   readonly why: string;
-  /** Set if a process runs at its addresses, and may have data. */
+  /** Set if a process is running at the member's addresses. That process may have data. */
   readonly mayRun?: boolean;
   /**
-   * A sentence that tells the operator how to make the data readable. Set if they are known to exist, but
+   * A sentence that tells the operator how to make the data readable. Set if the data are known to exist, but
    * can't be read.
    */
   readonly howToRead?: string;
   /**
-   * For backups: the highest revision that they are known to have. A disk with this revision doesn't need
-   * them.
+   * For a backup store: the highest revision that its backups are known to have. If a member's disk has this
+   * revision, the recovery doesn't need the backups.
    */
   readonly highestRevision?: number | undefined;
 }
@@ -93,17 +107,20 @@ export interface KnownMember extends StandbyFlag {
 export interface Survey {
   readonly members: readonly KnownMember[];
   /**
-   * Set while one voter replaces another. Then the cluster needs a majority of the voters before, and one of
-   * those after.
+   * The two voter sets of a joint Raft configuration. Set while one voter replaces another. The cluster then
+   * needs a majority in both the old and the new set.
    */
   readonly joint?: VoterSets<bigint> | undefined;
-  /** The witness keys of the voters. A joint configuration may have two. */
+  /**
+   * The keys of the voters' tie-breaker objects in the witness store. A joint Raft configuration may have
+   * two.
+   */
   readonly witnessObjects?: readonly string[] | undefined;
   readonly copies: readonly SurveyedCopy[];
   readonly gaps: readonly SurveyGap[];
   /**
-   * The ids of the members that run with their data. Names don't count: during a healing, a voter and a
-   * learner share one.
+   * The ids of the members that are running with their data. Ids are used instead of names, because a voter
+   * and the learner that replaces it share one name.
    */
   readonly running: readonly bigint[];
   /** The name of a member that says it has a leader. */
@@ -117,17 +134,21 @@ export type SignOfLife =
   | { readonly kind: "leader"; readonly seenBy: string }
   | { readonly kind: "majority"; readonly voters: readonly string[] };
 
-/** Returns why the cluster must not be recovered, whatever copy is chosen. */
+/**
+ * Returns evidence that the cluster still has a quorum, in which case it must not be recovered. Returns
+ * `undefined` if there is no such evidence.
+ */
 export function findSignOfLife(survey: Survey): SignOfLife | undefined {
   const { copies, gaps, memberWithLeader } = survey;
   if (memberWithLeader !== undefined) return { kind: "leader", seenBy: memberWithLeader };
-  // Members that wait for the first entry of an earlier recovery can't elect a leader, however many they are.
-  const running = survey.running.filter(
+  // Members that have switched to an earlier recovery's cluster, but haven't received its first log entry,
+  // can't elect a leader. So they don't count towards a majority.
+  const runningIds = survey.running.filter(
     (id) =>
       !copies.some(({ memberId, lineage, last }) => memberId === id && missingRecoveryEntry(lineage, last)),
   );
   const voters = majorityAmong(
-    [...running, ...gaps.map(({ mayRun, memberId }) => (mayRun ? memberId : undefined))],
+    [...runningIds, ...gaps.map(({ mayRun, memberId }) => (mayRun ? memberId : undefined))],
     survey,
   );
   return voters && { kind: "majority", voters };
@@ -139,8 +160,8 @@ export function majorityAmong(
   { members, joint }: Survey,
 ): string[] | undefined {
   const voters = members.filter(hasVote);
-  const present = voters.filter(({ id }) => ids.includes(id));
-  const groups = joint === undefined ? [voters.map(({ id }) => id)] : [joint.incoming, joint.outgoing];
-  const isMajority = groups.every((group) => includesMajority(group, (id) => ids.includes(id)));
-  return isMajority ? present.map(({ name }) => name) : undefined;
+  const presentVoters = voters.filter(({ id }) => ids.includes(id));
+  const voterSets = joint === undefined ? [voters.map(({ id }) => id)] : [joint.incoming, joint.outgoing];
+  const isMajority = voterSets.every((voterSet) => includesMajority(voterSet, (id) => ids.includes(id)));
+  return isMajority ? presentVoters.map(({ name }) => name) : undefined;
 }

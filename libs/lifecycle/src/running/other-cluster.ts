@@ -3,15 +3,17 @@ import type { ForeignCluster } from "../observations";
 import type { Conflict } from "../split-brain";
 
 /**
- * Another cluster that a running member has detected. "ignored-successor" means that a recovery has replaced
- * this cluster's id, but this cluster was restored on purpose.
+ * Another cluster of the same name that a running member has detected. "ignored-successor" means that the
+ * other cluster comes from a recovery and claims to replace this cluster. The claim is ignored, because an
+ * operator has restored this cluster on purpose.
  */
 export type DetectedCluster =
   Conflict | ForeignCluster | { readonly kind: "ignored-successor"; readonly where: string };
 
 /**
- * Whether a member stays ready while it sees another cluster. If both clusters may take writes, it doesn't: a
- * load balancer would spread the clients over both.
+ * Whether a member still reports itself as ready while it sees another cluster of the same name. If both
+ * clusters may take writes, the member becomes unready, because a load balancer would spread the clients over
+ * both.
  */
 export function staysReady(detected: DetectedCluster): boolean {
   switch (detected.kind) {
@@ -24,8 +26,9 @@ export function staysReady(detected: DetectedCluster): boolean {
       return detected.yields;
     case "unrelated":
       return !detected.mayHaveLeader;
-    // The other side of a split brain is fenced. A clone and its original share no address, so neither gets
-    // the other's clients.
+    // In these cases clients can't reach two writable clusters. With "serving", the other side of the split
+    // brain has stopped serving. A clone and its original share no address, so neither gets the other's
+    // clients.
     case "serving":
     case "original":
     case "clone":
@@ -35,11 +38,11 @@ export function staysReady(detected: DetectedCluster): boolean {
 
 /**
  * Converts a detected cluster to the form that the health pages, `quorate doctor` and other members read.
- * They take `mayBeIdle` to mean "stays ready".
+ * These readers interpret the field `mayBeIdle` as "this member stays ready".
  */
 export function toOtherCluster(detected: DetectedCluster): OtherCluster {
   const url = ("where" in detected ? detected.where : undefined) ?? "an unknown address";
-  const mayBeIdle = staysReady(detected);
+  const memberStaysReady = staysReady(detected);
   switch (detected.kind) {
     case "fenced":
       return {
@@ -50,16 +53,16 @@ export function toOtherCluster(detected: DetectedCluster): OtherCluster {
     case "ignored-successor":
       return { url, isSuccessor: true };
     case "outliving":
-      return { url, isSuccessor: true, mayBeIdle, split: detected.hasLeader ? "cancelling" : "held" };
+      return { url, isSuccessor: true, mayBeIdle: memberStaysReady, split: detected.hasLeader ? "cancelling" : "held" };
     case "serving":
-      return { url, isSuccessor: false, mayBeIdle, split: "serving" };
+      return { url, isSuccessor: false, mayBeIdle: memberStaysReady, split: "serving" };
     case "predecessor":
-      return { url, isSuccessor: false, mayBeIdle, ...(!detected.yields && { isUnrelated: false }) };
+      return { url, isSuccessor: false, mayBeIdle: memberStaysReady, ...(!detected.yields && { isUnrelated: false }) };
     case "unrelated":
-      return { url, isSuccessor: false, isUnrelated: true, mayBeIdle };
+      return { url, isSuccessor: false, isUnrelated: true, mayBeIdle: memberStaysReady };
     case "original":
-      return { url, isSuccessor: false, isUnrelated: true, mayBeIdle, twin: "original" };
+      return { url, isSuccessor: false, isUnrelated: true, mayBeIdle: memberStaysReady, twin: "original" };
     case "clone":
-      return { url, isSuccessor: false, isUnrelated: true, mayBeIdle, twin: "copy" };
+      return { url, isSuccessor: false, isUnrelated: true, mayBeIdle: memberStaysReady, twin: "copy" };
   }
 }

@@ -14,27 +14,40 @@ import { refuse, type Refusal } from "../step";
 import { toOtherCluster, staysReady } from "./other-cluster";
 
 /**
- * How long the brokers of another cluster must be seen before they are reported. A member of a replaced
- * cluster stops within this time once it sees the successor.
+ * How long the brokers of another cluster must stay visible before that cluster is reported. The delay avoids
+ * false alarms after a recovery: a member of the replaced cluster stops within this time once it sees the new
+ * cluster.
  */
 const OTHER_BROKERS_GRACE_MS = 8000;
 
-/** What a running member must do, and what it must report. */
+/**
+ * The result of a running member's periodic check for other clusters: what the member must do, and what it
+ * must report.
+ */
 export interface Review extends Omit<Reaction, "conflict"> {
-  /** Set if the process must exit. Then nothing is changed. */
+  /** Set if the process must exit. In that case the member record is not changed. */
   readonly refusal?: Refusal | undefined;
   /** The other cluster to report in the log and on the health pages. */
   readonly otherCluster?: OtherCluster | undefined;
-  /** The rival to name in this member's leader notices: see `PeerGossip`. */
+  /**
+   * Another cluster of the same name that may have a leader. This member announces it to its peers in its
+   * leader notices: see `PeerGossip`.
+   */
   readonly rival?: OtherCluster | undefined;
   /**
-   * Whether the brokers of another cluster are visible. The host measures for how long this is true, and
-   * passes that in `otherBrokersSeenMs`.
+   * Whether the brokers of another cluster are visible. The caller measures for how long this stays true, and
+   * passes that time to the next review as `otherBrokersSeenMs`.
    */
   readonly seesOtherBrokers?: boolean;
-  /** The members that were restored to another point. The host gives them to the next review. */
+  /**
+   * The leader notices of members that were restored to a different point in time. The caller passes them to
+   * the next review.
+   */
   readonly otherRestores?: readonly PeerLeaderNotice[] | undefined;
-  /** Further peer URLs that the broker may dial. Set only for a possible clone. */
+  /**
+   * Further peer URLs that the broker may dial. Only set while this member may be a clone (started from a
+   * copied disk).
+   */
   readonly urlsToDial?: readonly string[] | undefined;
 }
 
@@ -49,12 +62,15 @@ export function review(input: ReviewInput): Review {
   const reaction = reactAsPredecessor(input, observations) ?? reactAsSuccessor(input, observations);
   if (reaction !== undefined) {
     const { conflict, ...effects } = reaction;
-    // The serving side of a split brain would stay ready, so a third cluster matters more. The fenced side
-    // still reports the split brain.
+    // The serving side of a split brain stays ready, but an unrelated third cluster makes it unready, so the
+    // third cluster is reported instead. The split brain is still reported by the side that has stopped
+    // serving.
     const thirdCluster = conflict?.kind === "serving" ? observations.thirdCluster : undefined;
     return { ...effects, otherCluster: thirdCluster ?? (conflict && toOtherCluster(conflict)), urlsToDial };
   }
-  // A leader that doesn't list this member never contacts it, so the next start must ask for admission.
+  // This member has switched to a recovered cluster. Its peers have a leader but it has none, so the leader
+  // probably doesn't list it and will never contact it. The member restarts, because only a starting member
+  // can ask to be added.
   if (
     input.record.recovery.state === "following" &&
     !input.ownStatus.hasLeader &&
@@ -65,7 +81,8 @@ export function review(input: ReviewInput): Review {
     const rival = toOtherCluster({ kind: "ignored-successor", where: observations.ignoredSuccessor.where });
     return { otherCluster: rival, rival, urlsToDial };
   }
-  // A restored member runs on, because the others would not learn of its restore point otherwise.
+  // A freshly restored member keeps running even without a majority. Otherwise the other members would never
+  // learn to which point it was restored.
   const refusal = isFreshRestore(input) ? undefined : refuseIfAbandoned(input, observations);
   const foreignReport = reportForeignClusters(observations, input.otherBrokersSeenMs);
   return {
@@ -77,9 +94,9 @@ export function review(input: ReviewInput): Review {
 }
 
 /**
- * Returns what a member tells its peers in its leader notices.
+ * Returns what a member tells its peers about other clusters, as part of its leader notices.
  *
- * @param lastReview The member's last review.
+ * @param lastReview The result of the member's last periodic check for other clusters.
  */
 export function buildPeerGossip(
   member: Pick<RunningMember, "writes" | "record">,
@@ -98,58 +115,59 @@ function reportForeignClusters(
   { onSameBrokers, onOtherBrokers, peers }: Observations,
   otherBrokersSeenMs: number,
 ): Review {
-  const foreign =
+  const foreignCluster =
     onSameBrokers ?? (otherBrokersSeenMs >= OTHER_BROKERS_GRACE_MS ? onOtherBrokers : undefined);
-  const report = foreign && toOtherCluster(foreign);
-  const rival = foreign === undefined || staysReady(foreign) ? undefined : report;
-  // The other cluster dials only the addresses that it knows. So a member that has joined later learns of it
-  // only from its peers.
+  const report = foreignCluster && toOtherCluster(foreignCluster);
+  const rivalCluster = foreignCluster === undefined || staysReady(foreignCluster) ? undefined : report;
+  // The other cluster dials only the addresses that it knows. So a member that joined this cluster later is
+  // never dialed, and learns of the other cluster only from its peers.
   return {
-    otherCluster: rival ?? peers.rivals[0] ?? report,
-    rival,
+    otherCluster: rivalCluster ?? peers.rivals[0] ?? report,
+    rival: rivalCluster,
     seesOtherBrokers: onOtherBrokers !== undefined,
   };
 }
 
 /**
- * Reports members that were restored to another point. At most one of the restored clusters has a leader, and
- * that one stays ready.
+ * Reports members that were restored to a different point in time, and so form separate clusters. At most one
+ * of these clusters has a leader, and that cluster stays ready.
  */
 function reportRestores(input: ReviewInput, { rival }: Review): Review {
-  const others = findOtherRestores(input);
-  if (others.length === 0) return {};
+  const otherRestores = findOtherRestores(input);
+  if (otherRestores.length === 0) return {};
   const otherCluster = {
-    ...toOtherCluster({ kind: "unrelated", where: others[0]!.name, mayHaveLeader: rival !== undefined }),
-    restorePoints: groupByRestorePoint(input, others),
+    ...toOtherCluster({ kind: "unrelated", where: otherRestores[0]!.name, mayHaveLeader: rival !== undefined }),
+    restorePoints: groupByRestorePoint(input, otherRestores),
   };
-  return { otherCluster, otherRestores: others };
+  return { otherCluster, otherRestores };
 }
 
 /**
- * Makes the member exit if most other voters have begun another cluster, because its own will then never have
- * a majority again.
+ * Makes the member exit if so many other voters have bootstrapped a different cluster that this member's
+ * cluster can never have a majority again.
  */
 function refuseIfAbandoned(
-  { flags, cluster, ownStatus: own }: RunningMember,
+  { flags, cluster, ownStatus }: RunningMember,
   { voters }: Observations,
 ): Refusal | undefined {
-  const { copies, empty, unresponsive, inOtherCluster } = voters;
-  const remainingVoters = 1 + copies.length + empty.length + unresponsive.length;
-  if (isMajority(remainingVoters, remainingVoters + inOtherCluster.length)) return undefined;
+  const { copies: votersWithData, empty: emptyVoters, unresponsive: unresponsiveVoters, inOtherCluster: votersInOtherCluster } = voters;
+  const remainingVoterCount = 1 + votersWithData.length + emptyVoters.length + unresponsiveVoters.length;
+  if (isMajority(remainingVoterCount, remainingVoterCount + votersInOtherCluster.length)) return undefined;
   return refuse({
     kind: "voters-began-other-cluster",
     cluster,
-    voters: inOtherCluster,
-    own: { name: flags.name, copy: own },
+    voters: votersInOtherCluster,
+    own: { name: flags.name, copy: ownStatus },
   });
 }
 
 /** Returns the changes that drop obsolete entries from the record. */
 function pruneRecord(member: RunningMember, observations: Observations): RecordChange[] {
-  const { record, members, ownStatus: own } = member;
+  const { record, members, ownStatus } = member;
   const { addresses } = record;
   const changes: RecordChange[] = [];
-  // A former peer that is listed again is dialed like any member. So the dialing ends if it is removed later.
+  // A peer from before the recovery that is in the member list again is dialed like any member, and leaves
+  // `formerPeers`. So the broker stops dialing that peer if an operator removes it later.
   const formerPeers = addresses.formerPeers?.filter(
     (url) => !members.some(({ peerUrls }) => peerUrls.includes(url)),
   );
@@ -158,7 +176,7 @@ function pruneRecord(member: RunningMember, observations: Observations): RecordC
   const vacated = mayBeClone(addresses) ? stillVacated(member, observations) : [];
   if (vacatedUrls({ vacated }).join() !== vacatedUrls(addresses).join())
     changes.push({ kind: "set-addresses", addresses: { vacated } });
-  if (own.hasLeader && (record.proposedFailovers !== undefined || record.recovery.state === "following"))
+  if (ownStatus.hasLeader && (record.proposedFailovers !== undefined || record.recovery.state === "following"))
     changes.push({ kind: "found-leader" });
   return changes;
 }

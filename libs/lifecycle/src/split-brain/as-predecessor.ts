@@ -5,84 +5,92 @@ import { fencedBy, type OtherSide, type RecordChange } from "../record";
 import type { Conflict, Reaction } from "./reaction";
 import { verdictToChange, hasJudged, outliveOrFence } from "./verdicts";
 
-/** Returns what a running member does about a successor of its cluster. `undefined`: it knows of none. */
+/**
+ * Decides what a running member does about a successor cluster, which a recovery has created to replace the
+ * member's own cluster. Returns `undefined` if the member knows of no successor cluster.
+ */
 export function reactAsPredecessor(member: RunningMember, observations: Observations): Reaction | undefined {
-  const { record, lineage: own } = member;
-  const [successor] = observations.successors;
-  const isNewRecovery = successor !== undefined && !hasJudged(record, own, successor);
-  const otherSide = fencedBy(record, own.clusterId);
+  const { record, lineage: ownLineage } = member;
+  const [successorMember] = observations.successors;
+  const isNewRecovery = successorMember !== undefined && !hasJudged(record, ownLineage, successorMember);
+  const otherSide = fencedBy(record, ownLineage.clusterId);
   if (otherSide !== undefined)
-    return isNewRecovery ? deferToNextStart(member, successor) : stayFenced(member, observations, otherSide);
-  const adopted = adoptPeerVerdict(member, observations);
-  if (adopted !== undefined || successor === undefined) return adopted;
-  return isNewRecovery ? judgeNewRecovery(member, successor) : keepServing(member, observations, successor);
+    return isNewRecovery ? deferToNextStart(member, successorMember) : stayFenced(member, observations, otherSide);
+  const reactionFromPeer = adoptPeerVerdict(member, observations);
+  if (reactionFromPeer !== undefined || successorMember === undefined) return reactionFromPeer;
+  return isNewRecovery ? judgeNewRecovery(member, successorMember) : keepServing(member, observations, successorMember);
 }
 
 /**
- * Adopts a peer's verdict on a successor, which holds for this member too. The leader may be the one member
- * that doesn't reach the successor.
+ * Adopts what a peer has decided about a successor cluster (one that a recovery created to replace this
+ * cluster): either to stop serving, or to keep serving. The decision holds for the whole cluster. It spreads
+ * through peers because the leader may be the only member that can't reach the successor cluster.
  */
 function adoptPeerVerdict(
   member: RunningMember,
-  { peers, successors: [successor] }: Observations,
+  { peers, successors: [successorMember] }: Observations,
 ): Reaction | undefined {
-  const own = member.lineage;
+  const ownLineage = member.lineage;
   if (peers.fencedBy !== undefined)
-    return { changes: [{ kind: "fence", own, otherSide: peers.fencedBy }], restarts: true };
-  const recovery = peers.outlived.find(
-    (candidate) => !own.outlived?.some((known) => known.orderedAt >= candidate.orderedAt),
+    return { changes: [{ kind: "fence", own: ownLineage, otherSide: peers.fencedBy }], restarts: true };
+  const newlyOutlivedRecovery = peers.outlived.find(
+    (candidate) => !ownLineage.outlived?.some((known) => known.orderedAt >= candidate.orderedAt),
   );
   return (
-    recovery && {
-      changes: [{ kind: "outlive", own, recovery }],
-      conflict: successor && outlivingConflict(member, successor),
+    newlyOutlivedRecovery && {
+      changes: [{ kind: "outlive", own: ownLineage, recovery: newlyOutlivedRecovery }],
+      conflict: successorMember && outlivingConflict(member, successorMember),
     }
   );
 }
 
 function judgeNewRecovery(member: RunningMember, successor: Successor): Reaction {
-  const { writes, ownStatus: own } = member;
+  const { writes, ownStatus } = member;
   const { lossConfirmedUntil, fork } = successor;
-  // Without the time of the recovery intent, a leader is the only sign of later writes.
+  // If the time of the recovery is unknown, write times can't be compared with it. Having a leader is then
+  // the only sign that this cluster has taken writes since the recovery.
   const hasKeptServing =
     lossConfirmedUntil === undefined
-      ? own.hasLeader
+      ? ownStatus.hasLeader
       : !writes.isUnused && writes.writtenAfter > lossConfirmedUntil;
   if (!hasKeptServing) return deferToNextStart(member, successor);
   const verdict = outliveOrFence(successor, false, fork !== undefined && writes.lacksEntry(fork));
   const changes = [verdictToChange(verdict, member.lineage, successor)];
-  // Reporting the conflict makes the host review every second, so the next review soon notifies the
-  // successor.
+  // Returning a conflict makes the caller repeat this check every second. So the next check soon sends the
+  // split-brain report to the cluster that the recovery created.
   return verdict === "fence"
     ? { changes, restarts: true }
     : { changes, conflict: outlivingConflict(member, successor) };
 }
 
 /**
- * Restarts the member, so that the start decides about the successor. That start dials only the addresses in
- * the record, so the successor is recorded first. Otherwise the member would restart for ever.
+ * Restarts the member, so that it decides at startup, with Raft stopped, whether to join the successor
+ * cluster (the one that a recovery created). A starting member probes only the addresses in its record, so
+ * the successor is stored there first. Otherwise the start would not find the successor, and the member would
+ * restart for ever.
  */
 function deferToNextStart({ record }: RunningMember, { peerUrl, lineage }: Successor): Reaction {
   if (peerUrl === undefined)
     return { changes: [{ kind: "note-successor", successor: lineage }], restarts: true };
   const { formerPeers = [] } = record.addresses;
-  const isKnown = [...(record.identity?.peers ?? []), ...formerPeers].includes(peerUrl);
-  const addSuccessorUrl: RecordChange = {
+  const isUrlInRecord = [...(record.identity?.peers ?? []), ...formerPeers].includes(peerUrl);
+  const addSuccessorUrlChange: RecordChange = {
     kind: "set-addresses",
     addresses: { formerPeers: [...formerPeers, peerUrl] },
   };
-  return { changes: isKnown ? [] : [addSuccessorUrl], restarts: true };
+  return { changes: isUrlInRecord ? [] : [addSuccessorUrlChange], restarts: true };
 }
 
 /**
- * Reacts for a cluster that has outlived its successor. It serves until the successor cancels, or responds
- * that it is in use.
+ * Handles a cluster that has taken writes after a recovery tried to replace it. The cluster keeps serving
+ * until the successor cluster (the one that the recovery created) either cancels the recovery, or responds
+ * that clients have written to it too.
  */
 function keepServing(member: RunningMember, observations: Observations, successor: Successor): Reaction {
-  const isUsed = observations.reports.some(
+  const isSuccessorInUse = observations.reports.some(
     ({ state, from }) => state === "used" && from === successor.recovery.clusterId,
   );
-  if (isUsed) return { changes: [verdictToChange("fence", member.lineage, successor)], restarts: true };
+  if (isSuccessorInUse) return { changes: [verdictToChange("fence", member.lineage, successor)], restarts: true };
   const state = member.ownStatus.hasLeader ? "outlived" : "leaderless";
   return {
     conflict: outlivingConflict(member, successor),
@@ -91,14 +99,15 @@ function keepServing(member: RunningMember, observations: Observations, successo
 }
 
 function stayFenced(member: RunningMember, observations: Observations, otherSide: OtherSide): Reaction {
-  const [successor] = observations.successors;
-  // A member that a peer has fenced doesn't know the other side's first revision yet.
+  const [successorMember] = observations.successors;
+  // A member that stopped serving because a peer told it of the split brain doesn't know at which revision
+  // the other side began. It records that revision once it sees the other side itself.
   const nextRevision =
-    successor?.recovery.clusterId === otherSide.clusterId ? successor.recovery.nextRevision : undefined;
+    successorMember?.recovery.clusterId === otherSide.clusterId ? successorMember.recovery.nextRevision : undefined;
   if (otherSide.nextRevision === undefined && nextRevision !== undefined)
     return { changes: [{ kind: "fence", own: member.lineage, otherSide: { ...otherSide, nextRevision } }] };
   return {
-    conflict: { kind: "fenced", where: successor?.where },
+    conflict: { kind: "fenced", where: successorMember?.where },
     outgoingReport: reportToSuccessor(member, observations, "fenced", otherSide),
   };
 }
@@ -111,10 +120,10 @@ function reportToSuccessor(
   { lineage }: RunningMember,
   { successors }: Observations,
   state: SideReport["state"],
-  { clusterId: about, orderedAt }: RecoveryId,
+  { clusterId: successorClusterId, orderedAt }: RecoveryId,
 ): Reaction["outgoingReport"] {
   return {
-    report: { state, from: lineage.clusterId, about, orderedAt },
+    report: { state, from: lineage.clusterId, about: successorClusterId, orderedAt },
     urls: successors.map(({ where }) => where),
   };
 }

@@ -6,60 +6,67 @@ import type { Reaction } from "./reaction";
 import { judgeSuccessor } from "./verdicts";
 
 /**
- * Returns what a running member does about a predecessor that has kept serving, or `undefined` if no
- * predecessor reports that.
+ * Decides what a member of a recovered cluster does about the predecessor cluster (the one that the recovery
+ * was meant to replace), if that cluster has kept serving. Returns `undefined` if no predecessor cluster
+ * reports having done so.
  */
 export function reactAsSuccessor(member: RunningMember, observations: Observations): Reaction | undefined {
-  const { record, lineage: own } = member;
-  const predecessor = findPredecessor(member, observations);
-  if (predecessor === undefined)
+  const { record, lineage: ownLineage } = member;
+  const predecessorReport = findPredecessorReport(member, observations);
+  if (predecessorReport === undefined)
     return record.splitBrain.state === "none" ? undefined : { changes: [{ kind: "end-split-brain" }] };
-  const isUnused = isUnusedSinceRecovery(member) && observations.peers.areUnused;
-  if (judgeSuccessor(predecessor, isUnused) === "cancel")
-    return { changes: [{ kind: "check-cancellation", predecessorUrls: predecessor.urls }], restarts: true };
-  const { clusterId } = own;
-  const otherSide = { clusterId: predecessor.from, orderedAt: 0 };
-  const isRecorded = splitBrainIn(record, clusterId)?.otherSide.clusterId === otherSide.clusterId;
+  const hasNoClientWrites = isUnusedSinceRecovery(member) && observations.peers.areUnused;
+  if (judgeSuccessor(predecessorReport, hasNoClientWrites) === "cancel")
+    return { changes: [{ kind: "check-cancellation", predecessorUrls: predecessorReport.urls }], restarts: true };
+  const { clusterId } = ownLineage;
+  const otherSide = { clusterId: predecessorReport.from, orderedAt: 0 };
+  const isSplitBrainRecorded = splitBrainIn(record, clusterId)?.otherSide.clusterId === otherSide.clusterId;
   return {
-    changes: isRecorded ? [] : [{ kind: "serve-in-split-brain", clusterId, otherSide }],
-    conflict: { kind: "serving", where: predecessor.where },
-    outgoingReport: reportToPredecessor(member, predecessor, isUnused),
+    changes: isSplitBrainRecorded ? [] : [{ kind: "serve-in-split-brain", clusterId, otherSide }],
+    conflict: { kind: "serving", where: predecessorReport.where },
+    outgoingReport: reportToPredecessor(member, predecessorReport, hasNoClientWrites),
   };
 }
 
-/** Whether a recovery has made the member's cluster, and the member knows of no client's write since. */
+/**
+ * Whether a recovery created the member's cluster, and the member knows of no client write since that
+ * recovery.
+ */
 export function isUnusedSinceRecovery({ writes, record }: Pick<RunningMember, "writes" | "record">): boolean {
   return writes.isUnused && record.cancellation.state !== "ruled-out";
 }
 
 /**
- * Returns the current report of a predecessor. A report about an earlier recovery intent is out of date:
- * `quorate recover --keep` has given those writes up since.
+ * Returns the current split-brain report from the predecessor cluster (the one that this cluster replaced). A
+ * report from before the operator's latest confirmation is ignored, because `quorate recover --keep` has
+ * since given up the writes that it reports.
  */
-function findPredecessor(
+function findPredecessorReport(
   { lineage }: RunningMember,
   { reports }: Observations,
 ): ReceivedSideReport | undefined {
   if (lineage.ancestors.length === 0) return undefined;
-  const current = reports.filter(
+  const currentReports = reports.filter(
     (report) => report.state !== "used" && report.orderedAt >= recoveryConfirmedAt(lineage),
   );
-  return current.find(({ state }) => state === "outlived") ?? current[0];
+  return currentReports.find(({ state }) => state === "outlived") ?? currentReports[0];
 }
 
 /**
- * Returns the report "used", which fences the predecessor. It also tells peers that have joined later, and
- * get no report from the predecessor, that they may stay ready.
+ * Returns the report "used" for the predecessor cluster (the one that this cluster replaced). The report
+ * makes the predecessor stop serving. It also tells this member's peers that they may stay ready, which
+ * matters for peers that joined later and get no report from the predecessor.
  */
 function reportToPredecessor(
   { lineage }: RunningMember,
-  predecessor: ReceivedSideReport,
-  isUnused: boolean,
+  predecessorReport: ReceivedSideReport,
+  hasNoClientWrites: boolean,
 ): Reaction["outgoingReport"] {
-  const report = { state: "used", from: lineage.clusterId, about: predecessor.from, orderedAt: 0 } as const;
-  if (!isUnused) return { report, urls: predecessor.urls };
-  // An unused cluster must not fence its predecessor. So it puts the response only into its leader notices,
-  // for its peers. Even that is left out if the predecessor gets those notices too, or still serves.
-  const notifiesPeers = predecessor.state !== "outlived" && !predecessor.readsNotices;
+  const report = { state: "used", from: lineage.clusterId, about: predecessorReport.from, orderedAt: 0 } as const;
+  if (!hasNoClientWrites) return { report, urls: predecessorReport.urls };
+  // A recovered cluster without client writes must not make the former cluster stop serving. So the report is
+  // not sent to that cluster, and only goes into this member's leader notices, for its peers. Even that is
+  // skipped if the former cluster receives those notices too, or still serves.
+  const notifiesPeers = predecessorReport.state !== "outlived" && !predecessorReport.readsNotices;
   return notifiesPeers ? { report, urls: [] } : undefined;
 }

@@ -1,5 +1,5 @@
-// Raft is stopped at a start, so no write can arrive between the verdict and its effect. That is why only a
-// starting member yields to another cluster.
+// A member gives up its cluster for another one only at startup. Raft is stopped then, so no write can arrive
+// between the decision and its effect.
 import { compareWithCluster, recoveryIdOf, type Lineage } from "@quorate/lineage";
 import type { QueryResponses, StartInput } from "../inputs";
 import { findSuccessors, type Successor } from "../observations";
@@ -19,40 +19,42 @@ import { ask, write, type Step } from "../step";
 import { verdictToChange, hasJudged, judgePredecessor, mayBeRolledBack } from "./verdicts";
 
 /**
- * Checks for a cluster that has replaced this member's, and decides what the member does about it.
+ * Checks whether a recovery has created a successor cluster to replace this member's cluster, and decides
+ * what the member does about it.
  *
  * @returns `undefined` if the member goes on with its data.
  */
 export function checkSuccessorAtStart(input: StartInput, identity: Identity): Step | undefined {
   const { record } = input.directory;
-  const own = lineageOf(record, identity.clusterId);
-  const successors = findSuccessors(input, identity);
-  if ("about" in successors) return ask(successors);
-  const [successor] = successors;
-  if (successor === undefined) return undefined;
-  // The earlier verdict stands, so the start goes on.
-  if (hasJudged(record, own, successor))
+  const ownLineage = lineageOf(record, identity.clusterId);
+  const successorMembersOrQuery = findSuccessors(input, identity);
+  if ("about" in successorMembersOrQuery) return ask(successorMembersOrQuery);
+  const [successorMember] = successorMembersOrQuery;
+  if (successorMember === undefined) return undefined;
+  // The member has already decided how to react to this recovery. That decision stands, so the start
+  // continues.
+  if (hasJudged(record, ownLineage, successorMember))
     return record.notedSuccessor === undefined ? undefined : write({ ...record, notedSuccessor: undefined });
 
   const { ownData } = input.responses;
-  const { fork } = successor;
-  const isReadForFork = ownData === "unreadable" || ownData?.fork?.index === fork?.index;
-  if (ownData === undefined || !isReadForFork) return ask({ about: "ownData", fromIndex: undefined, fork });
-  const data = ownData === "unreadable" || retirementIn(record, own.clusterId) ? undefined : ownData;
-  const urls = successors.flatMap(({ peerUrl }) => peerUrl ?? []);
+  const { fork } = successorMember;
+  const wasReadForThisFork = ownData === "unreadable" || ownData?.fork?.index === fork?.index;
+  if (ownData === undefined || !wasReadForThisFork) return ask({ about: "ownData", fromIndex: undefined, fork });
+  const usableData = ownData === "unreadable" || retirementIn(record, ownLineage.clusterId) ? undefined : ownData;
+  const successorUrls = successorMembersOrQuery.flatMap(({ peerUrl }) => peerUrl ?? []);
   const verdict = judgePredecessor(
-    { data, isFenced: fencedBy(record, own.clusterId) !== undefined },
-    successor,
+    { data: usableData, isFenced: fencedBy(record, ownLineage.clusterId) !== undefined },
+    successorMember,
   );
   switch (verdict) {
     case "follow": {
-      const formerPeers = [...new Set([...(record.addresses.formerPeers ?? []), ...urls])];
-      // A failover keeps its members listed. But the operator may have removed the voters of the lost site
-      // since.
-      const mayBeUnlisted = !successor.isFailover || data!.isLearner !== true || undefined;
+      const formerPeers = [...new Set([...(record.addresses.formerPeers ?? []), ...successorUrls])];
+      // The cluster that a failover creates keeps all members in its list. But the operator may since have
+      // removed the voters of the lost site, so only a learner can be sure that it is still listed.
+      const mayBeUnlisted = !successorMember.isFailover || usableData!.isLearner !== true || undefined;
       return write(
         withRecoveryIntent(record, {
-          lineage: successor.lineage,
+          lineage: successorMember.lineage,
           isSource: false,
           formerPeers,
           mayBeUnlisted,
@@ -60,16 +62,16 @@ export function checkSuccessorAtStart(input: StartInput, identity: Identity): St
       );
     }
     case "retire":
-      return write(retire(record, own, urls, findExtraWrites(successor, own, ownData)));
+      return write(retire(record, ownLineage, successorUrls, findExtraWrites(successorMember, ownLineage, ownData)));
     case "outlive":
     case "fence":
-      return write(applyChange(record, verdictToChange(verdict, own, successor)));
+      return write(applyChange(record, verdictToChange(verdict, ownLineage, successorMember)));
   }
 }
 
 /**
- * Finishes the verdict "cancel": the member goes back to the predecessor, unless its log has a client's write
- * after all.
+ * Finishes cancelling a recovery, at the start after the running member decided to do so. The member returns
+ * to the former cluster, unless its log turns out to contain a client write.
  */
 export function checkCancellation(
   { directory: { record }, responses }: StartInput,
@@ -81,10 +83,10 @@ export function checkCancellation(
   if (ownData === undefined) return ask({ about: "ownData", fromIndex: undefined });
   if (ownData === "unreadable" || !ownData.isUnused)
     return write({ ...record, cancellation: { state: "ruled-out" } });
-  const own = lineageOf(record, clusterId);
-  const retired = retire(record, own, cancellation.predecessorUrls, undefined);
+  const ownLineage = lineageOf(record, clusterId);
+  const retiredRecord = retire(record, ownLineage, cancellation.predecessorUrls, undefined);
   return write(
-    { ...retired, cancellation: { state: "cancelled", recovery: recoveryIdOf(own) } },
+    { ...retiredRecord, cancellation: { state: "cancelled", recovery: recoveryIdOf(ownLineage) } },
     { kind: "recovery-cancelled" },
   );
 }
@@ -92,25 +94,29 @@ export function checkCancellation(
 function retire(
   record: MemberRecord,
   { clusterId }: Lineage,
-  rejoin: readonly string[],
+  rejoinUrls: readonly string[],
   extraWrites: ExtraWrites | undefined,
 ): MemberRecord {
-  // Writes that an earlier cluster lacked are missing in its successor too.
-  const earlier = record.retirement.state === "none" ? undefined : record.retirement.extraWrites;
+  // If the data were already known to have writes that their own cluster lacks, that range is kept. The
+  // cluster that a recovery made from it lacks those writes too.
+  const earlierExtraWrites = record.retirement.state === "none" ? undefined : record.retirement.extraWrites;
   return {
-    ...withAddresses(record, { rejoin }),
-    retirement: { state: "replaced", clusterId, extraWrites: earlier ?? extraWrites },
+    ...withAddresses(record, { rejoin: rejoinUrls }),
+    retirement: { state: "replaced", clusterId, extraWrites: earlierExtraWrites ?? extraWrites },
   };
 }
 
-/** Returns the writes that the data may have, and the successor lacks. */
+/**
+ * Returns the range of revisions that this member's data may have and the successor cluster (the one that a
+ * recovery created) lacks.
+ */
 function findExtraWrites(
   successor: Successor,
-  own: Lineage,
+  ownLineage: Lineage,
   data: QueryResponses["ownData"],
 ): ExtraWrites | undefined {
   if (data === "unreadable" || mayBeRolledBack(data, successor)) return describeExtraWrites(data);
   const { fork } = successor;
-  const isDiverged = compareWithCluster({ lineage: own, ...data }, successor.lineage) === "diverged";
+  const isDiverged = compareWithCluster({ lineage: ownLineage, ...data }, successor.lineage) === "diverged";
   return isDiverged ? describeExtraWrites(data, fork && fork.revision + 1) : undefined;
 }

@@ -1,15 +1,21 @@
 import type { SideReport } from "../inputs";
 import type { RecordChange } from "../record";
 
-/** What a running member does about its predecessor or its successor. */
+/**
+ * What a running member does when its cluster meets another cluster across a recovery: either the cluster
+ * that it replaced, or the cluster that was created to replace it.
+ */
 export interface Reaction {
   readonly changes?: readonly RecordChange[];
-  /** Whether the member restarts after the changes. Only a start can read the whole log, or stop Raft. */
+  /**
+   * Whether the member restarts after applying `changes`. Some decisions need a restart, because they must
+   * read the whole log while Raft is stopped.
+   */
   readonly restarts?: boolean;
   readonly conflict?: Conflict | undefined;
   /**
-   * The report for the other side. It goes into this member's leader notices, and directly to `urls`, where
-   * those notices don't arrive.
+   * The split-brain report for the other cluster. It is included in this member's leader notices. It is also
+   * sent directly to the peer URLs in `urls`, which those notices don't reach.
    */
   readonly outgoingReport?: { readonly report: SideReport; readonly urls: readonly string[] } | undefined;
 }

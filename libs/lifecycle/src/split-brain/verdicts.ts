@@ -28,22 +28,29 @@ import type { ReceivedSideReport, Successor } from "../observations";
 import { fencedBy, type MemberRecord, type RecordChange } from "../record";
 
 export type PredecessorVerdict =
-  /** The member keeps its log and its id, and goes on in the successor. */
+  /**
+   * The member keeps its log and its id, and continues as a member of the successor cluster (the one that the
+   * recovery created).
+   */
   | "follow"
-  /** The member's data will be quarantined, and it joins the successor under a new id. */
+  /**
+   * The member's data will be moved aside (quarantined), and the member joins the cluster that the recovery
+   * created under a new id.
+   */
   | "retire"
   /**
-   * The member keeps serving, and asks the successor to cancel. If the successor has taken writes, its
-   * response fences this side.
+   * The member keeps serving, and asks the cluster that the recovery created to cancel the recovery. If that
+   * cluster has taken writes too, its response makes this side stop serving.
    */
   | "outlive"
+  /** The member stops voting and serving, and keeps its data until an operator chooses a side. */
   | "fence";
 
 export type SuccessorVerdict = "cancel" | "serve-in-split-brain";
 
-/** What a stopped member of the predecessor knows about itself. */
+/** What a stopped member knows about itself when it finds that a recovery has replaced its cluster. */
 export interface Predecessor {
-  /** The member's data. `undefined` if they are unreadable, or retired already. */
+  /** The member's data. `undefined` if they are unreadable, or are already retired (barred from voting). */
   readonly data: OwnData | undefined;
   readonly isFenced: boolean;
 }
@@ -57,11 +64,15 @@ export function judgePredecessor({ data, isFenced }: Predecessor, successor: Suc
 }
 
 /**
- * Judges a member of the predecessor that has kept serving. Cancelling the successor must lose nothing, so
- * the predecessor must have all data that the successor began with. It lacks some if it runs on older disks,
- * or if the successor was made from a later cluster.
+ * Decides whether a cluster that has kept serving after a recovery goes on ("outlive") or stops serving
+ * ("fence").
  *
- * @param isFenced True if the member is fenced already, and so knows that a successor is in use.
+ * Going on cancels the successor cluster, the one that the recovery created, and that must lose nothing. So
+ * this cluster must have all the data that the successor began with. It lacks some of the data if it runs on
+ * older disks, or if the successor was made from a later cluster.
+ *
+ * @param isFenced True if the member has stopped serving already, and so knows that a successor cluster has
+ *   client writes.
  */
 export function outliveOrFence(
   { beganWith }: Successor,
@@ -73,32 +84,39 @@ export function outliveOrFence(
 }
 
 /**
- * Decides what a running member of the successor does.
+ * Decides what a running member of a recovered cluster does when the cluster that it replaced has kept
+ * serving: cancel the recovery, or serve in a split brain.
  *
- * @param isUnused True if neither this member nor any peer knows of a client write.
+ * @param hasNoClientWrites True if neither this member nor any peer knows of a client write.
  */
-export function judgeSuccessor(predecessor: ReceivedSideReport, isUnused: boolean): SuccessorVerdict {
-  const canGoBack = predecessor.state === "outlived" && predecessor.canBeJoined;
-  return isUnused && canGoBack ? "cancel" : "serve-in-split-brain";
+export function judgeSuccessor(predecessorReport: ReceivedSideReport, hasNoClientWrites: boolean): SuccessorVerdict {
+  const canGoBack = predecessorReport.state === "outlived" && predecessorReport.canBeJoined;
+  return hasNoClientWrites && canGoBack ? "cancel" : "serve-in-split-brain";
 }
 
-/** Whether a member has judged its writes against the successor's last recovery intent already. */
-export function hasJudged(record: MemberRecord, own: Lineage, successor: Successor): boolean {
-  const otherSide = fencedBy(record, own.clusterId);
-  return hasOutlived(otherSide === undefined ? own : { outlived: [otherSide] }, successor.lineage);
+/**
+ * Whether the member has already decided how to react to the latest recovery of this successor cluster (the
+ * cluster that was created to replace the member's own).
+ */
+export function hasJudged(record: MemberRecord, ownLineage: Lineage, successor: Successor): boolean {
+  const otherSide = fencedBy(record, ownLineage.clusterId);
+  return hasOutlived(otherSide === undefined ? ownLineage : { outlived: [otherSide] }, successor.lineage);
 }
 
 export function verdictToChange(
   verdict: "outlive" | "fence",
-  own: Lineage,
+  ownLineage: Lineage,
   { recovery }: Successor,
 ): RecordChange {
   return verdict === "fence"
-    ? { kind: "fence", own, otherSide: recovery }
-    : { kind: "outlive", own, recovery: { clusterId: recovery.clusterId, orderedAt: recovery.orderedAt } };
+    ? { kind: "fence", own: ownLineage, otherSide: recovery }
+    : { kind: "outlive", own: ownLineage, recovery: { clusterId: recovery.clusterId, orderedAt: recovery.orderedAt } };
 }
 
-/** Whether the log has a client's write whose loss nobody has confirmed. */
+/**
+ * Whether the member's log has a client write from after the time up to which the operator has accepted the
+ * loss of writes.
+ */
 function hasKeptServing(
   { isUnused, lastWriteAt = -Infinity }: OwnData,
   { lossConfirmedUntil = Infinity }: Successor,
@@ -107,9 +125,10 @@ function hasKeptServing(
 }
 
 /**
- * Whether a log that ends before the fork may still have writes of its own. Members that return from older
- * disks elect a leader in a term that the fork has passed. A member that only lags looks the same, so this is
- * a reason to report its data, but not to keep them in use.
+ * Whether a log that ends before the fork (the entry at which the recovered cluster branched off) may still
+ * have writes that the recovered cluster lacks. That happens if members restart from older disks and elect a
+ * leader in a term below the fork's term. A member that merely lags looks the same. So a true result is a
+ * reason to report the data to the operator, but not to keep serving them.
  */
 export function mayBeRolledBack(
   { last, lastSawLeaderAt = 0 }: OwnData,

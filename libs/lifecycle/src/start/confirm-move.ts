@@ -1,12 +1,12 @@
 /**
- * Data start at a new peer URL only if the member list has that URL, or if the operator says that the member
- * has moved.
+ * Lets a member start at a new peer URL only if the member list has that URL, or if the operator says that
+ * the member has moved.
  *
- * Data at a new address are either a member that has moved or a clone of it, and they look the same. A clone
- * that ran would take the place of an original that is down, or give up its own writes when the original's
- * cluster is recovered. Only the operator knows which it is, and says so with `member update` or with
- * `--moved-from`. The flag names the former address, so it has no effect if it stays in the settings and
- * these are cloned later.
+ * A member that has moved and a clone of it look the same: both are old data at a new address. If a clone
+ * ran, it would take the place of an original that is down, or give up its own writes when the original's
+ * cluster is recovered. Only the operator knows which case it is, and says so with `member update` or with
+ * `--moved-from`. The flag names the former address. So if it stays in the settings and the member is cloned
+ * later, it doesn't confirm the clone.
  */
 import { abandonedPeerUrls, recordAfterMove, watchedUrls } from "../addresses";
 import { connectAsPossibleClone } from "../brokers";
@@ -23,38 +23,40 @@ import { ask, refuse, wait, write, type Step } from "../step";
 export function confirmMove(input: StartInput, identity: Identity): Step | undefined {
   if (!needsConfirmation(input, identity)) return undefined;
   const { flags, directory, responses, network } = input;
-  const from = abandonedPeerUrls(input, identity);
+  const formerUrls = abandonedPeerUrls(input, identity);
   // The move is stored only once it is confirmed, so that a refused start leaves no trace.
   const movedRecord = recordAfterMove(input, identity) ?? directory.record;
-  const confirmStep = write(withAddresses(movedRecord, { own: flags.peerUrls }), { kind: "moved", from });
-  if (flags.movedFrom !== undefined && haveCommonAddress(from, [flags.movedFrom])) return confirmStep;
+  const confirmStep = write(withAddresses(movedRecord, { own: flags.peerUrls }), { kind: "moved", from: formerUrls });
+  if (flags.movedFrom !== undefined && haveCommonAddress(formerUrls, [flags.movedFrom])) return confirmStep;
 
-  // If several members move at once, the cluster has no leader to ask. Their own data have the updated list.
+  // If several members move at once, the cluster has no leader to ask. So the member first checks the member
+  // list in its own data, which may have the new address already.
   if (network === undefined) {
     const { storedPeerUrls } = responses;
     if (storedPeerUrls === undefined) return ask({ about: "storedPeerUrls", self: identity.memberId });
     if (haveCommonAddress(storedPeerUrls, flags.peerUrls)) return confirmStep;
   }
 
-  // The list may have been updated while this member was down.
-  const connection = connectAsPossibleClone(
+  // The member list may have been updated while this member was down, so the member connects and asks the
+  // cluster.
+  const connectStep = connectAsPossibleClone(
     { ...input, directory: { ...directory, record: movedRecord } },
     identity,
   );
-  if (connection !== undefined) return connection;
+  if (connectStep !== undefined) return connectStep;
   if (responses.members === undefined) return ask({ about: "members" });
-  const move = { from, movedId: identity.memberId };
+  const moveDetails = { from: formerUrls, movedId: identity.memberId };
   if (responses.members === "unconfirmed")
     return input.elapsedMs < flags.joinWaitMs
-      ? wait({ kind: "move-unconfirmed", from })
-      : refuse({ kind: "move-unconfirmed", ...move });
+      ? wait({ kind: "move-unconfirmed", from: formerUrls })
+      : refuse({ kind: "move-unconfirmed", ...moveDetails });
   const { clusterId, members } = responses.members;
   const self = members.find(({ id }) => id === identity.memberId);
   const isUpdated =
     clusterId === identity.clusterId &&
     self !== undefined &&
     haveCommonAddress(self.peerUrls, flags.peerUrls);
-  return isUpdated ? confirmStep : refuse({ kind: "move-unlisted", ...move });
+  return isUpdated ? confirmStep : refuse({ kind: "move-unlisted", ...moveDetails });
 }
 
 function needsConfirmation(input: StartInput, identity: Identity): boolean {
@@ -62,7 +64,8 @@ function needsConfirmation(input: StartInput, identity: Identity): boolean {
   const formerUrls = lastListenedUrls(input);
   if (abandonedPeerUrls(input, identity).length === 0 || haveCommonAddress(formerUrls, input.flags.peerUrls))
     return false;
-  // The clone of a member that knows no other member can't collide with anybody.
+  // A member that knows no other member needs no confirmation: even if it is a clone, it can't connect to its
+  // original's cluster.
   const ownUrls = [...formerUrls, ...vacatedUrls(record.addresses)];
   return watchedUrls({ record, members: [] }).some((url) => !ownUrls.includes(url));
 }

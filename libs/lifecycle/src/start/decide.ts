@@ -8,21 +8,21 @@ import { decideWithData } from "./with-data";
 import { decideWithoutData } from "./without-data";
 
 /**
- * Returns what a starting member does next. These are considered in order, and the first that exists decides:
- * unfinished work, the data of etcd, the member's own data, a running cluster. Only without any of them is a
- * new cluster bootstrapped.
+ * Returns what a starting member does next. It checks for the following, in this order, and the first that
+ * exists decides: unfinished work, data left by etcd, the member's own data, and a running cluster. A new
+ * cluster is bootstrapped only if none of them exists.
  *
- * Each call returns only one step. If a decision needs missing information, the step is a query, and the host
- * calls again with the response. So a former member takes several calls to leave: check for a successor, read
- * the data, write the retirement, ask the leader, quarantine. A start that is killed in between resumes from
- * what is on the disk.
+ * Each call returns only one step. If a decision lacks information, the step is a query, and the caller calls
+ * again with the response. For example, a member whose cluster was replaced needs several calls: find the new
+ * cluster, read its own data, record that they must not vote, ask the leader, and move the data aside. A
+ * start that is killed in between resumes from what is on the disk.
  */
 export function decide(rawInput: StartInput): Step {
   const input = withoutReplacedClusters(rawInput);
   const step = nextStep(input);
   checkStep(input, step);
-  const isForceLeftOver = rawInput.flags.forceNewCluster && !input.flags.forceNewCluster;
-  if (step.kind !== "run" || !isForceLeftOver) return step;
+  const isForceFlagLeftOver = rawInput.flags.forceNewCluster && !input.flags.forceNewCluster;
+  if (step.kind !== "run" || !isForceFlagLeftOver) return step;
   return { ...step, warnings: [...step.warnings, { kind: "force-ignored", because: "recovered" }] };
 }
 
@@ -30,8 +30,8 @@ function nextStep(input: StartInput): Step {
   const { contents, record, unfinished, corruption, etcd } = input.directory;
   if (unfinished !== undefined) return { kind: "finish", work: unfinished };
   if (contents === "half-restored") return refuse({ kind: "half-restored" });
-  const protection = input.takeover?.kind === "done" ? protectRestoredData(input) : undefined;
-  if (protection !== undefined) return protection;
+  const protectStep = input.takeover?.kind === "done" ? protectRestoredData(input) : undefined;
+  if (protectStep !== undefined) return protectStep;
   if (etcd !== undefined) return decideTakeover(input, etcd);
   if (contents === "half-taken-over") return refuse({ kind: "half-taken-over" });
   const hasData = contents === "member" || contents === "log-lost" || corruption !== undefined;

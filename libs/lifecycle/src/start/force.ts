@@ -12,7 +12,7 @@ import { ask, refuse, write, type Step } from "../step";
  */
 export function decideForceNewCluster(input: StartInput, identity: Identity): Step | undefined {
   const { flags, directory } = input;
-  if (!flags.forceNewCluster || directory.contents !== "member" || isLeftOver(input, identity))
+  if (!flags.forceNewCluster || directory.contents !== "member" || isForceFlagLeftOver(input, identity))
     return undefined;
   if (directory.corruption !== undefined)
     return refuse({ kind: "force-needs-whole-data", explanation: directory.corruption.explanation });
@@ -22,7 +22,7 @@ export function decideForceNewCluster(input: StartInput, identity: Identity): St
   const clusterId = pendingClusterId(identity);
   if (clusterId === undefined) return storeNewClusterId(input, identity);
   const token = flags.explicitCluster;
-  const forced = {
+  const forcedIdentity = {
     ...identity,
     cluster: token ?? identity.cluster,
     clusterId,
@@ -31,50 +31,54 @@ export function decideForceNewCluster(input: StartInput, identity: Identity): St
   };
   const lineage = lineageOf(directory.record, clusterId);
   return (
-    connectAsForced(input, forced) ?? { kind: "run", identity: forced, lineage, data: "force", warnings: [] }
+    connectAsForced(input, forcedIdentity) ?? { kind: "run", identity: forcedIdentity, lineage, data: "force", warnings: [] }
   );
 }
 
-/** Returns the cluster id that the first step has generated, until the member runs under it. */
-function pendingClusterId({ forced, clusterId }: Identity): bigint | undefined {
-  return forced?.clusterId === clusterId ? undefined : forced?.clusterId;
+/**
+ * Returns the new cluster id that `--force-new-cluster` has stored in the record, as long as the member has
+ * not yet run under that id.
+ */
+function pendingClusterId({ forced: forceFlagRecord, clusterId }: Identity): bigint | undefined {
+  return forceFlagRecord?.clusterId === clusterId ? undefined : forceFlagRecord?.clusterId;
 }
 
 /**
- * Whether the flag is only left over from an earlier start. A member can't tell a lost majority from one that
- * starts slowly. So the flag works only if the last start didn't have it, or if it comes with a new
- * `--initial-cluster-token`.
+ * Whether `--force-new-cluster` is only left over from an earlier start. A member can't tell a lost majority
+ * from a majority that is slow to start. So the flag takes effect only if the last start didn't have it, or
+ * if it comes with a new `--initial-cluster-token`.
  */
-function isLeftOver({ flags, directory: { record } }: StartInput, identity: Identity): boolean {
-  const { forced, clusterId, cluster } = identity;
+function isForceFlagLeftOver({ flags, directory: { record } }: StartInput, identity: Identity): boolean {
+  const { forced: forceFlagRecord, clusterId, cluster } = identity;
   if (flags.explicitIds === undefined)
     return (
-      forced?.clusterId === clusterId && [undefined, forced.token, cluster].includes(flags.explicitCluster)
+      forceFlagRecord?.clusterId === clusterId && [undefined, forceFlagRecord.token, cluster].includes(flags.explicitCluster)
     );
-  // The flags name the new cluster. If the data were retired there, or a recovery has replaced it, they have
-  // been forced before.
-  const { notedSuccessor } = record;
-  const isReplaced = notedSuccessor !== undefined && findAncestor(notedSuccessor, identity) !== undefined;
+  // Here `--cluster-id` names the new cluster. If the data were barred from voting (retired) in that cluster,
+  // or a recovery has replaced that cluster, then the flag must have taken effect at an earlier start.
+  const { notedSuccessor: storedSuccessorLineage } = record;
+  const isReplaced = storedSuccessorLineage !== undefined && findAncestor(storedSuccessorLineage, identity) !== undefined;
   return isReplaced || retirementIn(record, clusterId) !== undefined;
 }
 
 /**
- * Forces a new cluster whose id comes from `--cluster-id`. The raft-node's log shows whether that is done
- * already.
+ * Carries out `--force-new-cluster` for a raft-node that takes the new cluster id from `--cluster-id`. The
+ * ids stored with the Raft log show whether an earlier start has done this already.
  */
 function forceToExplicitId({ directory, randomIds }: StartInput, identity: Identity): Step {
   const { clusterId, memberId } = identity;
-  // If the flags stay and an older disk comes back, it is forced to the same cluster id again. A random
-  // lineage mark tells the two clusters apart.
-  const mark = deriveLineageMark(new Map([[memberId, randomIds.directoryId]]));
-  const isPending = (directory.anchor?.clusterId ?? clusterId) !== clusterId;
-  const lineage = isPending ? { clusterId, mark, ancestors: [] } : lineageOf(directory.record, clusterId);
+  // If the flags stay and an older disk comes back, that disk is forced to the same cluster id again. A
+  // random nonce in the lineage tells the two resulting clusters apart.
+  const lineageNonce = deriveLineageMark(new Map([[memberId, randomIds.directoryId]]));
+  const isForcePending = (directory.anchor?.clusterId ?? clusterId) !== clusterId;
+  const lineage = isForcePending ? { clusterId, mark: lineageNonce, ancestors: [] } : lineageOf(directory.record, clusterId);
   return { kind: "run", identity, lineage, data: "force", warnings: [] };
 }
 
 /**
- * Stores a random id for the forced cluster. The former cluster doesn't become an ancestor: nobody has told
- * its members to yield, so they may keep running.
+ * Stores a random id for the cluster that `--force-new-cluster` creates. Unlike in a recovery, the former
+ * cluster is not recorded as replaced. Its members are not told to join the new cluster, so they may keep
+ * running.
  */
 function storeNewClusterId(
   { flags, directory: { record }, responses: { voters }, randomIds }: StartInput,

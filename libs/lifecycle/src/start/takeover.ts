@@ -5,37 +5,44 @@ import { hasSuccessorAtPeers } from "../observations";
 import type { Identity } from "../record";
 import { ask, write, type Step } from "../step";
 
-/** Decides for the first start on data that etcd has left. The member's ids come from those data. */
+/**
+ * Returns the next step at the first start on data that etcd has left. The member and cluster ids come from
+ * etcd's data.
+ */
 export function decideTakeover(input: StartInput, etcd: NonNullable<DiskState["etcd"]>): Step {
-  const { flags, takeover, randomIds } = input;
+  const { flags, takeover: takeoverOutcome, randomIds } = input;
   const { memberId, clusterId } = etcd;
-  // The takeover has left this member without data, so it gets them from the leader.
-  if (takeover?.kind === "done") return startFirstRun(input, { memberId, clusterId, origin: "joined" });
-  const cluster = takeover?.cluster ?? (flags.forceNewCluster ? flags.cluster : etcd.cluster);
+  // The takeover is done, but has left this member without data. So the member starts empty and gets the data
+  // from the leader.
+  if (takeoverOutcome?.kind === "done") return startFirstRun(input, { memberId, clusterId, origin: "joined" });
+  const cluster = takeoverOutcome?.cluster ?? (flags.forceNewCluster ? flags.cluster : etcd.cluster);
   const identity: Identity = { ...etcd, cluster, name: flags.name, origin: "joined", hasRun: false };
   const step = {
     kind: "take-over",
     identity,
-    gaveUpPreferredName: takeover?.gaveUpPreferredName ?? false,
+    gaveUpPreferredName: takeoverOutcome?.gaveUpPreferredName ?? false,
   } as const;
   if (!flags.forceNewCluster) return connectForTakeover(input, identity) ?? step;
-  // A forced member talks to nobody. Its data become those of a new cluster at the next step.
-  const forced = { clusterId: randomIds.clusterId.separated, token: flags.explicitCluster };
-  return { ...step, identity: { ...identity, forced } };
+  // With `--force-new-cluster`, the member takes over etcd's data without contacting other members. The next
+  // step then turns the data into a new cluster.
+  const forceFlagRecord = { clusterId: randomIds.clusterId.separated, token: flags.explicitCluster };
+  return { ...step, identity: { ...identity, forced: forceFlagRecord } };
 }
 
 /**
- * Protects data that were just taken over from etcd against being retired. A recovered cluster that knew its
- * ancestor only from a backup replaces every cluster with that id, and etcd's restore brings that id back.
- * But these data are here on purpose. So the record says that, and only a person may end one of the two
- * clusters.
+ * Keeps data that were just restored with etcd's tools, and taken over, from being given up for a recovered
+ * cluster.
+ *
+ * A cluster that was recovered from a backup claims to replace every cluster with the backup's id, and etcd's
+ * restore brings that id back. But the operator has restored these data on purpose. So the member records
+ * that fact, and only an operator may end one of the two clusters.
  */
 export function protectRestoredData(input: StartInput): Step | undefined {
   const { record } = input.directory;
   const { identity, etcdRestore } = record;
   if (identity === undefined || etcdRestore.revivedClusterId === identity.clusterId) return undefined;
-  const isRevived = hasSuccessorAtPeers(input, identity);
-  if (typeof isRevived === "object") return ask(isRevived);
-  if (!isRevived) return undefined;
+  const hasSuccessorOrQuery = hasSuccessorAtPeers(input, identity);
+  if (typeof hasSuccessorOrQuery === "object") return ask(hasSuccessorOrQuery);
+  if (!hasSuccessorOrQuery) return undefined;
   return write({ ...record, etcdRestore: { ...etcdRestore, revivedClusterId: identity.clusterId } });
 }

@@ -25,10 +25,11 @@ import { decideForceNewCluster } from "./force";
 import { resolveIdentity } from "./identity";
 
 /**
- * How long a member that has followed a recovery waits for a leader. The brokers find each other within this
- * time, and the source of a recovery leads at once.
+ * How long a starting member waits for a leader after it has switched its data to a recovered cluster. This
+ * is enough time for the brokers to connect, and the member from which the recovery started is leader at
+ * once.
  */
-const SOURCE_WAIT_MS = 3000;
+const RECOVERED_LEADER_WAIT_MS = 3000;
 
 /** Returns the next step of a member with a used directory. The first case that applies decides. */
 export function decideWithData(input: StartInput): Step {
@@ -51,22 +52,23 @@ export function decideWithData(input: StartInput): Step {
 }
 
 /**
- * Refuses a separate raft-node whose flag names another cluster than its data. Unlike a member, it can't use
- * the stored name, because its gateways go by the flag.
+ * Refuses to start a separate raft-node if `--cluster` differs from the cluster name in its data. `quorate
+ * member` simply uses the stored name. A raft-node can't, because its gateways use the name in their own
+ * flags.
  */
 function refuseOtherClusterName({ flags }: StartInput, { cluster }: Identity): Step | undefined {
-  const isOther = flags.isSeparateNode && cluster !== flags.cluster;
-  return isOther ? refuse({ kind: "other-cluster-name", stored: cluster }) : undefined;
+  const hasOtherClusterName = flags.isSeparateNode && cluster !== flags.cluster;
+  return hasOtherClusterName ? refuse({ kind: "other-cluster-name", stored: cluster }) : undefined;
 }
 
 /**
- * A clone must not start while its original runs: the peers would take it for a later start, and the original
- * would retire.
+ * Refuses to start a clone (a copied data directory) while the original member runs. The peers would mistake
+ * the clone for a restart of the member, and the original would then stop voting for good.
  */
 function refuseClone(input: StartInput, identity: Identity): Step | undefined {
   const { name, peers } = identity;
-  // A clone under another name is found later, when it uses the member id. Without peers, nobody could make
-  // the original retire.
+  // A clone with a different `--name` is detected later, when it uses the member id. And a member without
+  // peers needs no check, because no peer could make the original stop voting.
   if (input.flags.name !== name || peers.length === 0) return undefined;
   const originalUrl = findRunningOriginal(input, identity);
   if (typeof originalUrl === "object") return ask(originalUrl);
@@ -80,12 +82,15 @@ function writeMove(input: StartInput, identity: Identity): Step | undefined {
   return newRecord && write(newRecord);
 }
 
-/** A member that has followed a recovery with its data asks the new leader to list it under its own id. */
+/**
+ * After a member has switched its data to a recovered cluster, asks that cluster's leader to add the member
+ * under its existing id.
+ */
 function confirmMembership(input: StartInput, identity: Identity): Step | undefined {
   const { record } = input.directory;
   if (record.recovery.state !== "following") return undefined;
-  const connection = connectAsMember(input, identity);
-  if (connection !== undefined) return connection;
+  const connectStep = connectAsMember(input, identity);
+  if (connectStep !== undefined) return connectStep;
   const { memberId: id, clusterId, peers } = identity;
   const outcome = requestAdmission(input, "admission", {
     id,
@@ -96,25 +101,29 @@ function confirmMembership(input: StartInput, identity: Identity): Step | undefi
     case "granted":
       return write({ ...record, recovery: NONE });
     case "refused": {
-      // The leader refuses, for example because the id was removed. "replaced" makes the member quarantine
-      // its data and join under a new id, even without `--auto-heal`.
-      const rejoin = [...peers, ...(record.addresses.formerPeers ?? [])];
+      // The leader has refused, for example because the id was removed. The state "replaced" makes the member
+      // move its data aside and join under a new id, even without `--auto-heal`.
+      const rejoinUrls = [...peers, ...(record.addresses.formerPeers ?? [])];
       const retirement = { state: "replaced", clusterId } as const;
-      return write({ ...withAddresses(record, { rejoin }), recovery: NONE, retirement });
+      return write({ ...withAddresses(record, { rejoin: rejoinUrls }), recovery: NONE, retirement });
     }
     case "pending": {
-      // The source may be lost for good. Only a running member shows its data to the next recovery, and meets
-      // that one's cluster. So without a leader the member runs after a while, and `review` restarts it once
-      // there is one.
+      // There may never be a leader, because the member from which the recovery started may be lost for good.
+      // A further recovery is then needed, and only a running member can show its data to that recovery and
+      // find the resulting cluster. So after a while the member runs without a leader. `review` restarts it
+      // once a leader appears.
       const hasLeader =
         findLeader(input.responses.notices ?? [], lineageOf(record, clusterId)).kind === "leader";
-      const givesUp = outcome.step.kind === "wait" && !hasLeader && input.elapsedMs >= SOURCE_WAIT_MS;
-      return givesUp ? undefined : outcome.step;
+      const stopsWaiting = outcome.step.kind === "wait" && !hasLeader && input.elapsedMs >= RECOVERED_LEADER_WAIT_MS;
+      return stopsWaiting ? undefined : outcome.step;
     }
   }
 }
 
-/** Decides for a directory in which a member has run, but whose data are quarantined or gone. */
+/**
+ * Returns the next step for a directory in which a member has run, but whose data are gone or were moved
+ * aside (quarantined).
+ */
 function replaceLostData(input: StartInput, identity: Identity): Step {
   const mayHeal = needsNewId(input) || (input.flags.autoHeal && identity.peers.length > 0);
   if (!mayHeal) return refuse({ kind: "emptied", memberId: identity.memberId });
@@ -130,12 +139,12 @@ function runWithData(input: StartInput, identity: Identity): Step {
   if (abandonedUrls.length > 0) warnings.push({ kind: "moved", from: abandonedUrls });
   if ((flags.explicitCluster ?? cluster) !== cluster)
     warnings.push({ kind: "token-ignored", cluster, hasMoved: abandonedUrls.length > 0 });
-  const forced = flags.forceNewCluster ? { clusterId, token: flags.explicitCluster } : undefined;
+  const forceFlagRecord = flags.forceNewCluster ? { clusterId, token: flags.explicitCluster } : undefined;
   const lineage = lineageOf(directory.record, clusterId);
   return (
     connectAsMember(input, identity) ?? {
       kind: "run",
-      identity: { ...identity, forced },
+      identity: { ...identity, forced: forceFlagRecord },
       lineage,
       data: "open",
       warnings,

@@ -5,7 +5,7 @@ import type { StartInput } from "../inputs";
 import { hasAbandonedFormerId, joinAsAdded, joinUnderNewId, needsNewId, joinRestoredCluster } from "../join";
 import { refuse, type Step } from "../step";
 
-/** Decides for a directory in which no member has run. */
+/** Returns the next step for a data directory in which no member has run yet. */
 export function decideWithoutData(input: StartInput): Step {
   const { explicitIds, whenEmpty, autoHeal } = input.flags;
   const { identity, agreement } = input.directory.record;
@@ -24,7 +24,10 @@ export function decideWithoutData(input: StartInput): Step {
   return whenEmpty === "added" || identity?.origin === "joined" ? joinAsAdded(input) : bootstrap(input);
 }
 
-/** Whether this directory has never belonged to a member of a cluster. It may have requested admission. */
+/**
+ * Whether this directory has never belonged to a member of a cluster. A request to join that the leader has
+ * not granted doesn't count.
+ */
 function wasNeverMember({ directory: { hasQuarantined, record } }: StartInput): boolean {
   return (
     hasQuarantined !== true && record.addresses.rejoin === undefined && record.membership.state !== "admitted"
@@ -39,13 +42,14 @@ function findFlagConflict(input: StartInput): RefusalReason | undefined {
   const isJoining = needsNewId(input);
   if (flags.forceNewCluster && !isJoining && (explicitIds !== undefined || whenEmpty === "found"))
     return { kind: "force-needs-data" };
-  // The files may be the directory of `quorate member`, which a raft-node with `--join` would replace as if
-  // its data were lost.
+  // Unknown files may be the data directory of a `quorate member`. A raft-node with `--join` must not start
+  // there: it would replace that member in the cluster, as if the member had lost its data.
   const mayHaveOtherFiles = flags.isSeparateNode
     ? hasAbandonedFormerId(input)
     : isJoining || whenEmpty === "found";
   if (directory.contents === "other-files" && !mayHaveOtherFiles) return { kind: "other-files" };
-  // An initial member's id depends on the token, and the other initial members may know it already.
+  // An initial member's id is derived from `--initial-cluster-token`, and the other initial members may know
+  // that id already. So the token must not change.
   if (explicitIds === undefined && identity?.origin === "founder" && identity.cluster !== flags.cluster)
     return { kind: "other-cluster-name", stored: identity.cluster };
   if (whenEmpty === "lost" && !isJoining && !flags.autoHeal && directoryId === undefined)

@@ -27,18 +27,24 @@ import { TimeoutCause } from "./timeout-cause";
 import type { CallQueueOptions, QueueLimit } from "./call-queue";
 
 export interface RoutingOptions extends Pick<ReadTargetsOptions, "isLeaderFar"> {
-  /** 64 random bits, new at each start. */
+  /** The id of this gateway process: 64 random bits, new at each start. */
   readonly gateway: bigint;
-  /** The home member at the start. `directory` has the current one. */
+  /**
+   * The gateway's home member (the member whose id it reports to clients) at the start. `Routing.directory`
+   * has the current one.
+   */
   readonly homeMember: MemberId | undefined;
   /** The nodes' minimum election timeout. */
   readonly electionTimeoutMs: number;
   readonly readPreference: Exclude<ReadPreference, "home">;
   readonly writeBatchesInFlight: number;
   readonly readBatchesInFlight: number;
-  /** Calls that may wait in each queue: writes, linearizable reads, serializable reads. */
+  /**
+   * The maximum number of calls that may wait in each queue. Writes, linearizable reads and serializable
+   * reads each have their own queue.
+   */
   readonly queueCallsMax: number;
-  /** Bytes of requests that may wait in each queue. */
+  /** The maximum total size of the requests that may wait in each queue, in bytes. */
   readonly queueBytesMax: number;
 }
 
@@ -57,21 +63,31 @@ type Readers = Readonly<Record<"linearizable" | "serializable", Reader>>;
 const LEADER_POLL_MS = 500;
 /**
  * How many election timeouts the gateway waits for the first leader. A member starts an election after one to
- * two of them.
+ * two election timeouts.
  */
 const FIRST_ELECTION_TIMEOUTS = 3;
 const BATCH_CALLS_MAX = 1024;
 const BATCH_BYTES_MAX = 1024 * 1024;
-/** A batch waits for its slowest lease, so several may be in flight. */
+/**
+ * The maximum number of lease request batches in flight. A batch is answered only when its slowest lease is
+ * done, so one batch must not hold up the others.
+ */
 const LEASE_BATCHES_IN_FLIGHT = 16;
 /**
- * The options for reads that take several steps. They share one thread, so more at once would only make each
- * slower. An early second attempt would double the work.
+ * The options for expensive reads that a member runs in several steps, such as sorted ranges. These reads
+ * share one thread, so running more at once would only make each slower. The timeout of an attempt is long,
+ * because an early retry would double the work.
  */
 const STEPPED_READ_OPTIONS = { batchesInFlightMax: 2, attemptMs: 4000 };
-/** The most leases in one batch that lists their keys. Writes wait while the leader reads them. */
+/**
+ * The maximum number of leases in one batch of requests that list a lease's keys. The batch is small because
+ * writes wait while the leader reads those keys.
+ */
 const LISTED_LEASES_MAX = 4;
-/** The longest attempt of a large range. Its first slice has 2 MiB, which take long on a slow link. */
+/**
+ * The maximum timeout of one attempt to read a large range. The first part of the response has up to 2 MiB,
+ * which takes long on a slow link.
+ */
 const LONG_ATTEMPT_MS_MAX = 32_000;
 const BACK_OFF = { firstMs: 10, maxMs: 500 };
 
@@ -90,31 +106,31 @@ export class Routing {
   /** Large ranges have readers of their own, so that short reads don't wait for them. */
   readonly long: Readers;
   /**
-   * Sorted ranges and transactions that take many steps go one by one, so that they don't fill the batches of
-   * large ranges.
+   * The readers for sorted ranges and transactions that a member runs in many steps. These calls are sent one
+   * per batch, so that they don't fill the batches of large ranges.
    */
   readonly stepped: Readers;
   /**
-   * The readers for the users and roles. They are separate, so that a full queue of reads doesn't keep
-   * callers and their renewals from being checked.
+   * The readers for users and roles. They have their own queues, so that a full queue of key reads doesn't
+   * block the permission checks of other calls, such as lease renewals.
    */
   readonly authReaders: Readers;
   readonly leaseReader: Reader<LeaseQueryCall>;
   /**
-   * Lists the keys of a lease. That may take seconds, so renewals must not wait for it, and it is repeated
-   * only late.
+   * The reader that lists the keys of a lease. Listing may take seconds, so it is separate from the lease
+   * renewals, and has a long timeout before a retry.
    */
   readonly leaseKeys: Reader<LeaseQueryCall>;
-  /** Checks who may renew a lease. */
+  /** The reader for serializable reads at the leader. It is used to check who may renew a lease. */
   readonly leaderState: Reader;
   /**
-   * Polls for the jobs of work queues. Only one member can keep their workers apart, so it reads at the
-   * leader.
+   * The reader that polls work queues for jobs. All polls go to the leader, because a single member must hand
+   * out the jobs to keep two workers from getting the same job.
    */
   readonly jobPolls: Reader;
   /**
-   * Lists leases. A gateway without a home member asks the leader first, so that a client sees the lease that
-   * it has just got.
+   * The reader that lists all leases. A gateway that isn't tied to one member (its home member) asks the
+   * leader first, so that a client sees a lease that it has just been granted.
    */
   readonly leaseLister: Reader;
   readonly #unresponsiveMembers: UnresponsiveMembers;
@@ -146,7 +162,8 @@ export class Routing {
     this.linearizable = this.#newReader(false, readPreference);
     this.serializable = this.#newReader(true, readPreference);
     this.authReaders = this.#newReaders(readPreference, () => ({ queue: this.#unthrottledQueueOptions }));
-    // Transferring a large response from another member costs more than the request for the read index.
+    // Large reads prefer the gateway's home member (the member that it is tied to). Transferring a large
+    // response from another member would cost more than the home member's request for a read index.
     const largeReadPreference = readPreference === "auto" ? "home" : readPreference;
     this.long = this.#newReaders(largeReadPreference, (serializable) => ({
       attemptMsMax: LONG_ATTEMPT_MS_MAX,
@@ -172,7 +189,8 @@ export class Routing {
       queue: this.#queueOptions,
     });
     this.leaseLister = this.#newReader(true, "leader", { ...steppedOptions, attemptMs: electionTimeoutMs });
-    // Reads in steps and lists of keys are left out, because a second attempt would double much work.
+    // The readers that are notified of a leader change, so that they can retry at once. `stepped` and
+    // `leaseKeys` are left out, because retrying their reads would repeat a lot of work.
     const leaderDependentReaders = [
       this.linearizable,
       this.authReaders.linearizable,
@@ -185,7 +203,8 @@ export class Routing {
     tracker.onChange(() => {
       const { leader } = tracker;
       if (leader === undefined || leader.term === formerLeader?.term) return;
-      // The others have just refused reads, so the readers would prefer the former leader, which may hang.
+      // During the election the other members refused reads, so the readers would now prefer the former
+      // leader. But the former leader may hang, so it counts as unresponsive until it answers a probe.
       if (formerLeader !== undefined && formerLeader.member !== leader.member)
         this.#unresponsiveMembers.add(formerLeader.member);
       formerLeader = leader;
@@ -278,9 +297,10 @@ export class Routing {
   ): Reader {
     const { isLeaderFar, readBatchesInFlight } = this.options;
     const { tracker, directory, answerAs: headerMemberId, newestSeen } = this;
-    const withoutHome = readPreference === "home" ? "auto" : readPreference;
-    // Serializable reads need no ReadIndex, so every member is as fast as the leader, which has more work.
-    const preference = serializable && withoutHome === "auto" ? "spread" : withoutHome;
+    const preferenceWithoutHome = readPreference === "home" ? "auto" : readPreference;
+    // Serializable reads need no ReadIndex, so a follower serves them as fast as the leader. They are spread
+    // over all members, because the leader has other work.
+    const preference = serializable && preferenceWithoutHome === "auto" ? "spread" : preferenceWithoutHome;
     const preferenceWithHome = serializable ? "home" : readPreference;
     return new Reader(
       {
@@ -318,8 +338,8 @@ export class Routing {
         requestType,
         batchesInFlightMax: LEASE_BATCHES_IN_FLIGHT,
         queue: this.#unthrottledQueueOptions,
-        // A request for a lease that is about to expire waits for a commit. If that takes longer than an
-        // election timeout, there may be another leader.
+        // A request for a lease that is about to expire waits for a commit at the leader. If an attempt takes
+        // longer than an election timeout, the leader may have changed, so the request is retried.
         attemptMs,
         attemptMsMax: 4 * attemptMs,
         backOff: BACK_OFF,

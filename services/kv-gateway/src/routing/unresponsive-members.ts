@@ -3,9 +3,9 @@ import type { MemberId } from "./leader-view";
 import { NODE_TIMEOUT_MS, type NodeQueries } from "./node-queries";
 
 /**
- * The members that may hang. A member gets on this list when it leaves a read unanswered or loses its
- * leadership. It stays there until it responds to a status probe. All readers share the list, so that each
- * needn't find out with a client's read.
+ * The set of members that may be hanging. A member is added when it leaves a read unanswered or loses its
+ * leadership, and is removed when it responds to a status probe. All readers share the set, so that each
+ * reader doesn't have to lose a client's read to find out.
  */
 export class UnresponsiveMembers {
   /** When each member was last probed. */
@@ -20,7 +20,10 @@ export class UnresponsiveMembers {
     if (!this.#probedAt.has(member)) this.#probe(member);
   }
 
-  /** Whether the member is unresponsive. If so, it is also probed again when that is due. */
+  /**
+   * Whether the member counts as unresponsive. As a side effect, an unresponsive member is probed again if
+   * its last probe has timed out.
+   */
   has(member: MemberId): boolean {
     const probedAt = this.#probedAt.get(member);
     if (probedAt !== undefined && this.clock.now() - probedAt >= NODE_TIMEOUT_MS) this.#probe(member);

@@ -6,7 +6,10 @@ import { everyRange } from "./key-prefixes";
 /** The send sequence numbers of the last writes of one connection. */
 interface LastWrites {
   anyWrite: number;
-  /** The last write of a range of keys, or without keys, such as the revocation of a lease. */
+  /**
+   * The send sequence number of the last write that affects a range of keys or names no keys, such as a lease
+   * revocation.
+   */
   multiKeyWrite: number;
   readonly byKey: Map<string, number>;
 }
@@ -16,40 +19,45 @@ interface LastWrites {
  * touch the same key.
  */
 export function markUnsafeToResend(calls: readonly WriteCall[], sent: readonly WriteCall[]): void {
-  const connections = new Map<string | undefined, LastWrites>();
+  const lastWritesByConnection = new Map<string | undefined, LastWrites>();
   for (const call of sent.filter(needsOrdering)) {
-    const last = connections.get(call.address) ?? {
+    const lastWrites = lastWritesByConnection.get(call.address) ?? {
       anyWrite: 0,
       multiKeyWrite: 0,
       byKey: new Map<string, number>(),
     };
-    connections.set(call.address, last);
+    lastWritesByConnection.set(call.address, lastWrites);
     const keys = singleKeysOf(call);
-    last.anyWrite = Math.max(last.anyWrite, call.sendSequence);
-    if (keys === undefined) last.multiKeyWrite = Math.max(last.multiKeyWrite, call.sendSequence);
-    for (const key of keys ?? []) last.byKey.set(key, Math.max(last.byKey.get(key) ?? 0, call.sendSequence));
+    lastWrites.anyWrite = Math.max(lastWrites.anyWrite, call.sendSequence);
+    if (keys === undefined) lastWrites.multiKeyWrite = Math.max(lastWrites.multiKeyWrite, call.sendSequence);
+    for (const key of keys ?? []) lastWrites.byKey.set(key, Math.max(lastWrites.byKey.get(key) ?? 0, call.sendSequence));
   }
   for (const call of calls.filter(needsOrdering)) {
-    const last = connections.get(call.address);
-    if (last === undefined || last.anyWrite < call.sendSequence) continue;
-    const isLater = (key: string): boolean => (last.byKey.get(key) ?? 0) > call.sendSequence;
+    const lastWrites = lastWritesByConnection.get(call.address);
+    if (lastWrites === undefined || lastWrites.anyWrite < call.sendSequence) continue;
+    const hasLaterWrite = (key: string): boolean => (lastWrites.byKey.get(key) ?? 0) > call.sendSequence;
     call.laterWriteMayHaveApplied ||=
-      last.multiKeyWrite > call.sendSequence || (singleKeysOf(call)?.some(isLater) ?? true);
+      lastWrites.multiKeyWrite > call.sendSequence || (singleKeysOf(call)?.some(hasLaterWrite) ?? true);
   }
 }
 
-/** Only the writes of clients that change keys have an order to keep. */
+/**
+ * Whether a write must keep its order among the writes of its connection. That applies only to client writes
+ * that change keys.
+ */
 function needsOrdering({ address, request, kind }: WriteCall): boolean {
   return address !== undefined && (request !== undefined || kind === "lease-revoke");
 }
 
-/** Returns the keys of a write, or `undefined` unless it names each of them singly. */
+/**
+ * Returns the keys that a write names. Returns `undefined` if the write has a key range, or names no keys.
+ */
 function singleKeysOf({ request }: WriteCall): readonly string[] | undefined {
   if (request === undefined) return undefined;
   const keys: string[] = [];
-  const namesAll = everyRange(request, ({ key, rangeEnd }) => {
+  const hasOnlySingleKeys = everyRange(request, ({ key, rangeEnd }) => {
     keys.push(binaryString(key));
     return isSingleKey({ key, rangeEnd });
   });
-  return namesAll ? keys : undefined;
+  return hasOnlySingleKeys ? keys : undefined;
 }

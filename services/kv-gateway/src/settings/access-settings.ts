@@ -1,6 +1,9 @@
 import { listOf, oneOf, onOrOff, text } from "@quorate/options";
 
-/** Options for what HTTP serves to whom, to be spread into those of a process. */
+/**
+ * The options that control what is served over HTTP, and to whom. They are spread into the options of a
+ * process.
+ */
 export const ACCESS_SETTINGS = {
   corsOrigins: {
     schema: listOf(text()).optional(),

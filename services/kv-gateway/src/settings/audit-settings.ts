@@ -50,7 +50,7 @@ export const AUDIT_SETTINGS = {
   },
 } as const;
 
-const KINDS = ["write", "read", "renew", "login", "admin", "denied"];
+const REQUEST_KINDS = ["write", "read", "renew", "login", "admin", "denied"];
 
 /** Returns one sentence for each audit setting that has no effect. */
 export function checkAuditSettings({
@@ -65,7 +65,7 @@ export function checkAuditSettings({
   readonly auditLogWhenBehind: "lose" | "refuse";
 }): string[] {
   const validNames = new Set([
-    ...KINDS,
+    ...REQUEST_KINDS,
     ...Object.keys(DESCRIBED_OPERATIONS).map((name) => name.split("/")[1]),
   ]);
   const problems = auditLogRequests

@@ -1,6 +1,9 @@
 import { integer, listenUrl, listOf, oneOf, onOrOff } from "@quorate/options";
 
-/** Options for the web UI, the load by prefix and traces, to be spread into those of a process. */
+/**
+ * The options for the web UI, for the statistics by key prefix, and for traces. They are spread into the
+ * options of a process.
+ */
 export const INSPECTION_SETTINGS = {
   page: {
     schema: oneOf("on", "off"),

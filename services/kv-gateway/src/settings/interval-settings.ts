@@ -3,13 +3,13 @@ import { duration } from "@quorate/options";
 /** The largest value of the `--grpc-keepalive-*` options: 24 days. */
 const KEEPALIVE_MS_MAX = 2 ** 31 - 1;
 const PING_INTERVAL_MS_MIN = 1000;
-const PROGRESS_MS_MIN = 100;
+const PROGRESS_INTERVAL_MS_MIN = 100;
 
 /**
  * Returns the schema of an interval. As in etcd, any duration is accepted, and 0 stands for `zeroMs`. A
  * duration out of range is clamped.
  */
-function interval(
+function intervalSchema(
   example: string,
   {
     zeroMs,
@@ -24,26 +24,26 @@ function interval(
 export const INTERVAL_SETTINGS = {
   grpcKeepaliveMinTimeMs: {
     flag: "grpc-keepalive-min-time",
-    schema: interval("5s", { zeroMs: 300_000 }),
+    schema: intervalSchema("5s", { zeroMs: 300_000 }),
     description:
       "Shortest time between the pings of an HTTP/2 client. A client that sends them faster is disconnected",
     default: "5s",
   },
   grpcKeepaliveIntervalMs: {
     flag: "grpc-keepalive-interval",
-    schema: interval("2h", { zeroMs: 7_200_000, minMs: PING_INTERVAL_MS_MIN }),
+    schema: intervalSchema("2h", { zeroMs: 7_200_000, minMs: PING_INTERVAL_MS_MIN }),
     description: "How long an HTTP/2 connection may be silent before the gateway sends a ping",
     default: "2h",
   },
   grpcKeepaliveTimeoutMs: {
     flag: "grpc-keepalive-timeout",
-    schema: interval("20s", { zeroMs: 20_000 }),
+    schema: intervalSchema("20s", { zeroMs: 20_000 }),
     description: "How long the gateway waits for the answer to its ping before it closes the connection",
     default: "20s",
   },
   watchProgressNotifyMs: {
     flag: "watch-progress-notify-interval",
-    schema: interval("10m", { zeroMs: 600_000, minMs: PROGRESS_MS_MIN, maxMs: Infinity }),
+    schema: intervalSchema("10m", { zeroMs: 600_000, minMs: PROGRESS_INTERVAL_MS_MIN, maxMs: Infinity }),
     description: "Interval of progress notifications to watchers that asked for them",
     default: "10m",
   },

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { Logger } from "@quorate/telemetry";
 
-const sources = new Map<string, string>();
+const threadSourceByName = new Map<string, string>();
 
 /**
  * Reads the code of a thread, and returns a function that starts such a thread. The code is read once, at the
@@ -12,7 +12,7 @@ const sources = new Map<string, string>();
  */
 export function loadThread(name: "password" | "audit", logger: Logger): () => Worker {
   // In a bundle, `__dirname` is the directory of the program.
-  const source = sources.getOrInsertComputed(name, () =>
+  const source = threadSourceByName.getOrInsertComputed(name, () =>
     readFileSync(join(__dirname, "threads", `${name}-thread.js`), "utf8"),
   );
   return () => {

@@ -13,23 +13,26 @@ const COPY_ALL_REMEDY =
 type UpdateLogins = (logins: readonly BrokerLogin[]) => Promise<void>;
 
 /**
- * Follows the directory of `--nats-clients`, so that a removed application or a replaced secret loses its
+ * Watches the directory of `--nats-clients`, so that a removed application or a replaced secret loses its
  * access without a restart.
  */
 export class ApplicationSecretsWatcher {
   #logins: readonly BrokerLogin[];
   /**
-   * The fingerprint of the files at the last check, at the last successful read, and at the last logged
-   * error.
+   * The fingerprint of the directory's files at the last check. The next two fields have the fingerprint at
+   * the last successful read, and at the last logged error.
    */
   #lastCheckedFingerprint: string | undefined;
   #lastReadFingerprint: string | undefined;
   #lastLoggedFingerprint: string | undefined;
-  /** The logins that the broker has. They differ from `#logins` until its configuration has been written. */
-  #admitted: readonly BrokerLogin[];
-  readonly #unlisted = new Set<string>();
-  /** The last list that was read. It stays in force while its file is missing. */
-  #list: SecretList | undefined;
+  /**
+   * The logins that the broker currently accepts. They differ from `#logins` until the broker's configuration
+   * has been rewritten.
+   */
+  #loginsAtBroker: readonly BrokerLogin[];
+  readonly #warnedUnlistedFiles = new Set<string>();
+  /** The last contents of applications.txt that were read. They stay in force while that file is missing. */
+  #secretList: SecretList | undefined;
   #isListMissing = false;
 
   /** @throws {BrokerAccessError} The directory can't be used. */
@@ -38,7 +41,7 @@ export class ApplicationSecretsWatcher {
     private readonly logger: Logger,
   ) {
     this.#logins = this.#readLogins({ mayBeEmpty: false });
-    this.#admitted = this.#logins;
+    this.#loginsAtBroker = this.#logins;
   }
 
   get logins(): readonly BrokerLogin[] {
@@ -46,19 +49,20 @@ export class ApplicationSecretsWatcher {
   }
 
   follow(updateLogins: UpdateLogins): Timer {
-    let checking: Promise<void> | undefined;
+    let runningCheck: Promise<void> | undefined;
     return setAlignedInterval(backgroundClock, CHECK_MS, () => {
-      checking ??= this.check(updateLogins).finally(() => (checking = undefined));
+      runningCheck ??= this.check(updateLogins).finally(() => (runningCheck = undefined));
     });
   }
 
   async check(updateLogins: UpdateLogins): Promise<void> {
     const fingerprint = await directoryFingerprint(this.directory).catch(messageOf);
-    // A directory that is still being copied would lock out the applications that it lacks so far.
-    const isSettled = fingerprint === this.#lastCheckedFingerprint;
+    // The files are read only once they are unchanged between two checks. A directory that is still being
+    // copied would lock out the applications whose files have not arrived yet.
+    const isUnchangedSinceLastCheck = fingerprint === this.#lastCheckedFingerprint;
     this.#lastCheckedFingerprint = fingerprint;
     try {
-      if (isSettled && fingerprint !== this.#lastReadFingerprint) {
+      if (isUnchangedSinceLastCheck && fingerprint !== this.#lastReadFingerprint) {
         this.#logins = this.#readLogins({ mayBeEmpty: true });
         this.#lastReadFingerprint = fingerprint;
         this.#lastLoggedFingerprint = undefined;
@@ -67,9 +71,9 @@ export class ApplicationSecretsWatcher {
       this.#logOnce(fingerprint, error);
     }
     try {
-      if (isDeepStrictEqual(this.#logins, this.#admitted)) return;
+      if (isDeepStrictEqual(this.#logins, this.#loginsAtBroker)) return;
       await updateLogins(this.#logins);
-      this.#admitted = this.#logins;
+      this.#loginsAtBroker = this.#logins;
       this.logger.info("the applications of --nats-clients have changed", {
         admitted: this.#logins.map(({ name }) => name),
       });
@@ -88,15 +92,15 @@ export class ApplicationSecretsWatcher {
 
   #readLogins(options: { readonly mayBeEmpty: boolean }): readonly BrokerLogin[] {
     const warn = (path: string): void => {
-      if (this.#unlisted.has(path)) return;
-      this.#unlisted.add(path);
+      if (this.#warnedUnlistedFiles.has(path)) return;
+      this.#warnedUnlistedFiles.add(path);
       this.logger.warn(`${path} gives no access, because applications.txt doesn't name it`, {
         remedy: COPY_ALL_REMEDY,
       });
     };
     const list = readSecretList(this.directory);
-    this.#list = list ?? this.#list;
-    const logins = readApplicationLogins(this.directory, warn, { ...options, list: this.#list });
+    this.#secretList = list ?? this.#secretList;
+    const logins = readApplicationLogins(this.directory, warn, { ...options, list: this.#secretList });
     if (list === undefined && !this.#isListMissing)
       this.logger.warn(
         `${this.directory} has no applications.txt: the last one stays in force, but this member can't restart`,
@@ -111,10 +115,10 @@ export class ApplicationSecretsWatcher {
 
 /** Returns a text that changes when a file is added, deleted, written or given another mode. */
 async function directoryFingerprint(directory: string): Promise<string> {
-  const stamps: string[] = [];
+  const fileFingerprints: string[] = [];
   for (const file of await readdir(directory)) {
     const stats = await stat(join(directory, file)).catch(() => undefined);
-    stamps.push(`${file}:${stats?.ino}:${stats?.size}:${stats?.ctimeMs}`);
+    fileFingerprints.push(`${file}:${stats?.ino}:${stats?.size}:${stats?.ctimeMs}`);
   }
-  return stamps.join();
+  return fileFingerprints.join();
 }

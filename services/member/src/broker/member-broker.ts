@@ -40,14 +40,19 @@ import { supportsRoutePools } from "./broker-version";
 export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault" | "refusedClusters" | "id"> &
   Pick<BrokerRoutes, "connect" | "redial"> & {
     /**
-     * The gateway's direct link through the NATS proxy. `undefined` if applications connect to the broker
-     * itself.
+     * The connection by which the NATS proxy passes requests straight to this process's gateway, bypassing
+     * the broker. `undefined` if applications connect to the broker itself.
      */
     readonly gatewayDirectLink: DirectLinkProvider | undefined;
     readonly lameDuck: NatsProxy["lameDuck"] | undefined;
-    /** Whether it refuses all peers: see {@link locksPeerUrlsWhileAlone}. */
+    /**
+     * Whether the broker currently refuses all connections from peers: see {@link locksPeerUrlsWhileAlone}.
+     */
     readonly isLocked: boolean;
-    /** Locks or unlocks the peer URLs, if this member's are locked while it is alone. */
+    /**
+     * Tells the broker whether this member is the only one in its cluster. If {@link locksPeerUrlsWhileAlone}
+     * applies, the broker refuses all peers while the member is alone.
+     */
     setAlone(isAlone: boolean): void;
   };
 
@@ -57,8 +62,12 @@ export interface MemberBrokerDependencies {
   readonly peers: readonly string[];
   /** Peer URLs that the broker doesn't dial until `connect` names them. */
   readonly avoided?: readonly string[] | undefined;
-  /** Set while a recovery waits for former members, whose peer URLs may be unknown. */
+  /**
+   * Set after a recovery, while former members are expected to return. Their peer URLs may be unknown, so the
+   * broker must accept connections from any peer.
+   */
   readonly expectsMembers: boolean;
+  /** The cluster details that are encoded in the broker's server name. */
   readonly title: Omit<ServerNameFields, "member">;
   readonly logger: Logger;
   /** Called when the certificate of a member or an application is revoked. */
@@ -76,7 +85,7 @@ export async function startMemberBroker(
     throw new StoredMemberError(
       `nats-server is not installed. Install it with ${natsServerInstallHint()}, or give the addresses of running brokers with --nats-url.`,
     );
-  const { peers, avoided = [], expectsMembers } = dependencies;
+  const { peers, avoided: blockedUrls = [], expectsMembers } = dependencies;
   const openUrls = openPeerUrls(options, [...settings.givenPeers, ...peers]);
   if (openUrls.length > 0)
     logger.warn("INSECURE: whoever reaches these addresses can act as a member of the cluster", {
@@ -87,13 +96,13 @@ export async function startMemberBroker(
     logger.warn(`INSECURE: ${text}`, { urls: [url], remedy });
   const routes = await createRoutes(await withChosenPeerPorts(options), dependencies);
   const cluster = parseClusterName(options.cluster);
-  const applications =
+  const secretsWatcher =
     options.natsClients === undefined
       ? undefined
       : new ApplicationSecretsWatcher(options.natsClients, logger);
-  const inboxes = new ApplicationInboxes(cluster, applications?.logins ?? []);
+  const inboxes = new ApplicationInboxes(cluster, secretsWatcher?.logins ?? []);
   const natsProxy = createNatsProxy(options, inboxes, dependencies);
-  if (applications !== undefined && natsProxy === undefined)
+  if (secretsWatcher !== undefined && natsProxy === undefined)
     logger.warn(
       "applications connect to the broker itself, so those that stop reading can exceed the memory limit",
       {
@@ -101,9 +110,9 @@ export async function startMemberBroker(
         remedy: "name one address of this machine in --listen-nats-url, or use tls://",
       },
     );
-  const locksWhileAlone = locksPeerUrlsWhileAlone(options) && !expectsMembers && avoided.length === 0;
+  const locksWhileAlone = locksPeerUrlsWhileAlone(options) && !expectsMembers && blockedUrls.length === 0;
   let isLocked = locksWhileAlone && [...settings.givenPeers, ...peers].length === 0;
-  const config = writeBrokerConfig(
+  const configPath = writeBrokerConfig(
     settings.dataDir,
     {
       name: formatServerName({ ...dependencies.title, member: options.name }),
@@ -123,9 +132,9 @@ export async function startMemberBroker(
         ...routes.plan,
       },
     },
-    { applications: applications?.logins, anonymousPassword: natsProxy?.password },
+    { applications: secretsWatcher?.logins, anonymousPassword: natsProxy?.password },
   );
-  const broker = new BrokerProcess([program, "-c", config], {
+  const broker = new BrokerProcess([program, "-c", configPath], {
     logger: logger.child({ service: "nats-server" }),
     url: options.listenNatsUrl,
     memory: processMemory(),
@@ -139,17 +148,17 @@ export async function startMemberBroker(
   const reload = (): Promise<void> => natsProxy?.betweenLogins(() => broker.reload()) ?? broker.reload();
   let lastRewrite = Promise.resolve();
   const reconfigure = (change: (text: string) => string): Promise<void> => {
-    const done = lastRewrite.then(async () => {
-      await replaceFileAsync(config, change(await readFile(config, "utf8")));
+    const rewrite = lastRewrite.then(async () => {
+      await replaceFileAsync(configPath, change(await readFile(configPath, "utf8")));
       await reload();
     });
-    lastRewrite = done.catch(() => undefined); // the caller reports it
-    return done;
+    lastRewrite = rewrite.catch(() => undefined); // the caller reports it
+    return rewrite;
   };
   routes.started({
     reload: () => void reload(),
-    connectTo: (others) => {
-      reconfigure((text) => withRoutes(text, others)).catch((error: unknown) =>
+    connectTo: (routeUrls) => {
+      reconfigure((text) => withRoutes(text, routeUrls)).catch((error: unknown) =>
         logger.warn("cannot tell the broker of other members", { error }),
       );
     },
@@ -185,7 +194,7 @@ export async function startMemberBroker(
       routes.listening?.();
       await natsProxy?.listen();
       // At a reload, the broker closes the connections whose secrets it no longer knows.
-      secretsTimer ??= applications?.follow((logins) => {
+      secretsTimer ??= secretsWatcher?.follow((logins) => {
         inboxes.replace(logins);
         return reconfigure((text) => withApplications(text, cluster, logins));
       });
@@ -234,17 +243,18 @@ function createNatsProxy(
 }
 
 /**
- * Test tools start a lone etcd with peer port 0, so that the system chooses one. A broker takes 0 for no port
- * at all. The member list keeps the 0, so the member's id doesn't depend on the choice.
+ * Replaces port 0 in the peer URLs with a free port. Test tools start a single etcd with peer port 0, so that
+ * the system chooses a port, but nats-server treats 0 as no port at all. The member list keeps the 0, so that
+ * the member's id doesn't depend on the chosen port.
  */
 async function withChosenPeerPorts(options: MemberOptions): Promise<MemberOptions> {
-  const chosen = new Map<string, string>();
+  const urlsWithChosenPort = new Map<string, string>();
   for (const url of options.listenPeerUrls) {
     const host = /^https?:\/\/\[?(.+?)\]?:0$/.exec(url)?.[1];
-    if (host !== undefined) chosen.set(url, url.replace(/0$/, `${await freePort(host)}`));
+    if (host !== undefined) urlsWithChosenPort.set(url, url.replace(/0$/, `${await freePort(host)}`));
   }
-  if (chosen.size === 0) return options;
-  const listenPeerUrls = options.listenPeerUrls.map((url) => chosen.get(url) ?? url);
+  if (urlsWithChosenPort.size === 0) return options;
+  const listenPeerUrls = options.listenPeerUrls.map((url) => urlsWithChosenPort.get(url) ?? url);
   const advertised = advertisedPeerUrls(options);
   const initialAdvertisePeerUrls = advertised.some((url) => url.endsWith(":0")) ? listenPeerUrls : advertised;
   return { ...options, listenPeerUrls, initialAdvertisePeerUrls };
@@ -252,21 +262,21 @@ async function withChosenPeerPorts(options: MemberOptions): Promise<MemberOption
 
 async function createRoutes(
   options: MemberOptions,
-  { settings, peers, avoided = [], logger, revoked }: MemberBrokerDependencies,
+  { settings, peers, avoided: blockedUrls = [], logger, revoked }: MemberBrokerDependencies,
 ): Promise<BrokerRoutes> {
   const advertised = advertisedPeerUrls(options);
-  const known = [...new Set([...settings.givenPeers, ...peers])].filter((url) => !advertised.includes(url));
-  const others = known.filter((url) => !avoided.includes(url));
+  const knownPeerUrls = [...new Set([...settings.givenPeers, ...peers])].filter((url) => !advertised.includes(url));
+  const urlsToDial = knownPeerUrls.filter((url) => !blockedUrls.includes(url));
   for (const { url, text, remedy } of peerWeaknesses(options))
     logger.warn(`INSECURE: ${text}`, { urls: [url], remedy });
-  const reason = reasonForRelay(options, known) ?? reasonForRelayInFiles(options);
-  if (reason === undefined) return directRoutes(options, { advertised, others }, { logger });
-  logger.info("this process connects the members' brokers, which costs more processor time", { reason });
+  const relayReason = reasonForRelay(options, knownPeerUrls) ?? reasonForRelayInFiles(options);
+  if (relayReason === undefined) return directRoutes(options, { advertised, others: urlsToDial }, { logger });
+  logger.info("this process connects the members' brokers, which costs more processor time", { reason: relayReason });
   const directory = join(settings.dataDir, "broker");
   await mkdir(directory, { recursive: true, mode: 0o700 });
   return relayedRoutes(
     options,
-    { advertised, others, laterPeerUrls: avoided, directory },
+    { advertised, others: urlsToDial, laterPeerUrls: blockedUrls, directory },
     { logger, revoked },
   );
 }

@@ -7,7 +7,10 @@ import { PortReservations } from "@quorate/programs";
 import type { NatsAccess } from "../options/nats-access";
 
 const HOST = "127.0.0.1";
-/** NATS's own port comes first, so that programs find the broker without an address. */
+/**
+ * The ports that a member's broker tries. NATS's default port comes first, so that programs find the broker
+ * without being given an address.
+ */
 export const NATS_PORTS: readonly number[] = Array.from({ length: 10 }, (_, offset) => 4222 + offset);
 
 export function localNatsUrl(port: number): string {
@@ -15,31 +18,31 @@ export function localNatsUrl(port: number): string {
 }
 
 /**
- * Chooses the ports of a member's broker that nobody has set. Members that start at the same time get
- * different ones.
+ * Chooses those ports of a member's broker that the options don't set. The ports are reserved, so members
+ * that start at the same time get different ports.
  */
 export class NatsPorts implements Disposable {
   readonly #reservations = new PortReservations();
   /** The chosen ports, by the name of the file that stores each for the next start. */
-  readonly #chosen = new Map<string, number>();
+  readonly #chosenPortByFile = new Map<string, number>();
 
   constructor(private readonly dataDir: string) {}
 
   /**
-   * Fills in the ports that the options leave open.
+   * Chooses the ports that the options don't set, and returns the completed addresses.
    *
-   * @param isDefault No unencrypted address was configured.
+   * @param usesDefaultUrl True if the operator has configured no unencrypted address for the broker.
    */
-  async choose(access: NatsAccess, isDefault: boolean): Promise<NatsAccess> {
+  async choose(access: NatsAccess, usesDefaultUrl: boolean): Promise<NatsAccess> {
     const { natsProxyUrl: proxyUrl, natsAdmits } = access;
     if (natsAdmits === "off") return { ...access, listenNatsUrl: await this.#chooseUrl("inner-port", []) };
     const isEncrypted = proxyUrl !== undefined && isEncryptedUrl(proxyUrl);
-    const url = isDefault
+    const url = usesDefaultUrl
       ? await this.#chooseUrl("nats-port", NATS_PORTS, isEncrypted ? proxyUrl : undefined)
       : access.listenNatsUrl;
     if (proxyUrl === undefined || isEncrypted) return { ...access, listenNatsUrl: url };
-    // Behind the NATS proxy, a broker can announce only one address. Clients with a secret rely on learning
-    // all of them.
+    // A broker behind the NATS proxy can announce only one address to clients. Clients with a secret rely on
+    // learning all addresses, so in this case they connect to the broker without the proxy.
     if (natsAdmits === "with-secret" && hasSeveralAddresses(url))
       return { ...access, natsProxyUrl: undefined };
     return { ...access, natsProxyUrl: url, listenNatsUrl: await this.#chooseUrl("inner-port", [], url) };
@@ -49,7 +52,7 @@ export class NatsPorts implements Disposable {
    * Stores the ports for the next start, and releases their reservations. Call this once the broker listens.
    */
   commit(): void {
-    for (const [file, port] of this.#chosen) writeFileSync(this.#path(file), `${port}\n`);
+    for (const [file, port] of this.#chosenPortByFile) writeFileSync(this.#path(file), `${port}\n`);
     this[Symbol.dispose]();
   }
 
@@ -58,14 +61,14 @@ export class NatsPorts implements Disposable {
   }
 
   /**
-   * Chooses the port of the last start, else the first free one of `preferred`, else any.
+   * Chooses the port of the last start, else the first free one of `preferredPorts`, else any.
    *
-   * @param except An address that this process will listen on itself.
+   * @param excludedUrl An address that this process will listen on itself.
    */
-  async #chooseUrl(file: string, preferred: readonly number[], except?: string): Promise<string> {
-    const ports = [...this.#lastPort(file), ...preferred].filter((port) => !except?.endsWith(`:${port}`));
+  async #chooseUrl(file: string, preferredPorts: readonly number[], excludedUrl?: string): Promise<string> {
+    const ports = [...this.#lastPort(file), ...preferredPorts].filter((port) => !excludedUrl?.endsWith(`:${port}`));
     const port = await this.#reservations.choose(HOST, ports);
-    this.#chosen.set(file, port);
+    this.#chosenPortByFile.set(file, port);
     return localNatsUrl(port);
   }
 

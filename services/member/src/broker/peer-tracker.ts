@@ -5,15 +5,16 @@ import type { NodeMember } from "@quorate/wire";
 import { membersToDial, type Identity } from "@quorate/lifecycle";
 
 export interface PeerTrackerDependencies {
-  /** Where this member runs now. */
+  /** The peer URLs at which this member runs now. */
   readonly peerUrls: readonly string[];
-  /** The members as this one has applied them. */
+  /** Returns the member list, as this member has applied it. */
   readonly members: () => readonly Pick<NodeMember, "id" | "name" | "peerUrls">[];
   /** Lets the broker connect to these URLs, in addition to those that it knows. */
   readonly connect: (peerUrls: readonly string[]) => void;
   /**
-   * Called with false at each check while the cluster has other members, even ones that have not started yet,
-   * and with true once they are gone.
+   * Reports whether this member is the only one in its cluster. It is called with false at each check while
+   * the member list has other members, including members that have not started yet. It is called with true
+   * once they have all been removed.
    */
   readonly setAlone: (isAlone: boolean) => void;
   readonly store: (identity: Identity) => Promise<void>;
@@ -23,29 +24,29 @@ export interface PeerTrackerDependencies {
 
 const CHECK_MS = 1000;
 /**
- * A member counts as alone after so many checks. Until then, the last other one can still learn that it was
- * removed.
+ * The number of consecutive checks without another member after which this member counts as alone. The delay
+ * lets the last removed member still connect and learn that it was removed.
  */
 const CHECKS_UNTIL_ALONE = 3;
 
 /**
- * Follows the peer URLs of the other members. The running broker gets them, and so does `member.json` for the
- * next start. Members that have all moved then find each other by their applied state, even if the file is
- * out of date.
+ * Keeps track of the other members' peer URLs in the applied member list. It passes the URLs to the running
+ * broker, and stores them in `member.json` for the next start. So members that have all moved can find each
+ * other by their applied state, even if that file is out of date.
  */
 export class PeerTracker implements Disposable {
-  #stored: Identity;
+  #storedIdentity: Identity;
   #isStoring = false;
   #hasWarned = false;
-  #checksAlone = 0;
+  #consecutiveChecksAlone = 0;
   readonly #timer: Timer;
 
-  /** @param stored What `member.json` holds now. */
+  /** @param storedIdentity What `member.json` holds now. */
   constructor(
-    stored: Identity,
+    storedIdentity: Identity,
     private readonly dependencies: PeerTrackerDependencies,
   ) {
-    this.#stored = stored;
+    this.#storedIdentity = storedIdentity;
     this.#timer = setAlignedInterval(dependencies.clock, CHECK_MS, () => this.#check());
     this.#check();
   }
@@ -56,25 +57,29 @@ export class PeerTracker implements Disposable {
 
   #check(): void {
     const { members, connect, peerUrls } = this.dependencies;
-    const all = members();
-    if (all.length === 0) return; // a member that joins has not applied anything yet
-    const hasOthers = all.some(({ id }) => id !== this.#stored.memberId);
-    this.#checksAlone = hasOthers ? 0 : this.#checksAlone + 1;
-    if (hasOthers || this.#checksAlone >= CHECKS_UNTIL_ALONE) this.dependencies.setAlone(!hasOthers);
-    const others = membersToDial({ id: this.#stored.memberId, peerUrls }, all, this.#stored.peers);
-    // A new member connects by itself at its first start.
-    connect(usableUrls(others.filter(({ name }) => name !== "")));
-    const peers = usableUrls(others);
-    if (!this.#isStoring && peers.join() !== this.#stored.peers.join()) void this.#store(peers);
+    const allMembers = members();
+    if (allMembers.length === 0) return; // a member that joins has not applied anything yet
+    const hasOthers = allMembers.some(({ id }) => id !== this.#storedIdentity.memberId);
+    this.#consecutiveChecksAlone = hasOthers ? 0 : this.#consecutiveChecksAlone + 1;
+    if (hasOthers || this.#consecutiveChecksAlone >= CHECKS_UNTIL_ALONE) this.dependencies.setAlone(!hasOthers);
+    const otherMembers = membersToDial({ id: this.#storedIdentity.memberId, peerUrls }, allMembers, this.#storedIdentity.peers);
+    // A member without a name has never started. It isn't dialed, because it dials the others itself at its
+    // first start.
+    connect(usableUrls(otherMembers.filter(({ name }) => name !== "")));
+    const peers = usableUrls(otherMembers);
+    if (!this.#isStoring && peers.join() !== this.#storedIdentity.peers.join()) void this.#store(peers);
   }
 
-  /** One write at a time. The next check repeats one that has failed or is out of date. */
+  /**
+   * Writes the peer URLs to `member.json`. Only one write runs at a time. If the write fails or is out of
+   * date, the next check writes again.
+   */
   async #store(peers: readonly string[]): Promise<void> {
-    const identity = { ...this.#stored, peers };
+    const identity = { ...this.#storedIdentity, peers };
     this.#isStoring = true;
     try {
       await this.dependencies.store(identity);
-      this.#stored = identity;
+      this.#storedIdentity = identity;
       this.#hasWarned = false;
     } catch (error) {
       if (!this.#hasWarned)
@@ -90,7 +95,10 @@ function usableUrls(members: readonly Pick<NodeMember, "peerUrls">[]): string[] 
   return members.flatMap(({ peerUrls }) => peerUrls).filter(isUsableUrl);
 }
 
-/** `member update` takes any text, and a broker doesn't start with a route that it can't parse. */
+/**
+ * Whether a peer URL can be given to the broker as a route. `member update` accepts any text, and a broker
+ * doesn't start with a route that it can't parse.
+ */
 export function isUsableUrl(url: string): boolean {
   return (
     (/^https?:\/\/(?:[\w.-]+|\[[\w.:%-]+\]):\d+\/?$/.test(url) && URL.canParse(withoutZone(url))) ||

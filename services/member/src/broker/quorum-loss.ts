@@ -26,13 +26,13 @@ export function redirectClientsOnQuorumLoss(
     const { leader, members, witness } = status();
     leaderlessChecks = leader === undefined && members.length > 1 ? leaderlessChecks + 1 : 0;
     hasLogged &&= leaderlessChecks > 0;
-    // Clients move one election timeout before their streams would end, and don't wait for a witness claim
-    // that can't happen.
+    // Clients are redirected one election timeout before their streams would be ended for lack of a leader.
+    // Extra time for the witness to break a tie is allowed only while the witness can still be claimed.
     const graceMs = leaderLostAfterMs(electionTimeoutMs, witness === "open") - electionTimeoutMs;
-    const clients = lameDuck.check(leaderlessChecks * CHECK_MS > graceMs);
-    if (clients === 0 || hasLogged) return;
+    const redirectedClientCount = lameDuck.check(leaderlessChecks * CHECK_MS > graceMs);
+    if (redirectedClientCount === 0 || hasLogged) return;
     hasLogged = true;
-    logger.warn("no leader is known: NATS clients that need one are sent to other members", { clients });
+    logger.warn("no leader is known: NATS clients that need one are sent to other members", { clients: redirectedClientCount });
   });
   return { [Symbol.dispose]: () => timer.cancel() };
 }

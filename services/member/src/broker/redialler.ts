@@ -7,21 +7,24 @@ import { isUsableUrl } from "./peer-tracker";
 
 export interface RediallerDependencies {
   readonly members: () => readonly Pick<NodeMember, "id" | "peerUrls">[];
-  /** The members that don't answer, by their ids in hexadecimal. */
+  /** Returns the hexadecimal ids of the members that don't answer. */
   readonly unreached: () => readonly string[];
-  /** Asks the broker whether it has no route to a member. A member that is only busy has one. */
+  /**
+   * Checks whether the broker lacks a route to a member. That tells a disconnected member from a busy one, to
+   * which a route still exists.
+   */
   readonly probe: (member: MemberId, settled: (isAbsent: boolean) => void) => void;
   readonly redial: (peerUrls: readonly string[]) => void;
   readonly clock: Clock;
 }
 
 const CHECK_MS = 2000;
-/** The member may simply be down, so the pauses grow. */
-const PAUSES = { firstMs: CHECK_MS, maxMs: 16_000 };
+/** The back-off between redials. The pauses grow, because the member may simply be down. */
+const REDIAL_BACK_OFF = { firstMs: CHECK_MS, maxMs: 16_000 };
 
 /**
- * Makes the broker redial unreachable members whose peer URLs have host names. It may have given up on such a
- * name: see `RouteList`.
+ * Makes the broker redial unreachable members whose peer URLs have host names. The broker may have given up
+ * on such a host name: see `RouteList`.
  */
 export class Redialler implements Disposable {
   /** The pause before each unreached member is dialled again. */
@@ -38,21 +41,22 @@ export class Redialler implements Disposable {
 
   #check(): void {
     const { members, unreached, probe, redial } = this.dependencies;
-    const ids = unreached();
-    const all = ids.length === 0 ? [] : members();
-    const unresponsive = all.filter(({ id }) => ids.includes(hexId(id)));
-    for (const id of this.#pauses.keys()) if (!ids.includes(hexId(id))) this.#pauses.delete(id);
+    const unreachedIds = unreached();
+    const allMembers = unreachedIds.length === 0 ? [] : members();
+    const unresponsive = allMembers.filter(({ id }) => unreachedIds.includes(hexId(id)));
+    for (const id of this.#pauses.keys()) if (!unreachedIds.includes(hexId(id))) this.#pauses.delete(id);
     for (const member of unresponsive) {
-      const pause = this.#pauses.get(member.id) ?? { backOff: new BackOff(PAUSES), leftMs: 0 };
+      const pause = this.#pauses.get(member.id) ?? { backOff: new BackOff(REDIAL_BACK_OFF), leftMs: 0 };
       this.#pauses.set(member.id, pause);
       pause.leftMs -= CHECK_MS;
       if (pause.leftMs > 0) continue;
       pause.leftMs = pause.backOff.next();
-      // The successor of a lost member has the same peer URL, and must keep its connection.
-      const isShared = (url: string): boolean =>
-        all.some((other) => other !== member && other.peerUrls.includes(url));
-      const named = member.peerUrls.filter((url) => hasHostName(url) && !isShared(url));
-      if (named.length > 0) probe(member.id, (isAbsent) => isAbsent && redial(named));
+      // A member that replaces a lost member has the same peer URL. Redialing that URL would break the
+      // replacement's connection, so shared URLs are skipped.
+      const isSharedWithOtherMember = (url: string): boolean =>
+        allMembers.some((other) => other !== member && other.peerUrls.includes(url));
+      const urlsWithHostName = member.peerUrls.filter((url) => hasHostName(url) && !isSharedWithOtherMember(url));
+      if (urlsWithHostName.length > 0) probe(member.id, (isAbsent) => isAbsent && redial(urlsWithHostName));
     }
   }
 }

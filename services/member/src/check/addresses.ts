@@ -11,11 +11,11 @@ import type { MemberOptions } from "../options/member-options";
  *   runs already, which is only a warning.
  */
 export async function checkAddresses(
-  planned: readonly PlannedAddress[],
+  plannedAddresses: readonly PlannedAddress[],
   ownCommand: string | undefined,
 ): Promise<Finding[]> {
   const findings: Finding[] = [];
-  for (const { flag, url } of planned) {
+  for (const { flag, url } of plannedAddresses) {
     const problem = await listenProblem(url);
     if (problem === undefined) findings.push(ok(flag, `${url} is free`));
     else if (problem === "EADDRINUSE") findings.push(addressInUseFinding(flag, url, ownCommand));
@@ -69,9 +69,9 @@ async function listenProblem(url: string): Promise<string | undefined> {
  * Warns about each address that anyone who reaches it may use. Whether the cluster has users is known only
  * once it runs.
  */
-export function checkOpenAddresses(open: readonly OpenAddress[]): Finding[] {
-  return open.map(({ flag, url, audience: isFor }) =>
-    isFor === "members"
+export function checkOpenAddresses(openAddresses: readonly OpenAddress[]): Finding[] {
+  return openAddresses.map(({ flag, url, audience }) =>
+    audience === "members"
       ? warning(flag, {
           text: `${url} is INSECURE: whoever reaches it can act as a member of the cluster`,
           remedy: "Require mTLS between members: --peer-trusted-ca-file and https://.",
@@ -91,7 +91,7 @@ class OwnAddressError extends Error {
 
 /**
  * Checks that the member can listen on all its addresses, before it starts anything. Otherwise its broker
- * could be missing, and the member would join the foreign one that answers at the address.
+ * could fail to listen, and the member would connect to another process's broker at that address.
  *
  * @throws {OwnAddressError} The message names each address that can't be used, with its flag.
  */

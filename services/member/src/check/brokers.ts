@@ -14,29 +14,34 @@ import type { CheckPlan } from "./check-plan";
 import { RESPONSE_TIMEOUT_MS } from "./finding";
 import { oldProgramAdvice } from "./versions";
 
-/** The largest message is a part of a fragmented one. It has 512 KiB and its headers. */
+/**
+ * The minimum `max_payload` that a broker must allow. The largest message is one fragment of a larger
+ * message: 512 KiB, plus room for its headers.
+ */
 const PAYLOAD_BYTES_MIN = 576 * 1024;
 
-const ROLES: Readonly<Record<CheckPlan["service"], BrokerRole>> = {
+const BROKER_ROLE_BY_SERVICE: Readonly<Record<CheckPlan["service"], BrokerRole>> = {
   member: "node",
   "raft-node": "node",
   "kv-gateway": "gateway",
   "watch-fanout": "fanout",
 };
 
-/** Checks the brokers that must run already. */
+/**
+ * Checks the external brokers of `--nats-url`, which are expected to be running before this process starts.
+ */
 export async function checkBrokers(urls: readonly string[], tls?: BrokerTlsSettings): Promise<Finding[]> {
   const findings = await Promise.all(urls.map((url) => checkBroker(url, tls)));
   const isAnyUsable = findings.some(({ state }) => state !== "error");
-  // If one of several brokers works, the others may be down.
+  // One working broker is enough to start, so errors of the other brokers are reduced to warnings.
   return findings.map((finding) =>
     finding.state === "error" && isAnyUsable ? { ...finding, state: "warning" as const } : finding,
   );
 }
 
 /**
- * Logs in to the brokers as the process would. A node's permissions may be limited to one id, so this tries
- * only a subject that all nodes may use.
+ * Checks the login at the brokers, by logging in as the process would. A raft-node's permissions may be
+ * limited to one member id, so for a raft-node this tests only a subject that all raft-nodes may use.
  */
 export async function checkBrokerLogin({
   service,
@@ -48,8 +53,8 @@ export async function checkBrokerLogin({
   try {
     const name = parseClusterName(cluster.name);
     const { login, ...access } = brokerAccess({ ...brokerLogin, natsUrl: brokers });
-    const user = brokerUserOptions(name, { roles: [ROLES[service]], user: login });
-    const probes = ROLES[service] === "node" ? [new Subjects(name).bootstrap(0n)] : user.needs.probes;
+    const user = brokerUserOptions(name, { roles: [BROKER_ROLE_BY_SERVICE[service]], user: login });
+    const probes = BROKER_ROLE_BY_SERVICE[service] === "node" ? [new Subjects(name).bootstrap(0n)] : user.needs.probes;
     await using _transport = await connectWithRetry(
       { ...access, ...user, needs: { ...user.needs, probes }, name: "quorate check" },
       { waitMs: 0, logger: { warn: () => undefined } },
@@ -67,7 +72,7 @@ export async function checkBrokerLogin({
 async function checkBroker(url: string, tls: BrokerTlsSettings | undefined): Promise<Finding> {
   const subject = `broker ${hideCredentials(url)}`;
   try {
-    const { version, cluster, payloadBytesMax, isLameDuck, others } = await fetchBrokerInfo(
+    const { version, cluster, payloadBytesMax, isLameDuck, others: otherBrokers } = await fetchBrokerInfo(
       url,
       RESPONSE_TIMEOUT_MS,
       tls,
@@ -84,8 +89,8 @@ async function checkBroker(url: string, tls: BrokerTlsSettings | undefined): Pro
       });
     const advice = oldProgramAdvice("nats-server", version);
     if (advice !== undefined) return warning(subject, advice);
-    const shape = cluster === undefined ? "by itself" : `in the cluster ${cluster}, ${others.length} known`;
-    return ok(subject, `nats-server ${version}, ${shape}`);
+    const clusterText = cluster === undefined ? "by itself" : `in the cluster ${cluster}, ${otherBrokers.length} known`;
+    return ok(subject, `nats-server ${version}, ${clusterText}`);
   } catch (error) {
     const cause = error instanceof BrokerUnreachableError ? error.cause : error;
     if (cause instanceof BrokerClosedError)

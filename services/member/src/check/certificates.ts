@@ -21,15 +21,16 @@ export async function checkCertificate(planned: PlannedCertificate, nowMs: numbe
     const { cert, ca = [] } = readTlsFiles(files);
     if (cert === undefined) return [];
     const [leaf, ...authorities] = parseCertificates(Buffer.from([cert, ...ca].join("")));
-    const validity = validityFinding(flag, leaf!, nowMs);
+    const validityProblem = validityFinding(flag, leaf!, nowMs);
     const problems = [
-      validity,
-      // A bundle may keep a CA that signs nothing any more. The handshake tells whether this one is needed.
+      validityProblem,
+      // An expired CA certificate is only a warning, because a CA bundle may keep a CA that no longer signs
+      // anything. The trial handshake below shows whether this CA is needed.
       ...authorities
         .map((authority) => validityFinding(flag, authority, nowMs))
         .map((finding) => finding && { ...finding, state: "warning" as const }),
       ...hosts.map((host) => hostFinding(flag, leaf!, host)),
-      validity?.state === "error" ? undefined : await handshakeFinding(flag, planned),
+      validityProblem?.state === "error" ? undefined : await handshakeFinding(flag, planned),
       isKeyReadableByOthers(files.key!)
         ? warning(keyFlag, {
             text: `${files.key} can be read by other users of this machine`,
@@ -38,33 +39,36 @@ export async function checkCertificate(planned: PlannedCertificate, nowMs: numbe
         : undefined,
     ].filter((finding) => finding !== undefined);
     if (problems.length > 0) return problems;
-    const until = leaf!.validToDate.toISOString().slice(0, 10);
-    return [ok(flag, `${files.cert} is valid until ${until}, and has its key`)];
+    const expiryDate = leaf!.validToDate.toISOString().slice(0, 10);
+    return [ok(flag, `${files.cert} is valid until ${expiryDate}, and has its key`)];
   } catch (error) {
     if (!(error instanceof TlsFilesError)) throw error;
     return [filesFinding(error)];
   }
 }
 
-/** @returns `undefined` if the certificate is valid for longer. */
+/**
+ * Checks a certificate's validity period. Returns a finding if the certificate is not valid yet, has expired
+ * or expires soon, and otherwise `undefined`.
+ */
 export function validityFinding(
   flag: string,
   certificate: X509Certificate,
   nowMs: number,
 ): Finding | undefined {
   const name = certificate.subject.replaceAll("\n", ", ") || `certificate ${certificate.serialNumber}`;
-  const from = new Date(certificate.validFrom).getTime();
-  const days = (new Date(certificate.validTo).getTime() - nowMs) / DAY_MS;
-  if (nowMs < from)
+  const validFromMs = new Date(certificate.validFrom).getTime();
+  const daysLeft = (new Date(certificate.validTo).getTime() - nowMs) / DAY_MS;
+  if (nowMs < validFromMs)
     return failure(flag, {
-      text: `${name} is not valid before ${new Date(from).toISOString()}`,
+      text: `${name} is not valid before ${new Date(validFromMs).toISOString()}`,
       remedy: "Check the clock of this machine, or wait.",
     });
-  if (days < 0)
+  if (daysLeft < 0)
     return failure(flag, { text: `${name} has expired on ${certificate.validTo}`, remedy: "Renew it." });
-  if (days < CERTIFICATE_DAYS_MIN)
+  if (daysLeft < CERTIFICATE_DAYS_MIN)
     return warning(flag, {
-      text: `${name} expires in ${Math.floor(days)} days`,
+      text: `${name} expires in ${Math.floor(daysLeft)} days`,
       remedy: "Renew it. Replaced files are read without a restart.",
     });
   return undefined;
@@ -80,8 +84,10 @@ function hostFinding(flag: string, leaf: X509Certificate, host: string): Finding
 }
 
 /**
- * Members verify each other's certificates by `trustedCa`. A gateway uses that file only for its clients'
- * certificates, so its own one may have another CA.
+ * Runs trial TLS handshakes to check that the other side would accept the certificate.
+ *
+ * Members verify each other's certificates with `trustedCa`. A gateway uses that file only to verify its
+ * clients, so the gateway's own certificate may come from another CA.
  */
 async function handshakeFinding(
   flag: string,
@@ -98,15 +104,15 @@ async function handshakeFinding(
       return failure(flag, { text: `the other members would refuse ${files.cert}: ${reason}`, remedy });
   }
   if (peerRoles.length > 0) return undefined;
-  const refusal = (trustedCa: string | undefined): Promise<string | undefined> =>
+  const findClientRefusal = (trustedCa: string | undefined): Promise<string | undefined> =>
     trialHandshake(files, "server", { files: { trustedCa } });
-  const reason = await refusal(files.cert);
+  const reason = await findClientRefusal(files.cert);
   if (reason !== undefined)
     return failure(flag, { text: `clients would refuse ${files.cert}: ${reason}`, remedy });
-  const withCa = files.trustedCa && (await refusal(files.trustedCa));
-  if (withCa === undefined) return undefined;
+  const refusalWithTrustedCa = files.trustedCa && (await findClientRefusal(files.trustedCa));
+  if (refusalWithTrustedCa === undefined) return undefined;
   return warning(flag, {
-    text: `clients that trust only ${files.trustedCa} would refuse ${files.cert}: ${withCa}`,
+    text: `clients that trust only ${files.trustedCa} would refuse ${files.cert}: ${refusalWithTrustedCa}`,
     remedy: "If clients verify this server by another CA, ignore this warning.",
   });
 }

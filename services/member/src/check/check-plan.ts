@@ -28,22 +28,25 @@ export interface PlannedAddress {
 
 /** An address that other machines can reach without a certificate. */
 export interface OpenAddress extends PlannedAddress {
-  /** Who connects there. Only clients can also be kept out by authentication. */
+  /** Who connects at this address. Authentication can keep out clients, but not members. */
   readonly audience: "clients" | "members";
 }
 
-/** The files of a listener, or of the connections to other members. */
+/** The TLS files that the process will use for a listener, or for its connections to other members. */
 export interface PlannedCertificate {
   /** Without `cert` and `key`, the process makes its own certificate. */
   readonly files: TlsFiles;
   /** Advertised hosts, for which the certificate must be valid. */
   readonly hosts: readonly string[];
   /**
-   * The TLS roles in which the certificate is presented to other members, who verify it with the same files.
-   * Empty if it is for clients.
+   * The TLS roles in which the certificate is presented to other members. Those members are assumed to verify
+   * it with the same files. Empty if the certificate is presented only to clients.
    */
   readonly peerRoles: readonly ("client" | "server")[];
-  /** Names that the other members demand, if they have the same flags as this one. */
+  /**
+   * The certificate names that the other members will require, assuming that they have the same flags as this
+   * member.
+   */
   readonly allowedNames?: AllowedNames;
 }
 
@@ -55,19 +58,25 @@ export interface CheckPlan {
   readonly certificates: readonly PlannedCertificate[];
   /** Addresses that other machines can reach, and which demand no certificate. */
   readonly open: readonly OpenAddress[];
-  /** Addresses of brokers that must run already. */
+  /**
+   * The addresses of the external brokers (`--nats-url`), which are expected to be running before the process
+   * starts.
+   */
   readonly brokers: readonly string[];
-  /** How the process logs in there. */
+  /** How the process logs in at the external brokers. */
   readonly brokerLogin: Omit<BrokerSettings, "natsUrl">;
-  /** Only for a member with a broker of its own. */
+  /** The other members that the process will connect to. Only set for a member with an embedded broker. */
   readonly peers: PlannedPeers | undefined;
   /** Whether the process starts a broker of its own. */
   readonly startsBroker: boolean;
-  /** `undefined` if the options don't tell. */
+  /** The number of voters in the cluster. `undefined` if the options don't reveal it. */
   readonly voters: number | undefined;
   /** The address of `--witness`. */
   readonly witness?: string | undefined;
-  /** The cluster, which may run already. */
+  /**
+   * The name of the process's cluster, and the brokers at which to query that cluster if it is running
+   * already.
+   */
   readonly cluster: { readonly name: string; readonly natsUrl: readonly string[] };
 }
 
@@ -76,9 +85,9 @@ export interface PlannedData {
   /** The raft-node's directory: `dir`, or one inside it. */
   readonly nodeDir: string;
   readonly quotaBytes: number;
-  /** Only for `quorate member`. */
+  /** The member's name and its cluster's name. Only set for `quorate member`. */
   readonly member: { readonly name: string; readonly cluster: string } | undefined;
-  /** Only for `quorate member`: its `--data-dir`, in which `dir` may lie. */
+  /** The `--data-dir` and related flags. `dir` may be a subdirectory of it. Only set for `quorate member`. */
   readonly directoryOptions?: MemberDirectoryOptions;
 }
 
@@ -98,15 +107,15 @@ export function memberCheckPlan(options: MemberOptions): CheckPlan {
       directoryOptions: { ...options, directory: configuredDataDir(options) },
     },
     listens: [
-      ...addresses("--listen-client-urls", listenClientUrls),
-      ...addresses("--listen-client-http-urls", options.listenClientHttpUrls),
-      ...addresses("--listen-page-urls", options.listenPageUrls),
-      ...addresses("--listen-metrics-urls", options.listenMetricsUrls),
-      ...(startsBroker ? addresses("--listen-peer-urls", options.listenPeerUrls) : []),
-      ...(startsBroker ? addresses("--listen-nats-url", natsUrls) : []),
+      ...toPlannedAddresses("--listen-client-urls", listenClientUrls),
+      ...toPlannedAddresses("--listen-client-http-urls", options.listenClientHttpUrls),
+      ...toPlannedAddresses("--listen-page-urls", options.listenPageUrls),
+      ...toPlannedAddresses("--listen-metrics-urls", options.listenMetricsUrls),
+      ...(startsBroker ? toPlannedAddresses("--listen-peer-urls", options.listenPeerUrls) : []),
+      ...(startsBroker ? toPlannedAddresses("--listen-nats-url", natsUrls) : []),
     ],
     certificates: [
-      ...certificates(options, advertised, [
+      ...clientFacingCertificates(options, advertised, [
         listenClientUrls,
         options.listenClientHttpUrls,
         options.listenPageUrls,
@@ -152,12 +161,12 @@ export function gatewayCheckPlan(options: GatewayProcessOptions): CheckPlan {
   return {
     ...serviceCheckPlan("kv-gateway", options),
     listens: [
-      ...addresses("--listen-client-urls", options.listenClientUrls),
-      ...addresses("--listen-client-http-urls", options.listenClientHttpUrls),
-      ...addresses("--listen-page-urls", options.listenPageUrls),
-      ...addresses("--listen-metrics-urls", options.listenMetricsUrls),
+      ...toPlannedAddresses("--listen-client-urls", options.listenClientUrls),
+      ...toPlannedAddresses("--listen-client-http-urls", options.listenClientHttpUrls),
+      ...toPlannedAddresses("--listen-page-urls", options.listenPageUrls),
+      ...toPlannedAddresses("--listen-metrics-urls", options.listenMetricsUrls),
     ],
-    certificates: certificates(options, options.advertiseClientUrls, [
+    certificates: clientFacingCertificates(options, options.advertiseClientUrls, [
       options.listenClientUrls,
       options.listenClientHttpUrls,
       options.listenPageUrls,
@@ -181,8 +190,8 @@ export function serviceCheckPlan(
   return {
     service,
     data: undefined,
-    listens: addresses("--listen-metrics-urls", options.listenMetricsUrls),
-    certificates: certificates(options, [], [options.listenMetricsUrls]),
+    listens: toPlannedAddresses("--listen-metrics-urls", options.listenMetricsUrls),
+    certificates: clientFacingCertificates(options, [], [options.listenMetricsUrls]),
     open: [],
     brokers: options.natsUrl,
     brokerLogin: options,
@@ -197,21 +206,22 @@ function openToClients(flag: string, urls: readonly string[] | undefined, tls: T
   return openAddresses(urls ?? [], tls).map((url) => ({ flag, url, audience: "clients" }));
 }
 
-function addresses(flag: string, urls: readonly string[] | undefined): PlannedAddress[] {
+function toPlannedAddresses(flag: string, urls: readonly string[] | undefined): PlannedAddress[] {
   return (urls ?? []).map((url) => ({ flag, url }));
 }
 
 /**
- * As at the start, the files don't matter if no address is encrypted.
+ * Returns the certificate that the process will present to clients. If no listen address is encrypted, there
+ * is none to check, because a starting process ignores the files too.
  *
- * @param advertised Addresses at which others reach the owner of the certificate.
+ * @param advertised The addresses at which clients reach the process.
  */
-function certificates(
+function clientFacingCertificates(
   { certFile: cert, keyFile: key, trustedCaFile: trustedCa, clientCrlFile: crl }: TlsSettings,
   advertised: readonly string[],
-  listens: readonly (readonly string[] | undefined)[],
+  listenUrlLists: readonly (readonly string[] | undefined)[],
 ): PlannedCertificate[] {
-  if (!listens.some((urls) => urls?.some(isEncryptedUrl))) return [];
+  if (!listenUrlLists.some((urls) => urls?.some(isEncryptedUrl))) return [];
   return [{ files: { cert, key, trustedCa, crl }, hosts: encryptedHosts(advertised), peerRoles: [] }];
 }
 
@@ -219,25 +229,28 @@ function encryptedHosts(urls: readonly string[]): string[] {
   return urls.filter((url) => url.startsWith("https:")).map((url) => parseListenUrl(url).host);
 }
 
-/** The other members verify these certificates by the same CA. */
+/**
+ * Returns the certificates that this member will present to other members. The other members are assumed to
+ * trust the same CA as this member.
+ */
 function peerCertificates(options: MemberOptions): PlannedCertificate[] {
   const advertised = advertisedPeerUrls(options);
   const isEncrypted =
     encryptsPlainUrls(options) || [...options.listenPeerUrls, ...advertised].some(isEncryptedUrl);
   if (usesGeneratedCertificates(options) || !isEncrypted) return [];
   const { peerCertFile, peerKeyFile, peerClientCertFile: cert, peerClientKeyFile: key } = options;
-  const shared = { trustedCa: options.peerTrustedCaFile, crl: options.peerCrlFile };
+  const sharedFiles = { trustedCa: options.peerTrustedCaFile, crl: options.peerCrlFile };
   const allowedNames = { commonNames: options.peerCertAllowedCn, hostnames: options.peerCertAllowedHostname };
-  const server = {
-    files: { ...shared, cert: peerCertFile, key: peerKeyFile, flags: PEER_FLAGS },
+  const serverCertificate = {
+    files: { ...sharedFiles, cert: peerCertFile, key: peerKeyFile, flags: PEER_FLAGS },
     hosts: encryptedHosts(advertised),
     allowedNames,
   };
-  if (cert === undefined) return [{ ...server, peerRoles: ["server", "client"] }];
+  if (cert === undefined) return [{ ...serverCertificate, peerRoles: ["server", "client"] }];
   return [
-    { ...server, peerRoles: ["server"] },
+    { ...serverCertificate, peerRoles: ["server"] },
     {
-      files: { ...shared, cert, key, flags: PEER_CLIENT_FLAGS },
+      files: { ...sharedFiles, cert, key, flags: PEER_CLIENT_FLAGS },
       hosts: [],
       peerRoles: ["client"],
       allowedNames,

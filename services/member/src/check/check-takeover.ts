@@ -15,17 +15,23 @@ import { directoryToTakeOver, FREE_BYTES_MIN, isEtcdRunning, readRunningEtcd } f
 import { INCOMPLETE_REASON, checkPreparedData, type PreparedVerdict } from "../takeover/prepared-record";
 
 /**
- * The fixed part of a takeover's downtime: stopping, starting, the ballot and the election. With this and the
- * next two figures, the estimate without a preparation is 1.2 to 2 times the restore of an etcd snapshot in
- * tests/performance/RESULTS.md. That leaves a margin for slower machines.
+ * The fixed part of the downtime when Quorate takes over from etcd: stopping etcd, starting Quorate, choosing
+ * whose log to continue, and electing a leader.
+ *
+ * This constant and the next two estimate the downtime. Without `quorate takeover prepare`, the estimate is
+ * 1.2 to 2 times the measured time for restoring an etcd snapshot (tests/performance/RESULTS.md). That leaves
+ * a margin for slower machines.
  */
-const SWITCH_SECONDS = 4;
-const BYTES_PER_SECOND = 60 * 1024 * 1024;
-const ROWS_PER_SECOND = 50_000;
-/** A store needs more disk space than its rows during RocksDB compactions. */
+const FIXED_DOWNTIME_SECONDS = 4;
+const CONVERTED_BYTES_PER_SECOND = 60 * 1024 * 1024;
+const CONVERTED_ROWS_PER_SECOND = 50_000;
+/**
+ * The disk space that the converted store needs, as a multiple of its data. RocksDB compactions need the
+ * extra space.
+ */
 const DISK_SPACE_FACTOR = 1.5;
-const SAMPLES = 16;
-const SAMPLE_ROWS = 64;
+const SAMPLE_COUNT = 16;
+const ROWS_PER_SAMPLE = 64;
 /** What bbolt needs for a row besides its value. */
 const ROW_OVERHEAD_BYTES = 40;
 const PREPARE_REMEDY =
@@ -43,20 +49,21 @@ interface ConversionCost {
 export async function checkTakeover(options: MemberOptions): Promise<Finding[]> {
   const plan = memberCheckPlan(options);
   const { findings, isRunning } = await checkDirectory(options);
-  const certificates = [
+  const certificateFindings = [
     ...(await checkCertificates(plan)),
     ...(plan.peers === undefined ? [] : checkPeerFiles(plan.peers)),
   ];
-  // A running etcd uses all addresses but the broker's. Without --listen-nats-url, the member chooses a free
-  // port for the broker.
-  const mustBeFree = plan.listens.filter(({ flag, url }) =>
+  // A running etcd occupies all listen addresses except the broker's, so only the broker's address must be
+  // free then. Even that is checked only if `--listen-nats-url` sets it, because otherwise the member chooses
+  // a free port.
+  const addressesToCheck = plan.listens.filter(({ flag, url }) =>
     flag === "--listen-nats-url" ? url === options.givenNatsUrl : !isRunning,
   );
-  const machine = [...checkPrograms(plan), ...(await checkAddresses(mustBeFree, undefined))];
+  const machineFindings = [...checkPrograms(plan), ...(await checkAddresses(addressesToCheck, undefined))];
   return withoutDuplicates([
     ...findings,
-    ...(certificates.length === 0 ? [ok("certificates", "no files are in use")] : certificates),
-    ...machine.filter(({ state }) => state !== "ok"),
+    ...(certificateFindings.length === 0 ? [ok("certificates", "no files are in use")] : certificateFindings),
+    ...machineFindings.filter(({ state }) => state !== "ok"),
   ]);
 }
 
@@ -79,15 +86,15 @@ function etcdDataFindings(
   options: MemberOptions,
   { directory, isRunning }: { readonly directory: string; readonly isRunning: boolean },
 ): Finding[] {
-  const verdict = checkPreparedData(directory, etcd);
-  const copied = verdict.kind === "usable" ? verdict.record.progress.revision : 0;
+  const preparedDataVerdict = checkPreparedData(directory, etcd);
+  const copiedRevision = preparedDataVerdict.kind === "usable" ? preparedDataVerdict.record.progress.revision : 0;
   const {
     revision,
-    all,
-    rest: remaining,
+    all: totalCost,
+    rest: remainingCost,
   } = etcd.withStore((store) => {
     const total = estimateCost(store);
-    const remainingFraction = copied >= store.revision ? 0 : 1 - store.history.fractionBefore(copied + 1);
+    const remainingFraction = copiedRevision >= store.revision ? 0 : 1 - store.history.fractionBefore(copiedRevision + 1);
     return {
       revision: store.revision,
       all: total,
@@ -95,10 +102,10 @@ function etcdDataFindings(
     };
   });
   const { length } = etcd.members.all;
-  const summary = `${length} member${length === 1 ? "" : "s"}, revision ${revision}, ${formatMebibytes(all.bytes)}`;
-  const unprepared = `about ${Math.round(SWITCH_SECONDS + all.seconds)} s without a preparation`;
-  const now =
-    copied > 0 ? `, ${Math.round(SWITCH_SECONDS + remaining.seconds)} s with what is prepared now` : "";
+  const summary = `${length} member${length === 1 ? "" : "s"}, revision ${revision}, ${formatMebibytes(totalCost.bytes)}`;
+  const unpreparedDowntimeText = `about ${Math.round(FIXED_DOWNTIME_SECONDS + totalCost.seconds)} s without a preparation`;
+  const preparedDowntimeText =
+    copiedRevision > 0 ? `, ${Math.round(FIXED_DOWNTIME_SECONDS + remainingCost.seconds)} s with what is prepared now` : "";
   return [
     ok("data of etcd", `${String(etcd)}, ${isRunning ? "running" : "stopped"}: ${summary}`),
     ...takeoverRefusals(etcd).map((why) => {
@@ -110,40 +117,41 @@ function etcdDataFindings(
       });
     }),
     ...checkWritable(directory),
-    diskSpaceFinding(directory, remaining.bytes),
-    ...quotaFindings(all.bytes, parseStoreOptions(options).quotaBytes),
-    preparedFinding(verdict, revision),
+    diskSpaceFinding(directory, remainingCost.bytes),
+    ...quotaFindings(totalCost.bytes, parseStoreOptions(options).quotaBytes),
+    describePreparedData(preparedDataVerdict, revision),
     ok(
       "outage",
-      `${unprepared}, ${SWITCH_SECONDS} s with a fresh one${now}, if all etcds are killed and switched at once`,
+      `${unpreparedDowntimeText}, ${FIXED_DOWNTIME_SECONDS} s with a fresh one${preparedDowntimeText}, if all etcds are killed and switched at once`,
     ),
   ];
 }
 
 /**
- * Estimates the cost of converting the whole database. It is an upper bound, because free pages count too.
+ * Estimates the size and the time of converting etcd's whole database. The estimate is an upper bound,
+ * because the database's free pages are counted too.
  */
 function estimateCost({ reader: { meta }, history, revision }: EtcdStore): ConversionCost {
-  let rows = 0;
-  let sampled = 0;
-  for (let sample = 0; sample < SAMPLES; sample += 1) {
-    const end = rows + SAMPLE_ROWS;
-    for (const { row } of history.changes(Math.floor((revision * sample) / SAMPLES))) {
-      sampled += row.value.length + ROW_OVERHEAD_BYTES;
-      rows += 1;
-      if (rows === end) break;
+  let sampledRows = 0;
+  let sampledBytes = 0;
+  for (let sample = 0; sample < SAMPLE_COUNT; sample += 1) {
+    const rowsAfterThisSample = sampledRows + ROWS_PER_SAMPLE;
+    for (const { row } of history.changes(Math.floor((revision * sample) / SAMPLE_COUNT))) {
+      sampledBytes += row.value.length + ROW_OVERHEAD_BYTES;
+      sampledRows += 1;
+      if (sampledRows === rowsAfterThisSample) break;
     }
   }
   const bytes = meta.highWater * meta.pageBytes;
-  const allRows = rows === 0 ? 0 : (bytes * rows) / sampled;
-  return { bytes, seconds: bytes / BYTES_PER_SECOND + allRows / ROWS_PER_SECOND };
+  const estimatedRowCount = sampledRows === 0 ? 0 : (bytes * sampledRows) / sampledBytes;
+  return { bytes, seconds: bytes / CONVERTED_BYTES_PER_SECOND + estimatedRowCount / CONVERTED_ROWS_PER_SECOND };
 }
 
 function diskSpaceFinding(directory: string, bytes: number): Finding {
   const { freeBytes } = inspectFileSystem(directory);
-  const needed = DISK_SPACE_FACTOR * bytes + FREE_BYTES_MIN;
-  const text = `up to ${formatMebibytes(needed)} more are needed, and ${formatMebibytes(freeBytes)} are free`;
-  if (freeBytes >= needed) return ok("room", text);
+  const neededBytes = DISK_SPACE_FACTOR * bytes + FREE_BYTES_MIN;
+  const text = `up to ${formatMebibytes(neededBytes)} more are needed, and ${formatMebibytes(freeBytes)} are free`;
+  if (freeBytes >= neededBytes) return ok("room", text);
   const remedy = "Make room on this disk. After `etcdctl defrag`, the estimate leaves out etcd's free pages.";
   return (freeBytes < bytes ? failure : warning)("room", { text, remedy });
 }
@@ -154,12 +162,15 @@ function quotaFindings(bytes: number, quotaBytes: number): Finding[] {
   return [warning("quota", { text, remedy: "Raise --quota-backend-bytes, or compact etcd." })];
 }
 
-function preparedFinding(verdict: PreparedVerdict, revision: number): Finding {
+/**
+ * Reports whether `quorate takeover prepare` has converted etcd's data in advance, and up to which revision.
+ */
+function describePreparedData(verdict: PreparedVerdict, revision: number): Finding {
   const subject = "prepared data";
   if (verdict.kind === "none") return warning(subject, { text: "there are none", remedy: PREPARE_REMEDY });
   if (verdict.kind === "usable") {
-    const copied = verdict.record.progress.revision;
-    return ok(subject, `up to revision ${copied}; ${revision - copied} revisions are newer`);
+    const copiedRevision = verdict.record.progress.revision;
+    return ok(subject, `up to revision ${copiedRevision}; ${revision - copiedRevision} revisions are newer`);
   }
   const why = verdict.kind === "unusable" ? verdict.why : INCOMPLETE_REASON;
   return warning(subject, { text: `a member would convert anew, because ${why}`, remedy: PREPARE_REMEDY });

@@ -1,7 +1,10 @@
 import { failure, ok, warning, type Finding } from "@quorate/options";
 import { RESPONSE_TIMEOUT_MS } from "./finding";
 
-/** Smaller differences can't be measured well, because HTTP dates have whole seconds. */
+/**
+ * The largest clock difference that is not reported. Smaller differences can't be measured well, because HTTP
+ * dates have a resolution of one second.
+ */
 const OFFSET_MS_MAX = 2000;
 
 /**
@@ -17,14 +20,14 @@ export async function checkClocks(urls: readonly string[]): Promise<Finding[]> {
 async function checkClock(url: string): Promise<Finding> {
   const subject = `clock of ${url}`;
   try {
-    const from = Date.now();
+    const sentAt = Date.now();
     const { headers } = await fetch(`${url}/version`, { signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS) });
-    const until = Date.now();
+    const receivedAt = Date.now();
     const date = Date.parse(headers.get("date") ?? "");
     if (Number.isNaN(date))
       return failure(subject, { text: "its answer has no date", remedy: "Check that this is a gateway." });
     // The date is rounded down to a second, so on average the real time is half a second later.
-    const offset = date + 500 - (from + until) / 2;
+    const offset = date + 500 - (sentAt + receivedAt) / 2;
     if (Math.abs(offset) <= OFFSET_MS_MAX) return ok(subject, "within two seconds of this one");
     return warning(subject, {
       text: `it is ${(Math.abs(offset) / 1000).toFixed(0)} s ${offset > 0 ? "ahead of" : "behind"} this one, which can make certificates invalid and logs misleading`,

@@ -10,15 +10,15 @@ export async function checkClusterShape(
 ): Promise<Finding[]> {
   const { voters, brokers, startsBroker } = plan;
   if (voters === undefined) return [];
-  const members = voterCountAdvice(voters, plan.witness !== undefined);
-  const independent = startsBroker
+  const voterAdvice = voterCountAdvice(voters, plan.witness !== undefined);
+  const independentBrokerCount = startsBroker
     ? voters
     : await countIndependentBrokers(brokers, RESPONSE_TIMEOUT_MS, plan.brokerLogin);
-  const single = independent === undefined ? undefined : brokerCountAdvice(voters, independent);
+  const brokerAdvice = independentBrokerCount === undefined ? undefined : brokerCountAdvice(voters, independentBrokerCount);
   return [
-    members === undefined
+    voterAdvice === undefined
       ? ok("members", `${voters} ${voters === 1 ? "voter" : "voters"}`)
-      : warning("members", members),
-    ...(single === undefined ? [] : [warning("brokers", single)]),
+      : warning("members", voterAdvice),
+    ...(brokerAdvice === undefined ? [] : [warning("brokers", brokerAdvice)]),
   ];
 }

@@ -29,29 +29,25 @@ export function checkDataDirectory(data: PlannedData): Finding[] {
   const { dir, quotaBytes } = data;
   const fileSystem = inspectFileSystem(dir);
   const { path, kind, freeBytes } = fileSystem;
-  const unwritable = checkWritable(dir);
-  if (unwritable.length > 0) return unwritable;
+  const writeFailures = checkWritable(dir);
+  if (writeFailures.length > 0) return writeFailures;
   if (!statSync(path).isDirectory())
     return [failure(SUBJECT, { text: `${path} is not a directory`, remedy: "Use another --data-dir." })];
   const advice = fileSystemAdvice(kind);
-  const space = freeSpaceAdvice(fileSystem, quotaBytes, usedBytes(dir));
+  const spaceAdvice = freeSpaceAdvice(fileSystem, quotaBytes, usedBytes(dir));
   return [
     ...((data.directoryOptions && directoryChangeFindings(data.directoryOptions)) ?? contentFindings(data)),
     ...permissionFindings(dir),
     advice === undefined
       ? ok("file system", kind)
       : warning("file system", { ...advice, text: `${dir} (${kind}) ${advice.text}` }),
-    space === undefined
+    spaceAdvice === undefined
       ? ok("free space", `${formatMebibytes(freeBytes)}, above the quota`)
-      : warning("free space", space),
+      : warning("free space", spaceAdvice),
   ];
 }
 
-/**
- * Returns a failure if the directory can't be written, and otherwise nothing.
- *
- * @returns Only a failure.
- */
+/** Returns a list with one failure if the directory can't be written, and otherwise an empty list. */
 export function checkWritable(dir: string): Finding[] {
   const { path } = inspectFileSystem(dir);
   try {
@@ -71,10 +67,8 @@ export function checkWritable(dir: string): Finding[] {
 }
 
 /**
- * Reports whether the directory's `member/` was replaced or removed. `undefined` if the next start continues
- * with the data of the last one.
- *
- * @returns `undefined` if the next start goes on with the data of the last one.
+ * Reports whether the data directory's `member/` was replaced or removed. Returns `undefined` if the next
+ * start will continue with the same data as the last start.
  */
 function directoryChangeFindings(options: MemberDirectoryOptions): Finding[] | undefined {
   const remedy = "See docs/troubleshooting/members.md.";
@@ -93,20 +87,20 @@ function directoryChangeFindings(options: MemberDirectoryOptions): Finding[] | u
 }
 
 function contentFindings({ dir, nodeDir, member }: PlannedData): Finding[] {
-  const fence = readFence(nodeDir);
-  if (fence !== undefined)
+  const corruptionRecord = readFence(nodeDir);
+  if (corruptionRecord !== undefined)
     return [
       failure(SUBJECT, {
-        text: explainFence(nodeDir, fence),
+        text: explainFence(nodeDir, corruptionRecord),
         remedy: `Run quorate member recover --data-dir ${nodeDir}.`,
       }),
     ];
   if (!existsSync(dir)) return [ok(SUBJECT, `${dir} will be made`)];
   try {
     if (member === undefined) return [ok(SUBJECT, `${dir} can be written${describeLogEnd(nodeDir)}`)];
-    const stored = readMember(dir);
-    if (stored === undefined) return [ok(SUBJECT, `${dir} belongs to no member yet`)];
-    const { name, cluster, hasRun } = stored;
+    const storedMember = readMember(dir);
+    if (storedMember === undefined) return [ok(SUBJECT, `${dir} belongs to no member yet`)];
+    const { name, cluster, hasRun } = storedMember;
     if (name !== member.name)
       return [
         failure(SUBJECT, {
@@ -114,21 +108,21 @@ function contentFindings({ dir, nodeDir, member }: PlannedData): Finding[] {
           remedy: "Correct the name, or use another --data-dir.",
         }),
       ];
-    const own = ok(
+    const ownershipFinding = ok(
       SUBJECT,
       `${dir} is that of ${name}${hasRun ? `, which has run${describeLogEnd(nodeDir)}` : ""}`,
     );
-    if (cluster === member.cluster) return [own];
+    if (cluster === member.cluster) return [ownershipFinding];
     const text = `${dir} belongs to a member of the cluster ${cluster}, so --initial-cluster-token ${member.cluster} has no effect`;
-    return [warning(SUBJECT, { text, remedy: "Correct the token, or use another --data-dir." }), own];
+    return [warning(SUBJECT, { text, remedy: "Correct the token, or use another --data-dir." }), ownershipFinding];
   } catch (error) {
     return [failure(SUBJECT, { text: messageOf(error), remedy: "See docs/troubleshooting/members.md." })];
   }
 }
 
 /**
- * An operator with several old copies needs the end of each log: the best copy has the highest term, then the
- * highest index.
+ * Returns a clause that says where the Raft log ends. An operator with several old data directories needs
+ * this to pick the best one: the one with the highest term, and then the highest index.
  */
 function describeLogEnd(nodeDir: string): string {
   const end = readAnchor(nodeDir)?.last;

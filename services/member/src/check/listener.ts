@@ -14,10 +14,10 @@ const TCP_STATE_LISTEN = "0A";
  */
 export function findListeningProcess(port: number): ListeningProcess | undefined {
   try {
-    const sockets = new Set(["/proc/net/tcp", "/proc/net/tcp6"].flatMap((table) => inodesOf(table, port)));
+    const sockets = new Set(["/proc/net/tcp", "/proc/net/tcp6"].flatMap((table) => listeningSocketInodes(table, port)));
     if (sockets.size === 0) return undefined;
     for (const name of readdirSync("/proc").filter((entry) => /^\d+$/.test(entry)))
-      if (hasAnySocket(name, sockets)) return { pid: Number(name), command: commandOf(name) };
+      if (hasAnySocket(name, sockets)) return { pid: Number(name), command: readCommandLine(name) };
   } catch {
     // no /proc
   }
@@ -25,12 +25,13 @@ export function findListeningProcess(port: number): ListeningProcess | undefined
 }
 
 /**
- * Reads /proc/net/tcp. Columns: slot, local address (HEX_IP:HEX_PORT), remote address, state, …, and the
- * inode as the tenth.
+ * Returns the inodes of the sockets that listen on a port, read from a table such as /proc/net/tcp. The
+ * table's columns are slot, local address (HEX_IP:HEX_PORT), remote address and state, and the tenth column
+ * is the inode.
  */
-function inodesOf(table: string, port: number): string[] {
+function listeningSocketInodes(tablePath: string, port: number): string[] {
   const portSuffix = `:${port.toString(16).toUpperCase().padStart(4, "0")}`;
-  return readFileSync(table, "utf8")
+  return readFileSync(tablePath, "utf8")
     .split("\n")
     .slice(1)
     .map((line) => line.trim().split(/\s+/))
@@ -47,7 +48,10 @@ function hasAnySocket(pid: string, sockets: ReadonlySet<string>): boolean {
   }
 }
 
-/** A descriptor may have been closed since it was listed. That must not end the search among the others. */
+/**
+ * Returns the target of a file descriptor's link, or an empty string if the descriptor was closed after it
+ * was listed. A closed descriptor must not abort the search.
+ */
 function tryReadLink(link: string): string {
   try {
     return readlinkSync(link);
@@ -56,6 +60,6 @@ function tryReadLink(link: string): string {
   }
 }
 
-function commandOf(pid: string): string {
+function readCommandLine(pid: string): string {
   return readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0").join(" ").trim();
 }

@@ -24,8 +24,8 @@ const UNREACHABLE_CODES = new Set([
 ]);
 
 /**
- * Connects to the other members as this member will do. None of them needs to run: in a new cluster, the
- * members start one after the other.
+ * Connects to the other members in the same way as this member will when it starts. It is no error if none of
+ * them runs, because in a new cluster the members start one after the other.
  */
 export async function checkPeers({ urls, options }: PlannedPeers): Promise<Finding[]> {
   const fileFindings = checkPeerFiles({ urls, options });
@@ -58,9 +58,8 @@ export async function checkPeers({ urls, options }: PlannedPeers): Promise<Findi
 }
 
 /**
- * Reads the files for connections to the other members.
- *
- * @returns Only failures.
+ * Checks that the TLS files for connections to other members can be read. Returns the failures, or an empty
+ * list.
  */
 export function checkPeerFiles({ urls, options }: PlannedPeers): Finding[] {
   try {

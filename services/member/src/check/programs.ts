@@ -9,7 +9,7 @@ import { isOlder, oldProgramAdvice } from "./versions";
 /* eslint-disable quorate/no-blocking-calls -- runs only in a command */
 
 /** The oldest version that package.json allows. */
-const NODE_OLDEST = "26";
+const NODE_VERSION_MIN = "26";
 
 /** Checks the nats-server that a member would start. */
 export function checkBrokerProgram(path = findNatsServer()): Finding {
@@ -32,9 +32,9 @@ export function checkBrokerProgram(path = findNatsServer()): Finding {
 }
 
 export function checkNode(version = process.versions.node): Finding {
-  if (isOlder(version, NODE_OLDEST))
+  if (isOlder(version, NODE_VERSION_MIN))
     return failure("node", {
-      text: `${version} is older than ${NODE_OLDEST}`,
+      text: `${version} is older than ${NODE_VERSION_MIN}`,
       remedy: "Install a newer one.",
     });
   const advice = oldProgramAdvice("node", version);
@@ -51,7 +51,7 @@ export function checkProcessor(level = processorLevel()): Finding {
   });
 }
 
-/** Checks that the storage engine can be loaded: it needs newer libraries than Node. */
+/** Checks that the native storage engine can be loaded. It needs newer system libraries than Node does. */
 export function checkEngine(load: () => unknown = loadEngine): Finding {
   try {
     load();
@@ -61,8 +61,11 @@ export function checkEngine(load: () => unknown = loadEngine): Finding {
   }
 }
 
-/** Enough for the files of two databases, and for clients, which need a connection each. */
-const FILES_MIN = 4096;
+/**
+ * The minimum limit of open files. It covers the files of two RocksDB databases, and one connection for each
+ * client.
+ */
+const OPEN_FILES_MIN = 4096;
 
 /**
  * Checks how many files and connections a process may open.
@@ -74,9 +77,9 @@ export function checkOpenFiles(path = "/proc/self/limits"): Finding {
     ? /^Max open files\s+(\S+)/m.exec(readFileSync(path, "utf8"))?.[1]
     : undefined;
   if (limit === undefined) return ok("open files", "the limit is not known");
-  if (limit === "unlimited" || Number(limit) >= FILES_MIN) return ok("open files", limit);
+  if (limit === "unlimited" || Number(limit) >= OPEN_FILES_MIN) return ok("open files", limit);
   return warning("open files", {
     text: `only ${limit} files and connections may be open, and each client needs one`,
-    remedy: `Raise the limit: ulimit -n ${16 * FILES_MIN}, or LimitNOFILE= in the systemd unit.`,
+    remedy: `Raise the limit: ulimit -n ${16 * OPEN_FILES_MIN}, or LimitNOFILE= in the systemd unit.`,
   });
 }

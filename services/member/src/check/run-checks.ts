@@ -18,19 +18,19 @@ import { checkSyncLatency } from "./sync-latency";
  */
 export async function runChecks(plan: CheckPlan, syncMs: number): Promise<Finding[]> {
   const { data } = plan;
-  const directory = data === undefined ? [] : checkDataDirectory(data);
-  const isUsable = directory.every(({ state }) => state !== "error");
+  const directoryFindings = data === undefined ? [] : checkDataDirectory(data);
+  const isDirectoryUsable = directoryFindings.every(({ state }) => state !== "error");
   const members = await runningMembers(plan);
-  const brokers = await checkBrokers(plan.brokers, plan.brokerLogin);
+  const brokerFindings = await checkBrokers(plan.brokers, plan.brokerLogin);
   return withoutDuplicates([
     ...checkPrograms(plan),
-    ...directory,
-    ...(data === undefined || !isUsable || syncMs === 0 ? [] : [checkSyncLatency(data.dir, syncMs)]),
+    ...directoryFindings,
+    ...(data === undefined || !isDirectoryUsable || syncMs === 0 ? [] : [checkSyncLatency(data.dir, syncMs)]),
     ...(await checkAddresses(plan.listens, data?.dir)),
     ...checkOpenAddresses(plan.open),
     ...(await checkCertificates(plan)),
-    ...brokers,
-    ...(brokers.every(({ state }) => state === "error") ? [] : [await checkBrokerLogin(plan)]),
+    ...brokerFindings,
+    ...(brokerFindings.every(({ state }) => state === "error") ? [] : [await checkBrokerLogin(plan)]),
     ...(plan.peers === undefined ? [] : await checkPeers(plan.peers)),
     ...(await checkClusterShape(plan)),
     ...(await checkClocks(members.flatMap(({ clientUrls }) => clientUrls))),
@@ -43,7 +43,7 @@ export async function checkCertificates({ certificates }: CheckPlan): Promise<Fi
   ).flat();
 }
 
-/** Several checks read the same files, and so report the same findings. */
+/** Removes duplicate findings. Several checks read the same files, and so report the same problems. */
 export function withoutDuplicates(findings: readonly Finding[]): Finding[] {
   return [...new Map(findings.map((finding) => [JSON.stringify(finding), finding])).values()];
 }
@@ -58,7 +58,10 @@ export function checkPrograms({ data, startsBroker }: CheckPlan): Finding[] {
   ];
 }
 
-/** On the wrong processor, the engine would only repeat the finding. */
+/**
+ * Checks the CPU and the storage engine. On an unsupported CPU the engine is not checked, because its failure
+ * would only repeat that finding.
+ */
 function engineFindings(): Finding[] {
   const processor = checkProcessor();
   return processor.state === "ok" ? [processor, checkEngine()] : [processor];

@@ -7,7 +7,10 @@ import { failure, inspectFileSystem, ok, warning, type Finding } from "@quorate/
 /** Size of each write. etcd's documentation on hardware measures disks with fio and the same size. */
 const BLOCK_BYTES = 2300;
 const SYNCS_MAX = 500;
-/** A slower disk delays heartbeats and causes elections. etcd's documentation has the same limit. */
+/**
+ * The highest acceptable p99 sync latency, as in etcd's documentation. A slower disk delays heartbeats and
+ * causes elections.
+ */
 const P99_MS_MAX = 10;
 
 /**
@@ -18,10 +21,10 @@ const P99_MS_MAX = 10;
 export function checkSyncLatency(dataDir: string, durationMs: number): Finding {
   const path = join(inspectFileSystem(dataDir).path, `.quorate-check-${process.pid}`);
   try {
-    const times = measure(path, durationMs);
-    const median = quantile(times, 0.5);
-    const p99 = quantile(times, 0.99);
-    const text = `${p99.toFixed(1)} ms at the 99th percentile, ${median.toFixed(1)} ms at the median, of ${times.length} syncs`;
+    const syncTimesMs = measureSyncTimes(path, durationMs);
+    const median = quantile(syncTimesMs, 0.5);
+    const p99 = quantile(syncTimesMs, 0.99);
+    const text = `${p99.toFixed(1)} ms at the 99th percentile, ${median.toFixed(1)} ms at the median, of ${syncTimesMs.length} syncs`;
     if (p99 <= P99_MS_MAX) return ok("sync latency", text);
     return warning("sync latency", {
       text: `${text}. Every write waits for a sync, and a leader with a slow disk gives up its leadership`,
@@ -38,18 +41,18 @@ export function checkSyncLatency(dataDir: string, durationMs: number): Finding {
 }
 
 /** Returns the time of each sync in milliseconds, sorted. */
-function measure(path: string, durationMs: number): number[] {
+function measureSyncTimes(path: string, durationMs: number): number[] {
   const file = openSync(path, "wx", 0o600);
   try {
     const block = Buffer.alloc(BLOCK_BYTES, 0x51);
     const times: number[] = [];
-    const until = performance.now() + durationMs;
+    const deadline = performance.now() + durationMs;
     do {
       writeSync(file, block);
-      const from = performance.now();
+      const syncStartedAt = performance.now();
       fdatasyncSync(file);
-      times.push(performance.now() - from);
-    } while (times.length < SYNCS_MAX && performance.now() < until);
+      times.push(performance.now() - syncStartedAt);
+    } while (times.length < SYNCS_MAX && performance.now() < deadline);
     return times.sort((a, b) => a - b);
   } finally {
     closeSync(file);

@@ -1,6 +1,9 @@
 import type { Advice } from "@quorate/options";
 
-/** The versions that a release brings along. Older ones may lack security fixes. */
+/**
+ * The versions of Node.js and nats-server that a Quorate release includes. Older versions may lack security
+ * fixes.
+ */
 export const SHIPPED_VERSIONS = { node: "26.15.1", "nats-server": "2.15.1" } as const;
 
 /** Returns the warning for an old program, or `undefined` if it is current. */
@@ -16,6 +19,6 @@ export function oldProgramAdvice(
   };
 }
 
-export function isOlder(version: string, than: string): boolean {
-  return version.localeCompare(than, "en", { numeric: true }) < 0;
+export function isOlder(version: string, otherVersion: string): boolean {
+  return version.localeCompare(otherVersion, "en", { numeric: true }) < 0;
 }

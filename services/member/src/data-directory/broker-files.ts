@@ -13,7 +13,7 @@ import {
 } from "@quorate/broker";
 import { parseClusterName } from "@quorate/protocol";
 
-/** Users of a member's own broker. They get new secrets at each start. */
+/** The NATS users of a member's embedded broker. Each user gets a new secret at each start. */
 const LOGINS: readonly PlannedLogin[] = [
   // The member itself. It gets permissions for any member id, because a joining member doesn't know its id
   // yet.
@@ -30,7 +30,10 @@ export function brokerCredentialsPath(dataDir: string, name: "member" | "admin" 
 }
 
 export interface ApplicationAccess {
-  /** The applications with a secret. With this list, all applications need one. */
+  /**
+   * The logins of the applications that have a secret. If this list is set, applications without a secret are
+   * refused.
+   */
   readonly applications?: readonly BrokerLogin[] | undefined;
   /**
    * The password with which the NATS proxy logs in anonymous clients. Without a proxy, everybody needs a

@@ -4,8 +4,9 @@ import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 
 /**
- * etcd refuses a data directory that has an entry of this name, which its former proxy mode used. It looks
- * for the name before it opens any file, so a refused start changes nothing.
+ * The name of the file that keeps etcd from starting in a data directory. etcd refuses a directory with an
+ * entry named "proxy", which its former proxy mode used. etcd checks for the name before it opens any file,
+ * so a refused start changes nothing.
  */
 const FENCE_FILE = "proxy";
 
@@ -17,21 +18,22 @@ Delete this file only to go back to etcd on purpose, while Quorate is stopped.
 `;
 
 /**
- * Keeps etcd from starting in the directory. `kubeadm upgrade` can put etcd back there.
+ * Creates the file that keeps etcd from starting in this data directory. Without it, `kubeadm upgrade` could
+ * start etcd there again.
  *
  * @throws The file can't be made.
  */
 export function fenceOffEtcd(directory: string): void {
   const path = join(directory, FENCE_FILE);
   if (existsSync(path)) return;
-  // Only the name counts, so a text that a crash cuts short does no harm.
+  // etcd checks only the file's name, so it does no harm if a crash truncates the contents.
   writeFileSync(path, FENCE_TEXT, { mode: 0o600 });
   syncDirectory(directory);
 }
 
 /**
- * Whether etcd is kept from starting here. It is false after a rollback to etcd, whose database is then
- * current again.
+ * Whether the file that keeps etcd from starting exists in this directory. After a rollback to etcd the file
+ * is gone, and etcd's database has the current data again.
  */
 export function isEtcdFencedOff(directory: string): boolean {
   return existsSync(join(directory, FENCE_FILE));

@@ -1,9 +1,9 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { closeSync, openSync } from "node:fs";
 
-const SHARED = 1;
-const EXCLUSIVE = 2;
-const NO_WAIT = 4;
+const LOCK_SH = 1;
+const LOCK_EX = 2;
+const LOCK_NB = 4;
 
 let flock: ((descriptor: number, operation: number) => number) | undefined;
 
@@ -13,8 +13,8 @@ export async function loadFileLocks(): Promise<void> {
 }
 
 /**
- * Locks a file as etcd locks its database. The lock ends with the process at the latest, and counts in all
- * containers.
+ * Locks a file with `flock`, as etcd locks its database. The lock is released when the process ends, at the
+ * latest. Processes in other containers see the lock too.
  *
  * @param kind A file that is locked exclusively is created if it is missing.
  * @returns `undefined` if another process has the lock.
@@ -22,7 +22,7 @@ export async function loadFileLocks(): Promise<void> {
 export async function tryLock(path: string, kind: "shared" | "exclusive"): Promise<Disposable | undefined> {
   await loadFileLocks();
   const descriptor = kind === "shared" ? openSync(path, "r") : openSync(path, "a", 0o600);
-  if (flock!(descriptor, (kind === "shared" ? SHARED : EXCLUSIVE) | NO_WAIT) === 0)
+  if (flock!(descriptor, (kind === "shared" ? LOCK_SH : LOCK_EX) | LOCK_NB) === 0)
     return { [Symbol.dispose]: () => closeSync(descriptor) };
   closeSync(descriptor);
   return undefined;

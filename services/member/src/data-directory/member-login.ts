@@ -4,16 +4,20 @@ import { join, resolve } from "node:path";
 import { resolveMemberDirectory, readMember } from "@quorate/member-directory";
 import { brokerCredentialsPath } from "./broker-files";
 
-/** The flags by which a command reaches the cluster of a member on this machine. */
+/** The values of the flags with which a command can connect to the cluster of a member on this machine. */
 export interface MemberLogin {
   readonly natsUrl: string;
   readonly cluster: string;
-  /** Absent if this user may not read the secret. Then the broker treats the command as any client. */
+  /**
+   * The path of the file with the broker secret. Absent if the current user may not read the secret. The
+   * broker then gives the command only the permissions of an ordinary client.
+   */
   readonly brokerCredentials?: string;
 }
 
 /**
- * Users of a member's broker: "admin" may do all that commands do, and "backup" reads the state of members.
+ * The NATS users of a member's broker that local programs log in as. "admin" may do everything that the
+ * commands need. "backup" may read the members' state.
  */
 export type MemberUser = "admin" | "backup";
 
@@ -21,8 +25,8 @@ export type MemberUser = "admin" | "backup";
 const SERVICE_DATA_DIR = "/var/lib/quorate/member";
 
 /**
- * Finds the secret for a broker on this machine: in the data directories that members have by default, if
- * this user may read them.
+ * Finds the secret file for a broker on this machine. It searches the default data directories of members, as
+ * far as the current user may read them.
  *
  * @param directories The directories to look into.
  */
@@ -61,12 +65,12 @@ export function memberLogin(
   try {
     const config = readFileSync(join(dataDir, "broker", "nats-server.conf"), "utf8");
     const proxyMatch = address === "public" ? /^# entrance: nats:\/\/(.*)$/m.exec(config) : null;
-    const listen = (proxyMatch ?? /^listen: "(.*)"$/m.exec(config))?.[1];
+    const listenAddress = (proxyMatch ?? /^listen: "(.*)"$/m.exec(config))?.[1];
     const member = readMember(dataDir);
-    if (listen === undefined || member === undefined) return undefined;
+    if (listenAddress === undefined || member === undefined) return undefined;
     const brokerCredentials = brokerCredentialsPath(dataDir, user);
     return {
-      natsUrl: `nats://${listen.replace(/^(0\.0\.0\.0|\[::\])(?=:)/, "127.0.0.1")}`,
+      natsUrl: `nats://${listenAddress.replace(/^(0\.0\.0\.0|\[::\])(?=:)/, "127.0.0.1")}`,
       cluster: member.cluster,
       ...(existsSync(brokerCredentials) && { brokerCredentials }),
     };

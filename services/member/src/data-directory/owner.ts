@@ -17,7 +17,7 @@ export function ownerOf(path: string): Owner {
 /** If this process runs as root, switches it to this user and the user's groups. */
 export async function becomeUser({ uid, gid }: Owner): Promise<void> {
   if (process.getuid?.() !== 0 || uid === 0) return;
-  // That user may be unable to read the program's files.
+  // Load the native libraries first, because the new user may be unable to read this program's files.
   loadEngine();
   await loadFileLocks();
   try {

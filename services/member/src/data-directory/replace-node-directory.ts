@@ -6,10 +6,11 @@ import { listDataDirectory } from "@quorate/options";
 import type { Logger } from "@quorate/telemetry";
 
 /**
- * Replaces `member/` with an initial member's staged data. An initial member that is killed before the rename
- * is like one that has lost its disk.
+ * Replaces `member/` with the data that an initial member has restored from `--initial-backup` into the
+ * directory `stagedDirectory`. If the process is killed before the final rename, the member looks as if it had lost
+ * its disk.
  */
-export async function replaceNodeDirectory(nodeDir: string, staged: string, logger: Logger): Promise<void> {
+export async function replaceNodeDirectory(nodeDir: string, stagedDirectory: string, logger: Logger): Promise<void> {
   const dataDir = dirname(nodeDir);
   if (listDataDirectory(nodeDir).every((file) => [RECORD_FILE, BOOTSTRAP_FILE].includes(file)))
     await rm(nodeDir, { recursive: true });
@@ -18,6 +19,6 @@ export async function replaceNodeDirectory(nodeDir: string, staged: string, logg
     moveInto(path, dataDir, ["member"]);
     logger.warn("the other files in member/ are quarantined", { path });
   }
-  await rename(staged, nodeDir);
+  await rename(stagedDirectory, nodeDir);
   syncDirectory(dataDir);
 }

@@ -5,42 +5,51 @@ import type { Ancestor } from "@quorate/lineage";
 import { reusesClusterName } from "@quorate/member-directory";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 
-const BROKER_CLUSTER = /^([A-Za-z0-9_-]{1,64})(?:~[0-9a-f]{1,16})?$/;
-const SIDE_REPORT = /^claim~([a-z]+)~([0-9a-f]{1,16})~([0-9a-f]{1,16})~(\d{1,16})$/;
+const BROKER_CLUSTER_PATTERN = /^([A-Za-z0-9_-]{1,64})(?:~[0-9a-f]{1,16})?$/;
+const SIDE_REPORT_PATTERN = /^claim~([a-z]+)~([0-9a-f]{1,16})~([0-9a-f]{1,16})~(\d{1,16})$/;
 const ANCESTORS_TAG = /\.after-([0-9a-f]{1,16}(?:_[0-9a-f]{1,16})*)\.(?:forks1-([\d_-]+)\.)?/;
 const LAST_ETCD_TAG = /^.*\.etcd-([0-9a-f]{1,16})\./;
-/** What follows the member's name in that of its broker. */
-const TAGS = new RegExp(`(?:${ANCESTORS_TAG.source})?(?:\\.etcd-[0-9a-f]+\\.)?${PRIVATE_BROKER_SUFFIX}$`);
+/** Matches the tags that follow the member's name in its broker's server name. */
+const SERVER_NAME_TAGS = new RegExp(`(?:${ANCESTORS_TAG.source})?(?:\\.etcd-[0-9a-f]+\\.)?${PRIVATE_BROKER_SUFFIX}$`);
 
-/** Returns the name by which the brokers of a cluster know each other. */
+/**
+ * Returns the NATS cluster name for a cluster's brokers. Only brokers with the same NATS cluster name connect
+ * to each other.
+ */
 export function brokerClusterOf(cluster: string, clusterId: bigint): string {
   return reusesClusterName(clusterId) ? `${cluster}~${hexId(clusterId)}` : cluster;
 }
 
-/** Returns the broker cluster name with which a clone of a cluster announces itself to its original. */
+/**
+ * Returns the NATS cluster name with which a cloned cluster (started from copied disks) dials the original
+ * cluster, to announce that the clone exists.
+ */
 export function cloneNameOf(brokerCluster: string): string {
   return `${brokerCluster}~copy`;
 }
 
-/** Encodes a split-brain report as the broker cluster name with which a member dials the other cluster. */
+/**
+ * Encodes a split-brain report as a NATS cluster name. A member sends the report by dialing the other cluster
+ * with that name: the other broker refuses the connection, but records the name.
+ */
 export function encodeSideReport({ state, from, about, orderedAt }: SideReport): string {
   return ["claim", SIDE_STATE_NAMES[state], hexId(from), hexId(about), orderedAt].join("~");
 }
 
 /** The reverse of {@link encodeSideReport}. */
 export function parseSideReport(name: string): SideReport | undefined {
-  const [, stateName, from, about, orderedAt] = SIDE_REPORT.exec(name) ?? [];
+  const [, stateName, senderClusterId, otherClusterId, orderedAt] = SIDE_REPORT_PATTERN.exec(name) ?? [];
   const state = parseSideState(stateName);
-  return state && { state, from: parseHexId(from!), about: parseHexId(about!), orderedAt: Number(orderedAt) };
+  return state && { state, from: parseHexId(senderClusterId!), about: parseHexId(otherClusterId!), orderedAt: Number(orderedAt) };
 }
 
 /**
- * The reverse of `brokerClusterOf`.
+ * Parses a NATS cluster name that `brokerClusterOf` has produced.
  *
- * @returns `undefined` if no member names its broker like this.
+ * @returns `undefined` if the name doesn't have the form that Quorate members use.
  */
 export function parseBrokerName(brokerCluster: string): BrokerName | undefined {
-  const cluster = BROKER_CLUSTER.exec(brokerCluster)?.[1];
+  const cluster = BROKER_CLUSTER_PATTERN.exec(brokerCluster)?.[1];
   return cluster === undefined ? undefined : { cluster, brokerCluster };
 }
 
@@ -50,15 +59,15 @@ export function parseBrokerName(brokerCluster: string): BrokerName | undefined {
  */
 export interface ServerNameFields {
   readonly member: string;
-  /** The clusters that the member's cluster replaces. */
+  /** The earlier clusters that the member's cluster has replaced in recoveries. */
   readonly ancestors: readonly Ancestor[];
-  /** Set while the member takes over this cluster of etcd. */
+  /** The id of the etcd cluster whose data the member is taking over. Only set during that takeover. */
   readonly etcdClusterId?: bigint | undefined;
 }
 
 export function formatServerName({ member, ancestors, etcdClusterId }: ServerNameFields): string {
   return (
-    member + ancestorsTag(ancestors) + (etcdClusterId === undefined ? "" : `.etcd-${hexId(etcdClusterId)}.`)
+    member + formatAncestorsTag(ancestors) + (etcdClusterId === undefined ? "" : `.etcd-${hexId(etcdClusterId)}.`)
   );
 }
 
@@ -66,18 +75,22 @@ export function formatServerName({ member, ancestors, etcdClusterId }: ServerNam
 export function parseServerName(serverName: string): ServerNameFields {
   const etcdId = LAST_ETCD_TAG.exec(serverName)?.[1];
   return {
-    member: unescape(serverName.replace(TAGS, "")),
+    member: unescape(serverName.replace(SERVER_NAME_TAGS, "")),
     ancestors: parseAncestorsTag(serverName),
     etcdClusterId: etcdId === undefined ? undefined : parseHexId(etcdId),
   };
 }
 
 /**
- * Encodes the ancestors for the server name. The first part has their ids. The second part, in version 1, has
- * their nonces (`mark`) and forks, with 0 for what is unknown. The time of the recovery, a 1 for a failover,
- * a 1 for a recovery in place, and the next revision come last.
+ * Encodes the ancestors (the clusters that recoveries have replaced) for the server name, as
+ * `.after-IDS.forks1-DETAILS.`. The 1 is the version of the format.
+ *
+ * The details of each ancestor are numbers joined by `-`: its nonce (`mark`), and the term, index and
+ * revision at which the recovery branched off, with 0 for unknown. If the time of the recovery is known, four
+ * more follow: that time, 1 for a failover, 1 for a recovery that continued the log, and the new cluster's
+ * first revision.
  */
-function ancestorsTag(ancestors: readonly Ancestor[]): string {
+function formatAncestorsTag(ancestors: readonly Ancestor[]): string {
   if (ancestors.length === 0) return "";
   const details = ancestors.map(
     ({ mark = 0, fork, replacedAt, isFailover = false, isInPlace = false, nextRevision = 0 }) =>

@@ -27,8 +27,8 @@ export class MemberListClient {
   }
 
   /**
-   * Returns the member list, or `undefined` if no majority confirms it. While no gateway runs, it returns at
-   * once.
+   * Returns the member list, or `undefined` if no majority confirms it. If no gateway is running, the call
+   * returns at once instead of waiting for a timeout.
    */
   async confirmedMembers(): Promise<MemberList | undefined> {
     const { cluster, transport } = this;
@@ -45,19 +45,19 @@ export class MemberListClient {
     }
   }
 
-  reports(known: readonly bigint[] = []): Promise<MemberReport[]> {
-    return queryMemberReports({ transport: this.transport, subjects: this.#subjects }, known);
+  reports(requiredIds: readonly bigint[] = []): Promise<MemberReport[]> {
+    return queryMemberReports({ transport: this.transport, subjects: this.#subjects }, requiredIds);
   }
 
   /**
-   * Gets the member list from the leader instead of a gateway. That is needed while authentication is on,
-   * because a member has no user.
+   * Gets the member list from the leader instead of from a gateway. This is needed while authentication is
+   * on, because a member has no user with which to log in at a gateway.
    */
   async #leaderStatus(): Promise<NodeStatus | undefined> {
     const notice = await this.#request(this.#subjects.leader);
     const leader = notice && decodeLeaderNotice(notice).leader;
     if (leader === undefined) return undefined;
-    // A read without keys confirms that it still leads.
+    // A linearizable read without keys confirms that this member is still the leader.
     const emptyRead = encodeReadRequest({ reads: [], serializable: false });
     const confirmation = await this.#request(this.#subjects.node(leader, "read"), emptyRead);
     if (confirmation === undefined || decodeNodeResponse(confirmation).kind !== "results") return undefined;

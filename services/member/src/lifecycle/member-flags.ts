@@ -9,14 +9,18 @@ import { memberSettingsOf, nodeOptionsOf } from "../settings/service-options";
  * How long a starting member waits to be dialled. The brokers of members that joined later dial the initial
  * members every second.
  */
-const CALL_WAIT_MS = 1500;
+const INCOMING_CONNECTION_WAIT_MS = 1500;
 
-/** Returns the flags of the member's raft-node, and what its broker adds to them. */
+/**
+ * Returns the flags for the lifecycle decisions of `quorate member`: the flags of its raft-node, plus those
+ * that depend on its embedded broker.
+ */
 export function memberFlagsOf(options: MemberOptions): Flags {
   const settings = memberSettingsOf(options);
   const flags = toLifecycleFlags(nodeOptionsOf(options, settings));
   const hasOwnBroker = options.natsUrl === undefined;
-  // Test tools start a lone member for each test, which nobody joins.
+  // Test tools start a single local member for each test. Nobody joins such a member, so it need not wait for
+  // incoming connections.
   const isSolitary =
     (options.initialCluster ?? options.givenCluster) === undefined && flags.peerUrls.every(isLocalUrl);
   return {
@@ -25,7 +29,7 @@ export function memberFlagsOf(options: MemberOptions): Flags {
     movedFrom: options.movedFrom,
     seedPeerUrls: settings.givenPeers,
     hasOwnBroker,
-    incomingWaitMs: hasOwnBroker ? Math.max(flags.incomingWaitMs, isSolitary ? 0 : CALL_WAIT_MS) : 0,
+    incomingWaitMs: hasOwnBroker ? Math.max(flags.incomingWaitMs, isSolitary ? 0 : INCOMING_CONNECTION_WAIT_MS) : 0,
     brokerClusterName: brokerClusterOf,
   };
 }

@@ -77,37 +77,40 @@ import { ServerInfoProber } from "./server-info-prober";
 
 export interface MemberHostDependencies {
   readonly logger: Logger;
-  /** Reads the options again. Which flags count, and the name of the cluster, depend on the data. */
+  /**
+   * Parses the options again. That is needed once the data directory is known, because the stored data decide
+   * which flags apply and what the cluster's name is.
+   */
   readonly parse: () => ParsedMemberOptions;
   /** Called when the certificate of a member or an application is revoked. */
   readonly revoked: () => void;
 }
 
 /**
- * Adds to the host of a raft-node what only `quorate member` has: a broker of its own, and a data directory
- * in the layout of etcd.
+ * Does the disk and network I/O for the lifecycle decisions of `quorate member`. It extends the raft-node's
+ * version with what only a member has: an embedded broker, and a data directory in etcd's layout.
  */
 export class MemberHost extends NodeHost implements RunningMemberHost {
-  /** `undefined` with `--nats-url`. */
+  /** The member's embedded broker. `undefined` if the member uses external brokers (`--nats-url`). */
   broker: MemberBroker | undefined;
   readonly probes = new StartProbes();
   #flags: Flags;
   #serverInfoProber: ServerInfoProber;
-  #isSettled = false;
-  #hasWarned = false;
+  #isDirectoryChecked = false;
+  #hasLoggedOptionWarnings = false;
   /**
-   * Device and inode of the broker's credentials file. They change if a volume is mounted over the data
-   * directory later.
+   * The device and inode of the broker's credentials file. They change if a volume is mounted over the data
+   * directory after the start, in which case the directory must be checked again.
    */
   #credentialsFileId: string | undefined;
   #natsPorts: NatsPorts | undefined;
-  #callerListener: ClusterNameListener | undefined;
-  #etcd: EtcdDirectory | undefined;
+  #incomingDialListener: ClusterNameListener | undefined;
+  #etcdData: EtcdDirectory | undefined;
   /** A broker connection with the role `client`, for requests to the gateways of other members. */
-  #client: Transport | undefined;
+  #clientTransport: Transport | undefined;
   /**
-   * The last measurement of this member's data, and the connection on which it is reported while they are
-   * retired.
+   * The last summary that was read of this member's data. While the data are retired (barred from voting),
+   * the member reports this summary to `quorate recover` over `#retiredDataTransport`.
    */
   #ownData: QueryResponses["ownData"] | undefined;
   #retiredDataTransport: Transport | undefined;
@@ -129,9 +132,9 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     return nodeOptionsOf(this.memberOptions, this.settings);
   }
 
-  /** The directories of raft-nodes that were quarantined in the directory. */
+  /** The raft-node directories that were quarantined (moved aside) inside the data directory. */
   get quarantinedDirectories(): string[] {
-    return formerNodeDirectories(this.#root);
+    return formerNodeDirectories(this.#rootDataDir);
   }
 
   override flags(): Flags {
@@ -139,21 +142,21 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
   }
 
   override record(): MemberRecord {
-    return readMemberRecord(this.#root);
+    return readMemberRecord(this.#rootDataDir);
   }
 
   override readDirectory(): DiskState {
     const { nodeDir, dataDir } = this.settings;
-    const isSettled =
-      this.#isSettled &&
+    const isDirectoryChecked =
+      this.#isDirectoryChecked &&
       (this.broker === undefined || this.#credentialsFileId === this.#readCredentialsFileId());
-    let unfinished: UnfinishedWork | undefined;
-    if (hasRestoreIntent(this.#root)) unfinished = "recovery-by-restore";
-    else if (!isSettled) unfinished = this.#firstWork();
-    if (unfinished !== undefined) return { path: nodeDir, unfinished, contents: "empty", record: NO_RECORD };
+    let unfinishedWork: UnfinishedWork | undefined;
+    if (hasRestoreIntent(this.#rootDataDir)) unfinishedWork = "recovery-by-restore";
+    else if (!isDirectoryChecked) unfinishedWork = this.#firstUnfinishedWork();
+    if (unfinishedWork !== undefined) return { path: nodeDir, unfinished: unfinishedWork, contents: "empty", record: NO_RECORD };
     const directory = { ...readNodeDirectory(nodeDir), record: this.record() };
-    if (this.#etcd === undefined || this.#hasOwnData()) return directory;
-    const { memberId, clusterId, members } = this.#etcd;
+    if (this.#etcdData === undefined || this.#hasOwnData()) return directory;
+    const { memberId, clusterId, members } = this.#etcdData;
     const peers = members.all.filter(({ id }) => id !== memberId).flatMap(({ peerUrls }) => peerUrls);
     const cluster = readTakeover(dataDir)?.acceptor.chosen?.cluster ?? this.memberOptions.cluster;
     return { ...directory, etcd: { memberId, clusterId, cluster, peers } };
@@ -166,49 +169,49 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     };
   }
 
-  override async query(question: HostQuery): Promise<Partial<QueryResponses>> {
-    if (question.about === "members")
+  override async query(hostQuery: HostQuery): Promise<Partial<QueryResponses>> {
+    if (hostQuery.about === "members")
       return { members: (await (await this.#memberListClient()).confirmedMembers()) ?? "unconfirmed" };
-    if (question.about === "callers") return { callers: this.callers(), sideReports: this.#sideReports() };
-    if (question.about === "notices") await this.#serveRetiredData();
-    if (question.about !== "serverInfos") {
-      const responses = await super.query(question);
+    if (hostQuery.about === "callers") return { callers: this.callers(), sideReports: this.#sideReports() };
+    if (hostQuery.about === "notices") await this.#serveRetiredData();
+    if (hostQuery.about !== "serverInfos") {
+      const responses = await super.query(hostQuery);
       this.#ownData = responses.ownData ?? this.#ownData;
       return responses;
     }
-    const { urls, purpose, waitsFor } = question;
+    const { urls, purpose, waitsFor } = hostQuery;
     if (purpose === "check") return { serverInfos: await this.#serverInfoProber.probeCached(urls) };
-    if (purpose === "join" && this.#callerListener === undefined) {
-      this.#callerListener = new ClusterNameListener();
-      await this.#callerListener.listen(this.memberOptions, this.dependencies.logger);
+    if (purpose === "join" && this.#incomingDialListener === undefined) {
+      this.#incomingDialListener = new ClusterNameListener();
+      await this.#incomingDialListener.listen(this.memberOptions, this.dependencies.logger);
     }
     return { serverInfos: await this.#serverInfoProber.probe(urls, purpose, waitsFor) };
   }
 
   override get dataDirOption(): string {
-    return this.#root;
+    return this.#rootDataDir;
   }
 
   override async hasRecoveryIntent(): Promise<boolean> {
-    return (await super.hasRecoveryIntent()) || (await hasRestoreIntentAsync(this.#root));
+    return (await super.hasRecoveryIntent()) || (await hasRestoreIntentAsync(this.#rootDataDir));
   }
 
   callers(): QueryResponses["callers"] {
-    const names = [this.#callerListener?.cluster ?? "", ...(this.broker?.refusedClusters() ?? [])];
-    return names
+    const refusedClusterNames = [this.#incomingDialListener?.cluster ?? "", ...(this.broker?.refusedClusters() ?? [])];
+    return refusedClusterNames
       .flatMap((name) => parseBrokerName(name) ?? [])
       .filter((name) => name.brokerCluster !== this.network?.brokerCluster);
   }
 
   async probeBrokers(
     peerUrls: readonly string[],
-    connected: readonly string[] = [],
+    connectedUrls: readonly string[] = [],
   ): Promise<Pick<QueryResponses, "serverInfos" | "callers" | "sideReports">> {
     const urls = this.broker === undefined ? [] : [...peerUrls, ...this.#flags.seedPeerUrls];
     return {
       serverInfos: await this.#serverInfoProber.probeUnlessConnected(
         urls,
-        connected,
+        connectedUrls,
         this.network?.brokerCluster,
       ),
       callers: this.callers(),
@@ -242,16 +245,17 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     }
     if (work !== "settling")
       this.probes.open("the member is restoring data", this.memberOptions.listenMetricsUrls);
-    // The broker keeps running, because the other initial members may not have learned of the agreement yet.
+    // The broker keeps running during the restore, because the other initial members may still need to learn
+    // the bootstrap agreement from this member.
     if (work === "initial-backup") {
       const { dataDir, nodeDir } = this.settings;
-      const staged = join(dataDir, STAGED_DATA_DIRECTORY);
-      if (await this.stageBackup(staged)) await replaceNodeDirectory(nodeDir, staged, logger);
+      const stagingDirectory = join(dataDir, STAGED_DATA_DIRECTORY);
+      if (await this.stageBackup(stagingDirectory)) await replaceNodeDirectory(nodeDir, stagingDirectory, logger);
       return;
     }
     await this.#disconnect();
-    this.#isSettled = false;
-    await (work === "recovery-by-restore" ? finishRestoreIntent(this.#root, logger) : this.#settle());
+    this.#isDirectoryChecked = false;
+    await (work === "recovery-by-restore" ? finishRestoreIntent(this.#rootDataDir, logger) : this.#checkDirectoryAndReloadOptions());
   }
 
   override async connect(network: BrokerNetwork): Promise<void> {
@@ -259,22 +263,22 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     this.memberOptions = { ...this.memberOptions, cluster: network.cluster };
     if (this.memberOptions.natsUrl === undefined) {
       const { settings } = this;
-      const etcdId =
-        settings.dataDir === this.#root ? undefined : (this.#etcd ?? readMember(settings.dataDir))?.clusterId;
-      const isTakingOver = etcdId !== undefined && network.brokerCluster === network.cluster;
+      const etcdClusterId =
+        settings.dataDir === this.#rootDataDir ? undefined : (this.#etcdData ?? readMember(settings.dataDir))?.clusterId;
+      const isTakingOver = etcdClusterId !== undefined && network.brokerCluster === network.cluster;
       const serverNameFields = {
         ancestors: network.ancestors,
-        etcdClusterId: isTakingOver ? etcdId : undefined,
+        etcdClusterId: isTakingOver ? etcdClusterId : undefined,
       };
       const options = { ...this.memberOptions, brokerCluster: network.brokerCluster };
       const peers = network.peers.filter(isUsableUrl);
-      const avoided = network.blockedUrls;
+      const blockedUrls = network.blockedUrls;
       this.broker = await startMemberBroker(options, {
         ...this.dependencies,
         settings,
         peers,
-        avoided,
-        expectsMembers: (readExpectedVoters(this.#root, readAnchor(settings.nodeDir)?.clusterId) ?? 1) > 1,
+        avoided: blockedUrls,
+        expectsMembers: (readExpectedVoters(this.#rootDataDir, readAnchor(settings.nodeDir)?.clusterId) ?? 1) > 1,
         title: serverNameFields,
       });
       await this.broker.listening();
@@ -290,10 +294,11 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     this.#ownData = undefined;
     if (part !== "member") return await super.quarantine(part);
     await this.#disconnect();
-    this.#isSettled = false;
-    const quarantineDirectory = join(this.#root, nextFormerName(this.#root));
-    // `member` goes first. After a crash, the next start finds it gone, and quarantines the rest.
-    moveInto(quarantineDirectory, this.#root, ["member", TAKEOVER_SUBDIRECTORY, MEMBER_FILE]);
+    this.#isDirectoryChecked = false;
+    const quarantineDirectory = join(this.#rootDataDir, nextFormerName(this.#rootDataDir));
+    // `member/` is moved first. If the process crashes after that, the next start finds `member/` missing,
+    // and moves the remaining files aside too.
+    moveInto(quarantineDirectory, this.#rootDataDir, ["member", TAKEOVER_SUBDIRECTORY, MEMBER_FILE]);
     return quarantineDirectory;
   }
 
@@ -313,23 +318,23 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     );
     const { electionTimeout: electionTimeoutMs, keepRevisions } = this.memberOptions;
     const takeover = new Takeover(
-      { name, cluster, directory: this.#etcd!, dataDir, nodeDir, electionTimeoutMs, isAlone, keepRevisions },
+      { name, cluster, directory: this.#etcdData!, dataDir, nodeDir, electionTimeoutMs, isAlone, keepRevisions },
       {
         clock: systemClock,
         logger,
         checkName: () => nameNegotiation.check(),
         connect: async () => ({
           cluster: await this.#memberListClient(),
-          transport: this.#client!,
+          transport: this.#clientTransport!,
           subjects: this.#subjects,
         }),
         connectAsNode: () => this.logIn(),
         storeIdentity: async (hasRun) => {
-          const chosen = readTakeover(dataDir)?.acceptor.chosen;
-          if (chosen !== undefined)
+          const ballotChoice = readTakeover(dataDir)?.acceptor.chosen;
+          if (ballotChoice !== undefined)
             changeRecord(nodeDir, (record) => ({
               ...record,
-              lineage: { clusterId, mark: deriveLineageMark(chosen.directories), ancestors: [] },
+              lineage: { clusterId, mark: deriveLineageMark(ballotChoice.directories), ancestors: [] },
             }));
           await writeMember(dataDir, { ...identity, hasRun });
         },
@@ -352,38 +357,40 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
 
   override async [Symbol.asyncDispose](): Promise<void> {
     await super[Symbol.asyncDispose]();
-    await this.#client?.[Symbol.asyncDispose]();
+    await this.#clientTransport?.[Symbol.asyncDispose]();
     await this.#retiredDataTransport?.[Symbol.asyncDispose]();
-    this.#etcd = undefined;
+    this.#etcdData = undefined;
     this.#retiredDataTransport = undefined;
-    this.#client = undefined;
+    this.#clientTransport = undefined;
   }
 
   protected override storeRecord(record: MemberRecord): Promise<void> {
-    return writeMemberRecord(this.#root, record);
+    return writeMemberRecord(this.#rootDataDir, record);
   }
 
   protected override async logIn(): Promise<PeerAccess> {
     return { transport: await this.#connectAs("node"), subjects: this.#subjects, clock: systemClock };
   }
 
-  /** `--data-dir`. After a takeover, the member's own directory is inside it. */
-  get #root(): string {
+  /** The path of `--data-dir`. After a takeover from etcd, the member's files are in a subdirectory of it. */
+  get #rootDataDir(): string {
     return configuredDataDir(this.memberOptions);
   }
 
   /**
-   * The raft-node's directory. Unlike `settings.nodeDir`, it is known before the data directory is settled.
+   * The raft-node's directory, as detected from the files on disk. Unlike `settings.nodeDir`, it is valid
+   * before `#checkDirectoryAndReloadOptions` has run.
    */
   get #detectedNodeDir(): string {
-    return join(resolveMemberDirectory(this.#root), "member");
+    return join(resolveMemberDirectory(this.#rootDataDir), "member");
   }
 
   /**
-   * Returns the work with which a start begins. In the middle of a recovery in place the files have two
-   * cluster ids, and settling would mistake that for a replaced directory.
+   * Returns the work that a start must do first. An interrupted in-place recovery is finished before the data
+   * directory is checked. In the middle of such a recovery the files have two different cluster ids, and the
+   * check would mistake that for a replaced `member/`.
    */
-  #firstWork(): UnfinishedWork {
+  #firstUnfinishedWork(): UnfinishedWork {
     const nodeDir = this.#detectedNodeDir;
     return readRecord(nodeDir).recovery.state === "applying" || hasInPlaceIntent(nodeDir)
       ? "recovery-in-place"
@@ -402,46 +409,50 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
    * Adapts the data directory if an operator has replaced or removed `member/`. Then parses the options
    * again, because some depend on the data.
    */
-  async #settle(): Promise<void> {
+  async #checkDirectoryAndReloadOptions(): Promise<void> {
     const { logger, parse } = this.dependencies;
-    await settleDirectory({ ...this.memberOptions, directory: this.#root }, { logger });
+    await settleDirectory({ ...this.memberOptions, directory: this.#rootDataDir }, { logger });
     const { options, warnings, choosesNatsPort } = parse();
-    if (!this.#hasWarned) for (const warning of warnings) logger.warn(warning);
-    this.#hasWarned = true;
+    if (!this.#hasLoggedOptionWarnings) for (const warning of warnings) logger.warn(warning);
+    this.#hasLoggedOptionWarnings = true;
     this.#natsPorts?.[Symbol.dispose]();
     this.#natsPorts = new NatsPorts(memberSettingsOf(options).dataDir);
-    const access =
+    const natsAccess =
       options.natsUrl === undefined ? await this.#natsPorts.choose(options, choosesNatsPort) : {};
-    this.memberOptions = { ...options, ...access };
+    this.memberOptions = { ...options, ...natsAccess };
     this.#flags = memberFlagsOf(this.memberOptions);
     this.#serverInfoProber = new ServerInfoProber(this.memberOptions, () => this.broker?.id);
     await this.probes.close();
     await checkOwnAddresses(this.memberOptions);
     const directory = this.#hasOwnData() ? undefined : etcdDirectory(options);
-    this.#etcd =
+    this.#etcdData =
       directory === undefined ? undefined : readEtcdDirectory({ directory, walDir: options.walDir });
     if (directory !== undefined) tryMarkTakeover(directory, { logger });
-    this.#isSettled = true;
+    this.#isDirectoryChecked = true;
   }
 
+  /**
+   * While this member's data are retired (barred from voting), answers requests of `quorate recover` with a
+   * summary of those data.
+   */
   async #serveRetiredData(): Promise<void> {
-    const copy = this.#ownData;
+    const ownData = this.#ownData;
     const record = this.record();
     const { identity } = record;
-    if (typeof copy !== "object" || this.broker === undefined || this.#retiredDataTransport !== undefined)
+    if (typeof ownData !== "object" || this.broker === undefined || this.#retiredDataTransport !== undefined)
       return;
     if (identity === undefined || retirementIn(record, identity.clusterId) === undefined) return;
     const transport = await this.#connectAs("node");
     this.#retiredDataTransport = transport;
     transport.subscribe(this.#subjects.nodeExtension(identity.memberId, RETIRED_COPY), ({ reply }) => {
-      if (reply !== undefined) transport.publish(reply, encodeRetiredCopy(record, copy));
+      if (reply !== undefined) transport.publish(reply, encodeRetiredCopy(record, ownData));
     });
   }
 
   #hasOwnData(): boolean {
     const { dataDir, nodeDir } = this.settings;
-    const stored = readMember(dataDir);
-    return stored !== undefined && (stored.hasRun || hasActiveLog(nodeDir));
+    const storedMember = readMember(dataDir);
+    return storedMember !== undefined && (storedMember.hasRun || hasActiveLog(nodeDir));
   }
 
   #readCredentialsFileId(): string {
@@ -451,19 +462,19 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
   }
 
   async #disconnect(): Promise<void> {
-    const etcd = this.#etcd;
+    const etcdData = this.#etcdData;
     await this[Symbol.asyncDispose]();
-    this.#etcd = etcd;
-    this.#callerListener?.[Symbol.dispose]();
+    this.#etcdData = etcdData;
+    this.#incomingDialListener?.[Symbol.dispose]();
     await this.broker?.stop();
     this.network = undefined;
     this.broker = undefined;
-    this.#callerListener = undefined;
+    this.#incomingDialListener = undefined;
   }
 
   async #memberListClient(): Promise<MemberListClient> {
-    this.#client ??= await this.#connectAs("client");
-    return new MemberListClient(parseClusterName(this.memberOptions.cluster), this.#client);
+    this.#clientTransport ??= await this.#connectAs("client");
+    return new MemberListClient(parseClusterName(this.memberOptions.cluster), this.#clientTransport);
   }
 
   #connectAs(role: "client" | "node"): Promise<Transport> {
@@ -473,10 +484,10 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
       roles: [role],
       user: login,
     });
-    // Every member may publish there, whatever its id. Without this check, a wrong user or token would wait
-    // for ever.
-    const probe = this.#subjects.bootstrap(0n);
-    const needs = { publish: [probe], subscribe: [], probes: [probe] };
+    // Test the login by publishing on the bootstrap subject, which every member may use whatever its id.
+    // Without this test, a member with a wrong user or token would wait for ever.
+    const testSubject = this.#subjects.bootstrap(0n);
+    const needs = { publish: [testSubject], subscribe: [], probes: [testSubject] };
     return connectWithRetry(
       {
         ...access,

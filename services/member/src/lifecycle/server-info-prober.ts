@@ -10,8 +10,8 @@ import { advertisedPeerUrls } from "../options/initial-member-check";
 type ProbeResults = QueryResponses["serverInfos"];
 
 /**
- * The timeout of a probe, by its purpose. A peer whose machine is off delays each start by the time for a
- * check.
+ * The timeout of a probe, by its purpose. The timeouts for "start" and "check" are short, because each start
+ * waits that long for a peer whose machine is off.
  */
 const PROBE_TIMEOUT_MS: Readonly<Record<ProbePurpose, number>> = {
   start: 700,
@@ -20,16 +20,17 @@ const PROBE_TIMEOUT_MS: Readonly<Record<ProbePurpose, number>> = {
   join: 2000,
 };
 /**
- * A peer that has accepted the connection is running, but may be busy or far away. It gets this much longer
- * to send its server info.
+ * The extra time that a peer gets to send its server info after it has accepted the connection. Such a peer
+ * is running, but may be busy or far away.
  */
 const GRACE_MS = 5000;
-const REFRESH_MS = 1000;
+const CACHE_REFRESH_MS = 1000;
 /**
- * A connected member is probed again after this time. Open connections don't show that new ones would fail,
- * as with an expired certificate, or that a proxy sends new ones to another cluster.
+ * How long the server info of a connected member is reused before the member is probed again. An open
+ * connection doesn't prove that a new connection would work: a certificate may have expired, or a proxy may
+ * now send new connections to another cluster.
  */
-const REUSE_MS = 5 * 60_000;
+const SERVER_INFO_REUSE_MS = 5 * 60_000;
 const PEER_URL_HINT = "Give a member's peer URL, which usually has port 2380";
 
 /**
@@ -37,9 +38,12 @@ const PEER_URL_HINT = "Give a member's peer URL, which usually has port 2380";
  * certificates are checked as for any connection between members.
  */
 export class ServerInfoProber {
-  #last: { readonly urls: string; results: ProbeResults; refreshAt: number } | undefined;
-  /** The server info of connected members, each with the IP addresses that its URL had at that time. */
-  #reusable: readonly {
+  #cachedProbe: { readonly urls: string; results: ProbeResults; refreshAt: number } | undefined;
+  /**
+   * The cached server infos of connected members. Each has the IP addresses to which its URL resolved when it
+   * was probed, and the time until which it may be reused.
+   */
+  #reusableServerInfos: readonly {
     readonly serverInfo: PeerServerInfo;
     readonly addresses: string;
     readonly until: number;
@@ -55,91 +59,98 @@ export class ServerInfoProber {
   async probe(
     peerUrls: readonly string[],
     purpose: ProbePurpose,
-    waitsFor: readonly string[] = [],
+    urlsWithLongTimeout: readonly string[] = [],
   ): Promise<ProbeResults> {
-    const own = purpose === "start" ? [] : advertisedPeerUrls(this.options);
-    const urls = [...new Set(peerUrls)].filter((url) => isUsableUrl(url) && !own.includes(url));
+    const ownUrls = purpose === "start" ? [] : advertisedPeerUrls(this.options);
+    const urls = [...new Set(peerUrls)].filter((url) => isUsableUrl(url) && !ownUrls.includes(url));
     if (urls.length === 0) return [];
     const reader = new ServerInfoReader(this.options, urls, { isShortLived: true });
     const probes = urls.map((url) =>
       probePeer(
         url,
-        { purpose, graceMs: waitsFor.includes(url) ? GRACE_MS : 0, ownId: this.ownId() },
+        { purpose, graceMs: urlsWithLongTimeout.includes(url) ? GRACE_MS : 0, ownId: this.ownId() },
         reader,
       ),
     );
-    const all = Promise.all(probes);
-    if (purpose !== "join") return await all;
-    // When joining, the first member that responds is enough, so one that hangs delays nothing.
+    const allResults = Promise.all(probes);
+    if (purpose !== "join") return await allResults;
+    // When joining, the first member that responds is enough. So a peer that hangs doesn't delay the join.
     return await Promise.race([
-      all,
-      ...probes.map((probe) => probe.then((result) => ("problem" in result ? all : [result]))),
+      allResults,
+      ...probes.map((probe) => probe.then((result) => ("problem" in result ? allResults : [result]))),
     ]);
   }
 
   /**
-   * Probes like a check, but reuses the last server info of a connected member, which saves both sides a TLS
-   * handshake. An open connection outlives a change in DNS. So a name with new addresses is probed again: a
-   * recovered cluster may have taken it over.
+   * Probes with the purpose "check", but reuses the last server info of each connected member, which saves
+   * both sides a TLS handshake. An open connection survives a change in DNS. So a host name that now resolves
+   * to other addresses is probed again, because it may now lead to a cluster that a recovery created.
    *
-   * @param connected The peer URLs of the members that have just responded over the open connections.
+   * @param connectedUrls The peer URLs of the members that have just responded over the open connections.
    * @param brokerCluster The cluster name of this member's broker. Server info with another name is never
    *   reused.
    */
   async probeUnlessConnected(
     urls: readonly string[],
-    connected: readonly string[],
+    connectedUrls: readonly string[],
     brokerCluster: string | undefined,
   ): Promise<ProbeResults> {
-    const candidates = connected.filter((url) => urls.includes(url) && isUsableUrl(url));
-    const resolved = new Map(
-      await Promise.all(candidates.map(async (url) => [url, await addressesOf(url)] as const)),
+    const candidates = connectedUrls.filter((url) => urls.includes(url) && isUsableUrl(url));
+    const addressesByUrl = new Map(
+      await Promise.all(candidates.map(async (url) => [url, await resolveAddresses(url)] as const)),
     );
     const now = this.clock.now();
-    const reused = this.#reusable.filter(
-      ({ serverInfo, addresses, until }) => now < until && addresses === resolved.get(serverInfo.url),
+    const reusedEntries = this.#reusableServerInfos.filter(
+      ({ serverInfo, addresses, until }) => now < until && addresses === addressesByUrl.get(serverInfo.url),
     );
-    const others = urls.filter((url) => !reused.some(({ serverInfo }) => serverInfo.url === url));
-    const results = await this.probe(others, "check");
-    const added = results.flatMap((serverInfo) => {
-      const addresses = resolved.get(serverInfo.url);
+    const urlsToProbe = urls.filter((url) => !reusedEntries.some(({ serverInfo }) => serverInfo.url === url));
+    const results = await this.probe(urlsToProbe, "check");
+    const newEntries = results.flatMap((serverInfo) => {
+      const addresses = addressesByUrl.get(serverInfo.url);
       const isPeer = "brokerCluster" in serverInfo && serverInfo.brokerCluster === brokerCluster;
-      return isPeer && addresses !== undefined ? { serverInfo, addresses, until: now + REUSE_MS } : [];
+      return isPeer && addresses !== undefined ? { serverInfo, addresses, until: now + SERVER_INFO_REUSE_MS } : [];
     });
-    this.#reusable = [...reused, ...added];
-    return [...results, ...reused.map(({ serverInfo }) => serverInfo)];
+    this.#reusableServerInfos = [...reusedEntries, ...newEntries];
+    return [...results, ...reusedEntries.map(({ serverInfo }) => serverInfo)];
   }
 
-  /** See {@link ServerInfoReader.knock}. */
+  /**
+   * Sends a NATS cluster name to the broker at `url`, by dialing it with that name. See {@link
+   * ServerInfoReader.announceCluster}.
+   */
   knock(url: string, cluster: string): void {
     new ServerInfoReader(this.options, [url], { isShortLived: true }).announceCluster(url, cluster, GRACE_MS);
   }
 
   /**
-   * Probes like a check, but only the first call waits. Later calls return the last results, and refresh them
-   * in the background. So a peer whose machine is off doesn't slow down a member that polls.
+   * Probes with the purpose "check", but only the first call waits for the results. Later calls return the
+   * cached results, and refresh them in the background. So a peer whose machine is off doesn't slow down a
+   * member that polls.
    */
   async probeCached(urls: readonly string[]): Promise<ProbeResults> {
-    const last = this.#last;
-    const nextAt = (): number => this.clock.now() + REFRESH_MS;
-    if (last?.urls !== urls.join()) {
+    const cached = this.#cachedProbe;
+    const nextRefreshAt = (): number => this.clock.now() + CACHE_REFRESH_MS;
+    if (cached?.urls !== urls.join()) {
       const results = await this.probe(urls, "check");
-      this.#last = { urls: urls.join(), results, refreshAt: nextAt() };
+      this.#cachedProbe = { urls: urls.join(), results, refreshAt: nextRefreshAt() };
       return results;
     }
-    if (this.clock.now() >= last.refreshAt) {
-      last.refreshAt = Infinity;
+    if (this.clock.now() >= cached.refreshAt) {
+      cached.refreshAt = Infinity;
       void this.probe(urls, "check")
-        .then((results) => (last.results = results))
+        .then((results) => (cached.results = results))
         .catch(() => undefined) // a certificate may be unreadable while it is replaced
-        .finally(() => (last.refreshAt = nextAt()));
+        .finally(() => (cached.refreshAt = nextRefreshAt()));
     }
-    return last.results;
+    return cached.results;
   }
 }
 
-/** Returns where a new connection to this URL would go, or `undefined` if DNS doesn't say so in time. */
-async function addressesOf(url: string): Promise<string | undefined> {
+/**
+ * Returns the IP addresses (or the socket path) that a new connection to this URL would use, joined into one
+ * text. Returns `undefined` if the DNS lookup fails or times out.
+ */
+async function resolveAddresses(url: string): Promise<string | undefined> {
   const path = socketPathOf(url);
   if (path !== undefined) return path;
   const timeout = Promise.withResolvers<undefined>();
@@ -168,20 +179,20 @@ async function probePeer(
 ): Promise<ProbeResults[number]> {
   const readInfo = (): ReturnType<ServerInfoReader["read"]> =>
     reader.read(url, PROBE_TIMEOUT_MS[purpose], graceMs);
-  const first = await readInfo();
-  // A connection that closes without a byte means a refused certificate, or a member that has just exited. A
-  // second try tells them apart. The third cause, a broker that doesn't listen yet, is ruled out at the other
-  // end: see `PeerRelay.accept`.
+  const firstAttempt = await readInfo();
+  // If the peer closes the connection without sending a byte, it has either refused this member's certificate
+  // or just exited. A second attempt tells the two apart. A broker that doesn't listen yet would look the
+  // same, but `PeerRelay.accept` on the peer prevents that case.
   const serverInfo =
-    purpose === "join" && "code" in first && first.code === "turned-away" ? await readInfo() : first;
+    purpose === "join" && "code" in firstAttempt && firstAttempt.code === "turned-away" ? await readInfo() : firstAttempt;
   const permanentFailure = (problem: string): ServerInfoFailure => ({ url, problem, isPermanent: true });
   if ("server" in serverInfo) {
     const { member, ancestors } = parseServerName(serverInfo.server);
     if (serverInfo.isForClients)
       return permanentFailure(`this is a broker's address for applications. ${PEER_URL_HINT}`);
-    const name = parseBrokerName(serverInfo.cluster);
-    return name
-      ? { url, ...name, name: member, ancestors, ...(serverInfo.id === ownId && { isSelf: true }) }
+    const brokerName = parseBrokerName(serverInfo.cluster);
+    return brokerName
+      ? { url, ...brokerName, name: member, ancestors, ...(serverInfo.id === ownId && { isSelf: true }) }
       : permanentFailure(`it is no member of Quorate. ${PEER_URL_HINT}`);
   }
   const { code = "", reason = messageOf(serverInfo) } = serverInfo as { code?: string; reason?: string };

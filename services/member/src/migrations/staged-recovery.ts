@@ -2,13 +2,14 @@ import { parseHexId } from "@quorate/base";
 import { ANY_MARK, type Lineage } from "@quorate/lineage";
 
 /**
- * Builds the lineage for a recovery intent of the first builds with `quorate recover`. They staged the new
- * data without a record, and their intent names the replaced clusters only by id.
+ * Builds the lineage (cluster ancestry) for a recovery that an early build has left unfinished in
+ * `recovery.json`. Those builds staged the new data without a member record, and named the replaced clusters
+ * only by id.
  */
-export function lineageOfOldIntent(intent: {
+export function lineageOfOldIntent(recoveryIntent: {
   readonly clusterId: string;
   readonly formerIds: readonly string[];
 }): Lineage {
-  const ancestors = intent.formerIds.map((id) => ({ clusterId: parseHexId(id), mark: ANY_MARK }));
-  return { clusterId: parseHexId(intent.clusterId), ancestors };
+  const ancestors = recoveryIntent.formerIds.map((id) => ({ clusterId: parseHexId(id), mark: ANY_MARK }));
+  return { clusterId: parseHexId(recoveryIntent.clusterId), ancestors };
 }

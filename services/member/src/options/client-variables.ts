@@ -8,23 +8,23 @@ const LOGIN_VARIABLES = [
 ];
 
 /**
- * Removes the variables from a member's environment that client commands such as `quorate get` use. A shell
- * that exports them must not keep a member from starting its own broker.
+ * Returns a member's environment without the variables that are meant for client commands such as `quorate
+ * get`. A shell that exports those variables must not keep a member from starting its own broker.
  */
 export function withoutClientVariables(
   argv: readonly string[],
   env: Environment,
 ): { readonly env: Environment; readonly warnings: readonly string[] } {
-  const usesBrokers = argv.some((arg) => /^--?nats-url(=|$)/.test(arg)) || Boolean(env["ETCD_NATS_URL"]);
+  const usesExternalBrokers = argv.some((arg) => /^--?nats-url(=|$)/.test(arg)) || Boolean(env["ETCD_NATS_URL"]);
   // With --nats-url the variables for the login may be meant for the member.
-  const ignored = ["QUORATE_NATS_URL", ...(usesBrokers ? [] : LOGIN_VARIABLES)].filter((name) =>
+  const ignoredNames = ["QUORATE_NATS_URL", ...(usesExternalBrokers ? [] : LOGIN_VARIABLES)].filter((name) =>
     Boolean(env[name]),
   );
-  if (ignored.length === 0) return { env, warnings: [] };
-  const kept = Object.entries(env).filter(([name]) => !ignored.includes(name));
-  const remedy = usesBrokers ? "" : "; to use brokers that run already, give --nats-url";
+  if (ignoredNames.length === 0) return { env, warnings: [] };
+  const keptVariables = Object.entries(env).filter(([name]) => !ignoredNames.includes(name));
+  const remedy = usesExternalBrokers ? "" : "; to use brokers that run already, give --nats-url";
   return {
-    env: Object.fromEntries(kept),
-    warnings: [`${ignored.join(", ")} is for the client commands and has no effect on a member${remedy}`],
+    env: Object.fromEntries(keptVariables),
+    warnings: [`${ignoredNames.join(", ")} is for the client commands and has no effect on a member${remedy}`],
   };
 }

@@ -12,8 +12,11 @@ import {
   type SingleValue,
 } from "./yaml-settings";
 
-/** The groups of etcd's configuration file, with the flag for each name in them. */
-const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+/**
+ * The nested sections ("groups") of etcd's configuration file. For each section, maps the names of its
+ * settings to the equivalent flags.
+ */
+const FLAGS_BY_GROUP: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "client-transport-security": {
     "cert-file": "cert-file",
     "key-file": "key-file",
@@ -47,17 +50,21 @@ const SECURITY_GROUP = /transport|security/;
 
 export interface ConfigurationFile {
   readonly flags: readonly GivenFlag[];
-  /** Settings that no flag has, or that stand in a later document of the file. */
+  /**
+   * The settings that have no effect: those that match no flag, and those in a YAML document after the first.
+   */
   readonly ignored: readonly IgnoredSetting[];
 }
 
 /** One setting of the file. */
 interface FileSetting {
-  /** Its name, prefixed with that of its group. */
+  /** The setting's name in the file, prefixed with the name of its group (section). */
   readonly source: string;
-  /** The flag that it sets, or that its author has probably meant. */
+  /**
+   * The flag that this setting stands for. For an unknown setting, the flag that its author probably meant.
+   */
   readonly flag: string;
-  /** The file's format has no such setting in this group. */
+  /** True if etcd's file format has no such setting in this group (section). */
   readonly isUnknown?: boolean;
   readonly isForSecurity?: boolean;
   readonly setting: Setting;
@@ -79,7 +86,7 @@ export function readConfigFile(path: string, isFlag: (name: string) => boolean):
     )) {
       // etcd reads only the first document.
       if (documentIndex === 0 && !isUnknown && isFlag(flag))
-        pushAll(flags, flagOf(path, source, flag, setting));
+        pushAll(flags, settingToFlags(path, source, flag, setting));
       else {
         const why =
           documentIndex === 0
@@ -113,19 +120,19 @@ function readDocuments(path: string): Settings[] {
 function flattenSettings(path: string, document: Settings): FileSetting[] {
   return [...document].flatMap(([name, setting]): FileSetting[] => {
     if (setting === undefined) return [];
-    const isGroup = Object.hasOwn(GROUPS, name);
+    const isGroup = Object.hasOwn(FLAGS_BY_GROUP, name);
     const isForSecurity = SECURITY_GROUP.test(name) && isSettings(setting);
     if (!isGroup && !isForSecurity) return [{ source: name, flag: withoutExperimentalPrefix(name), setting }];
     if (!isSettings(setting)) throw configFileError(path, `${name} needs names and their values`);
-    const flags = new Map(Object.entries(GROUPS[name] ?? {}));
-    return [...setting].flatMap(([inner, innerSetting]): FileSetting[] => {
+    const flags = new Map(Object.entries(FLAGS_BY_GROUP[name] ?? {}));
+    return [...setting].flatMap(([innerName, innerSetting]): FileSetting[] => {
       if (innerSetting === undefined) return [];
-      const flag = flags.get(inner) ?? (isForSecurity ? guessFlag(name, inner) : `${name}.${inner}`);
+      const flag = flags.get(innerName) ?? (isForSecurity ? guessFlag(name, innerName) : `${name}.${innerName}`);
       return [
         {
-          source: `${name}.${inner}`,
+          source: `${name}.${innerName}`,
           flag,
-          isUnknown: !flags.has(inner),
+          isUnknown: !flags.has(innerName),
           isForSecurity,
           setting: innerSetting,
         },
@@ -135,22 +142,23 @@ function flattenSettings(path: string, document: Settings): FileSetting[] {
 }
 
 /**
- * Guesses the flag that an unknown name in a security group means. People write the names of flags there,
- * with or without `peer-`.
+ * Guesses which flag is meant by an unknown name in one of the `*-transport-security` sections. People often
+ * write a flag's name there, with or without the prefix `peer-`.
  */
 function guessFlag(group: string, name: string): string {
   const side = group.includes("peer") ? "peer" : "client";
-  const flags = new Map(Object.entries(GROUPS[`${side}-transport-security`]!));
+  const flags = new Map(Object.entries(FLAGS_BY_GROUP[`${side}-transport-security`]!));
   if (name.endsWith("skip-client-san-verification")) return "peer-skip-client-san-verification";
   const appliesToBothSides = /^(?:cipher-suites|tls-m..-version)$/.test(name);
   if (side === "client" || appliesToBothSides || name.startsWith("peer-")) return flags.get(name) ?? name;
   return flags.get(name) ?? `peer-${name}`;
 }
 
-function flagOf(path: string, source: string, name: string, setting: Setting): GivenFlag[] {
+function settingToFlags(path: string, source: string, name: string, setting: Setting): GivenFlag[] {
   if (isSettings(setting)) throw configFileError(path, `${source} needs a single value`);
   const text = formatSetting(name, setting);
-  // Only an empty token means something else than no token.
+  // An empty value counts as an unset flag. The exception is the token, where an empty token differs from the
+  // default token.
   return text === "" && name !== "initial-cluster-token" ? [] : [{ source, name, value: text }];
 }
 
@@ -162,11 +170,13 @@ function formatSetting(name: string, setting: Exclude<Setting, Settings>): strin
 }
 
 /**
- * Returns the value as a flag has it. A file has durations in nanoseconds, and more words for true and false.
+ * Converts a value from the configuration file to the text that the equivalent flag would have. The file
+ * gives durations in nanoseconds, and also accepts yes/no and on/off for booleans.
  */
 function formatSingleValue(name: string, { value, text }: SingleValue): string {
   const kind = etcdFlag(name)?.value;
-  // The retention is a text only because it may also be a duration.
+  // Text flags keep the value as it was written. `auto-compaction-retention` is an exception: it counts as
+  // text only because it may be a duration, so a number there is used as parsed.
   if (kind === "text" && name !== "auto-compaction-retention") return text;
   if (kind === "duration" && typeof value === "number") return `${BigInt(Math.round(value))}ns`;
   if (kind === "switch" && typeof value === "string") {
@@ -176,8 +186,8 @@ function formatSingleValue(name: string, { value, text }: SingleValue): string {
   return String(value);
 }
 
-function configFileError(path: string, allowed: string, mayBeTransient = false): ConfigurationError {
+function configFileError(path: string, problemText: string, mayBeTransient = false): ConfigurationError {
   return new ConfigurationError([
-    { source: `--config-file ${path}`, given: undefined, allowed, isTransient: mayBeTransient },
+    { source: `--config-file ${path}`, given: undefined, allowed: problemText, isTransient: mayBeTransient },
   ]);
 }

@@ -18,14 +18,17 @@ export interface DnsResponses {
 }
 
 /**
- * @param services Names with SRV records.
- * @param hosts Further hosts whose addresses are needed.
+ * Looks up SRV records and IP addresses in DNS.
+ *
+ * @param services The names whose SRV records are needed.
+ * @param hosts Further hosts whose IP addresses are needed.
  */
 export type DnsLookup = (services: readonly string[], hosts: readonly string[]) => DnsResponses;
 
 /**
- * Finds the initial members by SRV records, as etcd does with `--discovery-srv`. This member is the one whose
- * address is that of its peer URL. The others are named by their addresses until they tell their names.
+ * Finds the initial members by SRV records, as etcd does with `--discovery-srv`. The record that resolves to
+ * the address of this member's peer URL stands for this member. The other members are named by their
+ * addresses until they publish their own names.
  *
  * @returns A value for `--initial-cluster`.
  * @throws {ConfigurationError} There are no records, or none for this member.
@@ -34,26 +37,26 @@ export function discoverInitialCluster(options: DiscoveryOptions, lookUp: DnsLoo
   const { domain, service, name, advertisedPeerUrls } = options;
   const suffix = service === undefined ? "" : `-${service}`;
   const services = [`_etcd-server-ssl${suffix}._tcp.${domain}`, `_etcd-server${suffix}._tcp.${domain}`];
-  const own = advertisedPeerUrls.map((url) => hostAndPort(url));
+  const ownHostsAndPorts = advertisedPeerUrls.map((url) => hostAndPort(url));
   const { targets, addresses } = lookUp(
     services,
-    own.map(({ host }) => host),
+    ownHostsAndPorts.map(({ host }) => host),
   );
   const endpointsOf = ({ host, port }: { readonly host: string; readonly port: number }): string[] =>
     (addresses[host] ?? []).map((address) => `${address} ${port}`);
-  const ownEndpoints = new Set(own.flatMap(endpointsOf));
-  let knowsItself = false;
+  const ownEndpoints = new Set(ownHostsAndPorts.flatMap(endpointsOf));
+  let hasOwnRecord = false;
   const initialMembers = ["https", "http"].flatMap((scheme, index) =>
     (targets[index] ?? []).map((target) => {
       const isOwn = endpointsOf(target).some((endpoint) => ownEndpoints.has(endpoint));
-      knowsItself ||= isOwn;
+      hasOwnRecord ||= isOwn;
       const hostPort = `${target.host}:${target.port}`;
       return `${isOwn ? name : hostPort}=${scheme}://${hostPort}`;
     }),
   );
   if (initialMembers.length === 0)
     throw discoveryError(domain, `there are no SRV records for ${services.join(" or ")}`);
-  if (!knowsItself)
+  if (!hasOwnRecord)
     throw discoveryError(
       domain,
       `no SRV record leads to this member's peer URL ${advertisedPeerUrls.join()}`,

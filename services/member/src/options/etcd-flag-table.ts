@@ -5,19 +5,28 @@
 export type FlagKind = "switch" | "text" | "integer" | "duration";
 
 export type FlagEffect =
-  /** The member has an option of the same name, or the one that `as` names. */
+  /**
+   * The flag is supported. It maps to the member's option of the same name, or to the option named in `as`.
+   */
   | { readonly kind: "works"; readonly as?: string; readonly note: string }
   /**
-   * The member starts, and logs a warning with the reason, unless a switch asks for what always applies here.
+   * The flag has no effect. The member starts, and logs `why` as a warning. `always` is the fixed behaviour
+   * for a boolean flag: a flag with that value gets no warning.
    */
   | { readonly kind: "ignored"; readonly why: string; readonly always: boolean }
-  /** The member doesn't start, because it would do something else than its user expects. */
+  /**
+   * The flag is refused. The member doesn't start, because it would behave differently from what the operator
+   * expects.
+   */
   | {
       readonly kind: "refused";
       readonly why: string;
-      /** Values that ask for nothing, in lower case. With them, the flag is ignored. */
+      /**
+       * The values, in lower case, that leave the feature off. With such a value, the flag is ignored instead
+       * of refused.
+       */
       readonly harmless: readonly string[];
-      /** The flag only counts for a member without data. */
+      /** Set if the flag is refused only for a member without data. A member with data ignores it. */
       readonly onlyWithoutData?: true;
     };
 
@@ -26,34 +35,34 @@ export interface EtcdFlag {
   readonly effect: FlagEffect;
 }
 
-function works(value: FlagKind, note = "", as?: string): EtcdFlag {
-  return { value, effect: { kind: "works", note, ...(as !== undefined && { as }) } };
+function supportedFlag(kind: FlagKind, note = "", optionName?: string): EtcdFlag {
+  return { value: kind, effect: { kind: "works", note, ...(optionName !== undefined && { as: optionName }) } };
 }
 
-function ignored(value: FlagKind, why: string, always = false): EtcdFlag {
-  return { value, effect: { kind: "ignored", why, always } };
+function ignoredFlag(kind: FlagKind, why: string, isAlwaysOn = false): EtcdFlag {
+  return { value: kind, effect: { kind: "ignored", why, always: isAlwaysOn } };
 }
 
-function refused(value: FlagKind, why: string, harmless: readonly string[]): EtcdFlag {
-  return { value, effect: { kind: "refused", why, harmless } };
+function refusedFlag(kind: FlagKind, why: string, harmlessValues: readonly string[]): EtcdFlag {
+  return { value: kind, effect: { kind: "refused", why, harmless: harmlessValues } };
 }
 
-function discovery(value: FlagKind): EtcdFlag {
+function discoveryFlag(kind: FlagKind): EtcdFlag {
   const why = "name all initial members in --initial-cluster, or use --discovery-srv";
-  return { value, effect: { kind: "refused", why, harmless: [], onlyWithoutData: true } };
+  return { value: kind, effect: { kind: "refused", why, harmless: [], onlyWithoutData: true } };
 }
 
 const NO_DISCOVERY = "it is only for a discovery service, which a member doesn't use";
 const NO_PROXY = "a member is never a proxy";
 const NO_V2 = "the API of etcd 2 is not served";
 const NO_DEFRAGMENTATION = "there is nothing to defragment";
-const LEASES = "the remaining time of a lease with a TTL above two minutes is always saved once a minute";
-const OTHER_STORE = "the store is another one than etcd's";
-const PEER_TRAFFIC = "brokers and direct connections lack this option";
-const TRACING = "tracing is set by OTEL_* variables";
-const HASH_CHECK = "--corrupt-check-time compares the members";
-const OWN_CONNECTIONS = "a member doesn't connect to its own client addresses";
-const SLOW_REQUESTS = "metrics and traces show slow requests";
+const LEASES_ALWAYS_CHECKPOINTED = "the remaining time of a lease with a TTL above two minutes is always saved once a minute";
+const DIFFERENT_STORAGE_ENGINE = "the store is another one than etcd's";
+const NO_SUCH_PEER_OPTION = "brokers and direct connections lack this option";
+const TRACING_SET_BY_OTEL = "tracing is set by OTEL_* variables";
+const USE_CORRUPT_CHECK_TIME = "--corrupt-check-time compares the members";
+const NO_CONNECTIONS_TO_SELF = "a member doesn't connect to its own client addresses";
+const SLOW_REQUESTS_IN_METRICS = "metrics and traces show slow requests";
 const ZERO_IS_DEFAULT = "0 means the default.";
 const OBSOLETE = "it has no effect in etcd either";
 
@@ -63,187 +72,187 @@ const OBSOLETE = "it has no effect in etcd either";
  */
 export const ETCD_FLAGS = {
   Member: {
-    name: works("text"),
-    "data-dir": works(
+    name: supportedFlag("text"),
+    "data-dir": supportedFlag(
       "text",
       "`NAME.quorate` unless given. If only a directory `NAME.etcd` exists, it is taken.",
     ),
-    "wal-dir": works(
+    "wal-dir": supportedFlag(
       "text",
       "Where an etcd kept its log, if the member takes over etcd's data. Its own log is in `--data-dir`.",
     ),
-    "snapshot-count": ignored(
+    "snapshot-count": ignoredFlag(
       "integer",
       "--snapshot-catchup-entries sets how many applied entries the log keeps",
     ),
-    "snapshot-catchup-entries": works("integer"),
-    "heartbeat-interval": works("integer", "Only checked against `--election-timeout`."),
-    "election-timeout": works("integer", "At least 100 ms: a shorter one is raised."),
-    "initial-election-tick-advance": ignored("switch", "a new member waits for a leader first"),
-    "listen-peer-urls": works("text"),
-    "listen-client-urls": works("text"),
-    "listen-client-http-urls": works("text"),
-    "max-snapshots": ignored("integer", "a member keeps no files of old snapshots"),
-    "max-wals": ignored("integer", "a member keeps no files of old logs"),
-    "quota-backend-bytes": works(
+    "snapshot-catchup-entries": supportedFlag("integer"),
+    "heartbeat-interval": supportedFlag("integer", "Only checked against `--election-timeout`."),
+    "election-timeout": supportedFlag("integer", "At least 100 ms: a shorter one is raised."),
+    "initial-election-tick-advance": ignoredFlag("switch", "a new member waits for a leader first"),
+    "listen-peer-urls": supportedFlag("text"),
+    "listen-client-urls": supportedFlag("text"),
+    "listen-client-http-urls": supportedFlag("text"),
+    "max-snapshots": ignoredFlag("integer", "a member keeps no files of old snapshots"),
+    "max-wals": ignoredFlag("integer", "a member keeps no files of old logs"),
+    "quota-backend-bytes": supportedFlag(
       "integer",
       "8 GiB unless given. It limits keys, values and history, not a file.",
     ),
-    "backend-batch-interval": ignored("duration", OTHER_STORE),
-    "backend-batch-limit": ignored("integer", OTHER_STORE),
-    "backend-bbolt-freelist-type": ignored("text", OTHER_STORE),
-    "max-txn-ops": works("integer"),
-    "max-request-bytes": works("integer", "Up to 16 MiB: a larger value is lowered."),
-    "max-concurrent-streams": works("integer", "20,000 unless given."),
-    "enable-grpc-gateway": works("switch", "On unless it is `false`, also with a configuration file."),
-    "grpc-keepalive-min-time": works("duration"),
-    "grpc-keepalive-interval": works("duration"),
-    "grpc-keepalive-timeout": works("duration"),
-    "socket-reuse-port": ignored("switch", "a port that is in use is an error"),
-    "socket-reuse-address": ignored("switch", "addresses can always be used again at once", true),
-    "raft-read-timeout": ignored("duration", PEER_TRAFFIC),
-    "raft-write-timeout": ignored("duration", PEER_TRAFFIC),
-    "memory-mlock": ignored("switch", "memory is never locked"),
-    "max-learners": works("integer", "Up to 64: a larger value is lowered."),
+    "backend-batch-interval": ignoredFlag("duration", DIFFERENT_STORAGE_ENGINE),
+    "backend-batch-limit": ignoredFlag("integer", DIFFERENT_STORAGE_ENGINE),
+    "backend-bbolt-freelist-type": ignoredFlag("text", DIFFERENT_STORAGE_ENGINE),
+    "max-txn-ops": supportedFlag("integer"),
+    "max-request-bytes": supportedFlag("integer", "Up to 16 MiB: a larger value is lowered."),
+    "max-concurrent-streams": supportedFlag("integer", "20,000 unless given."),
+    "enable-grpc-gateway": supportedFlag("switch", "On unless it is `false`, also with a configuration file."),
+    "grpc-keepalive-min-time": supportedFlag("duration"),
+    "grpc-keepalive-interval": supportedFlag("duration"),
+    "grpc-keepalive-timeout": supportedFlag("duration"),
+    "socket-reuse-port": ignoredFlag("switch", "a port that is in use is an error"),
+    "socket-reuse-address": ignoredFlag("switch", "addresses can always be used again at once", true),
+    "raft-read-timeout": ignoredFlag("duration", NO_SUCH_PEER_OPTION),
+    "raft-write-timeout": ignoredFlag("duration", NO_SUCH_PEER_OPTION),
+    "memory-mlock": ignoredFlag("switch", "memory is never locked"),
+    "max-learners": supportedFlag("integer", "Up to 64: a larger value is lowered."),
   },
   Clustering: {
-    "initial-advertise-peer-urls": works("text", "`--listen-peer-urls` unless given."),
-    "initial-cluster": works("text"),
-    "initial-cluster-state": works("text"),
-    "initial-cluster-token": works(
+    "initial-advertise-peer-urls": supportedFlag("text", "`--listen-peer-urls` unless given."),
+    "initial-cluster": supportedFlag("text"),
+    "initial-cluster-state": supportedFlag("text"),
+    "initial-cluster-token": supportedFlag(
       "text",
       "It also names the cluster on the brokers. Members that join or take over learn the name from the others.",
     ),
-    "advertise-client-urls": works("text", "`--listen-client-urls` unless given."),
-    discovery: discovery("text"),
-    "discovery-endpoints": discovery("text"),
-    "discovery-srv": works("text"),
-    "discovery-srv-name": works("text"),
-    "discovery-token": ignored("text", NO_DISCOVERY),
-    "discovery-fallback": ignored("text", NO_DISCOVERY),
-    "discovery-proxy": ignored("text", NO_DISCOVERY),
-    "discovery-dial-timeout": ignored("duration", NO_DISCOVERY),
-    "discovery-request-timeout": ignored("duration", NO_DISCOVERY),
-    "discovery-keepalive-time": ignored("duration", NO_DISCOVERY),
-    "discovery-keepalive-timeout": ignored("duration", NO_DISCOVERY),
-    "discovery-insecure-transport": ignored("switch", NO_DISCOVERY),
-    "discovery-insecure-skip-tls-verify": ignored("switch", NO_DISCOVERY),
-    "discovery-cert": ignored("text", NO_DISCOVERY),
-    "discovery-key": ignored("text", NO_DISCOVERY),
-    "discovery-cacert": ignored("text", NO_DISCOVERY),
-    "discovery-user": ignored("text", NO_DISCOVERY),
-    "discovery-password": ignored("text", NO_DISCOVERY),
-    "strict-reconfig-check": works("switch", "A learner must always have caught up before it is promoted."),
-    "pre-vote": ignored("switch", "Pre-Vote is always on", true),
-    "auto-compaction-retention": works("text"),
-    "auto-compaction-mode": works("text"),
-    "set-member-localaddr": ignored("switch", PEER_TRAFFIC),
-    "wait-cluster-ready-timeout": ignored("duration", "a member serves once it knows a leader"),
-    "enable-v2": ignored("switch", NO_V2),
-    "enable-v2v3": ignored("text", NO_V2),
-    "v2-deprecation": ignored("text", NO_V2),
+    "advertise-client-urls": supportedFlag("text", "`--listen-client-urls` unless given."),
+    discovery: discoveryFlag("text"),
+    "discovery-endpoints": discoveryFlag("text"),
+    "discovery-srv": supportedFlag("text"),
+    "discovery-srv-name": supportedFlag("text"),
+    "discovery-token": ignoredFlag("text", NO_DISCOVERY),
+    "discovery-fallback": ignoredFlag("text", NO_DISCOVERY),
+    "discovery-proxy": ignoredFlag("text", NO_DISCOVERY),
+    "discovery-dial-timeout": ignoredFlag("duration", NO_DISCOVERY),
+    "discovery-request-timeout": ignoredFlag("duration", NO_DISCOVERY),
+    "discovery-keepalive-time": ignoredFlag("duration", NO_DISCOVERY),
+    "discovery-keepalive-timeout": ignoredFlag("duration", NO_DISCOVERY),
+    "discovery-insecure-transport": ignoredFlag("switch", NO_DISCOVERY),
+    "discovery-insecure-skip-tls-verify": ignoredFlag("switch", NO_DISCOVERY),
+    "discovery-cert": ignoredFlag("text", NO_DISCOVERY),
+    "discovery-key": ignoredFlag("text", NO_DISCOVERY),
+    "discovery-cacert": ignoredFlag("text", NO_DISCOVERY),
+    "discovery-user": ignoredFlag("text", NO_DISCOVERY),
+    "discovery-password": ignoredFlag("text", NO_DISCOVERY),
+    "strict-reconfig-check": supportedFlag("switch", "A learner must always have caught up before it is promoted."),
+    "pre-vote": ignoredFlag("switch", "Pre-Vote is always on", true),
+    "auto-compaction-retention": supportedFlag("text"),
+    "auto-compaction-mode": supportedFlag("text"),
+    "set-member-localaddr": ignoredFlag("switch", NO_SUCH_PEER_OPTION),
+    "wait-cluster-ready-timeout": ignoredFlag("duration", "a member serves once it knows a leader"),
+    "enable-v2": ignoredFlag("switch", NO_V2),
+    "enable-v2v3": ignoredFlag("text", NO_V2),
+    "v2-deprecation": ignoredFlag("text", NO_V2),
   },
   Security: {
-    "cert-file": works("text"),
-    "key-file": works("text"),
-    "client-cert-auth": works("switch"),
-    "client-cert-file": ignored("text", OWN_CONNECTIONS),
-    "client-key-file": ignored("text", OWN_CONNECTIONS),
-    "client-crl-file": works("text"),
-    "client-cert-allowed-hostname": works("text"),
-    "trusted-ca-file": works("text"),
-    "auto-tls": works("switch"),
-    "peer-cert-file": works("text"),
-    "peer-key-file": works("text"),
-    "peer-client-cert-auth": works("switch"),
-    "peer-client-cert-file": works("text"),
-    "peer-client-key-file": works("text"),
-    "peer-trusted-ca-file": works("text"),
-    "peer-cert-allowed-cn": works("text"),
-    "peer-cert-allowed-hostname": works("text"),
-    "peer-auto-tls": works("switch"),
-    "peer-crl-file": works("text"),
-    "peer-skip-client-san-verification": works("switch"),
-    "self-signed-cert-validity": works("integer", ZERO_IS_DEFAULT),
-    "cipher-suites": works("text"),
-    "tls-min-version": works("text"),
-    "tls-max-version": works("text"),
-    cors: works("text", "", "cors-origins"),
-    "host-whitelist": works("text"),
+    "cert-file": supportedFlag("text"),
+    "key-file": supportedFlag("text"),
+    "client-cert-auth": supportedFlag("switch"),
+    "client-cert-file": ignoredFlag("text", NO_CONNECTIONS_TO_SELF),
+    "client-key-file": ignoredFlag("text", NO_CONNECTIONS_TO_SELF),
+    "client-crl-file": supportedFlag("text"),
+    "client-cert-allowed-hostname": supportedFlag("text"),
+    "trusted-ca-file": supportedFlag("text"),
+    "auto-tls": supportedFlag("switch"),
+    "peer-cert-file": supportedFlag("text"),
+    "peer-key-file": supportedFlag("text"),
+    "peer-client-cert-auth": supportedFlag("switch"),
+    "peer-client-cert-file": supportedFlag("text"),
+    "peer-client-key-file": supportedFlag("text"),
+    "peer-trusted-ca-file": supportedFlag("text"),
+    "peer-cert-allowed-cn": supportedFlag("text"),
+    "peer-cert-allowed-hostname": supportedFlag("text"),
+    "peer-auto-tls": supportedFlag("switch"),
+    "peer-crl-file": supportedFlag("text"),
+    "peer-skip-client-san-verification": supportedFlag("switch"),
+    "self-signed-cert-validity": supportedFlag("integer", ZERO_IS_DEFAULT),
+    "cipher-suites": supportedFlag("text"),
+    "tls-min-version": supportedFlag("text"),
+    "tls-max-version": supportedFlag("text"),
+    cors: supportedFlag("text", "", "cors-origins"),
+    "host-whitelist": supportedFlag("text"),
   },
   Auth: {
-    "auth-token": works("text"),
-    "auth-token-ttl": works("integer", ZERO_IS_DEFAULT),
-    "bcrypt-cost": works("integer", "A cost below 4 means the default."),
+    "auth-token": supportedFlag("text"),
+    "auth-token-ttl": supportedFlag("integer", ZERO_IS_DEFAULT),
+    "bcrypt-cost": supportedFlag("integer", "A cost below 4 means the default."),
   },
   "Profiling and monitoring": {
-    "listen-metrics-urls": works("text"),
-    metrics: ignored("text", "all metrics are always served"),
-    "enable-pprof": ignored("switch", "there are no profiles of Go"),
-    "enable-distributed-tracing": ignored("switch", TRACING),
-    "distributed-tracing-address": ignored("text", TRACING),
-    "distributed-tracing-service-name": ignored("text", TRACING),
-    "distributed-tracing-instance-id": ignored("text", TRACING),
-    "distributed-tracing-sampling-rate": ignored("integer", TRACING),
-    "warning-apply-duration": ignored("duration", SLOW_REQUESTS),
-    "warning-unary-request-duration": ignored("duration", SLOW_REQUESTS),
+    "listen-metrics-urls": supportedFlag("text"),
+    metrics: ignoredFlag("text", "all metrics are always served"),
+    "enable-pprof": ignoredFlag("switch", "there are no profiles of Go"),
+    "enable-distributed-tracing": ignoredFlag("switch", TRACING_SET_BY_OTEL),
+    "distributed-tracing-address": ignoredFlag("text", TRACING_SET_BY_OTEL),
+    "distributed-tracing-service-name": ignoredFlag("text", TRACING_SET_BY_OTEL),
+    "distributed-tracing-instance-id": ignoredFlag("text", TRACING_SET_BY_OTEL),
+    "distributed-tracing-sampling-rate": ignoredFlag("integer", TRACING_SET_BY_OTEL),
+    "warning-apply-duration": ignoredFlag("duration", SLOW_REQUESTS_IN_METRICS),
+    "warning-unary-request-duration": ignoredFlag("duration", SLOW_REQUESTS_IN_METRICS),
   },
   Logging: {
-    "log-level": works("text", "`panic` and `fatal` show errors, too."),
-    "log-outputs": works("text", "Standard output unless given, not standard error."),
-    "log-output": works("text", "", "log-outputs"),
-    "log-format": works("text", "Text in a terminal, JSON elsewhere, unless given."),
-    logger: works("text", "`zap` gives JSON, unless `--log-format` is given."),
-    debug: works("switch", "The same as `--log-level debug`.", "log-level"),
-    "log-package-levels": ignored("text", "use --log-level"),
-    "disable-log-sampling": ignored("switch", "repeated lines are always aggregated and counted"),
-    "enable-log-rotation": ignored("switch", "use a program such as logrotate with copytruncate"),
-    "log-rotation-config-json": ignored("text", "use a program such as logrotate with copytruncate"),
+    "log-level": supportedFlag("text", "`panic` and `fatal` show errors, too."),
+    "log-outputs": supportedFlag("text", "Standard output unless given, not standard error."),
+    "log-output": supportedFlag("text", "", "log-outputs"),
+    "log-format": supportedFlag("text", "Text in a terminal, JSON elsewhere, unless given."),
+    logger: supportedFlag("text", "`zap` gives JSON, unless `--log-format` is given."),
+    debug: supportedFlag("switch", "The same as `--log-level debug`.", "log-level"),
+    "log-package-levels": ignoredFlag("text", "use --log-level"),
+    "disable-log-sampling": ignoredFlag("switch", "repeated lines are always aggregated and counted"),
+    "enable-log-rotation": ignoredFlag("switch", "use a program such as logrotate with copytruncate"),
+    "log-rotation-config-json": ignoredFlag("text", "use a program such as logrotate with copytruncate"),
   },
   "Checks and compaction": {
-    "corrupt-check-time": works("duration", "6h unless given. 1s at least: a shorter time is raised."),
-    "initial-corrupt-check": works("switch"),
-    "compact-hash-check-enabled": ignored("switch", HASH_CHECK),
-    "compact-hash-check-time": ignored("duration", HASH_CHECK),
-    "compaction-batch-limit": ignored("integer", OTHER_STORE),
-    "compaction-sleep-interval": ignored("duration", OTHER_STORE),
-    "bootstrap-defrag-threshold-megabytes": ignored("integer", NO_DEFRAGMENTATION),
-    "stop-grpc-service-on-defrag": ignored("switch", NO_DEFRAGMENTATION),
-    "watch-progress-notify-interval": works("duration"),
-    "enable-lease-checkpoint": ignored("switch", LEASES),
-    "enable-lease-checkpoint-persist": ignored("switch", LEASES),
-    "txn-mode-write-with-shared-buffer": ignored("switch", OTHER_STORE),
-    "downgrade-check-time": ignored("duration", "Quorate refuses `etcdctl downgrade`"),
+    "corrupt-check-time": supportedFlag("duration", "6h unless given. 1s at least: a shorter time is raised."),
+    "initial-corrupt-check": supportedFlag("switch"),
+    "compact-hash-check-enabled": ignoredFlag("switch", USE_CORRUPT_CHECK_TIME),
+    "compact-hash-check-time": ignoredFlag("duration", USE_CORRUPT_CHECK_TIME),
+    "compaction-batch-limit": ignoredFlag("integer", DIFFERENT_STORAGE_ENGINE),
+    "compaction-sleep-interval": ignoredFlag("duration", DIFFERENT_STORAGE_ENGINE),
+    "bootstrap-defrag-threshold-megabytes": ignoredFlag("integer", NO_DEFRAGMENTATION),
+    "stop-grpc-service-on-defrag": ignoredFlag("switch", NO_DEFRAGMENTATION),
+    "watch-progress-notify-interval": supportedFlag("duration"),
+    "enable-lease-checkpoint": ignoredFlag("switch", LEASES_ALWAYS_CHECKPOINTED),
+    "enable-lease-checkpoint-persist": ignoredFlag("switch", LEASES_ALWAYS_CHECKPOINTED),
+    "txn-mode-write-with-shared-buffer": ignoredFlag("switch", DIFFERENT_STORAGE_ENGINE),
+    "downgrade-check-time": ignoredFlag("duration", "Quorate refuses `etcdctl downgrade`"),
   },
   Unsafe: {
-    "force-new-cluster": works(
+    "force-new-cluster": supportedFlag(
       "switch",
       "It works once, until a start without it. The cluster gets a new id.",
     ),
-    "unsafe-no-fsync": ignored("switch", "a write is always synced before it is acknowledged"),
+    "unsafe-no-fsync": ignoredFlag("switch", "a write is always synced before it is acknowledged"),
   },
   "Proxy of etcd 2": {
-    proxy: refused("text", `${NO_PROXY}; run a kv-gateway for that`, ["off"]),
-    "proxy-failure-wait": ignored("integer", NO_PROXY),
-    "proxy-refresh-interval": ignored("integer", NO_PROXY),
-    "proxy-dial-timeout": ignored("integer", NO_PROXY),
-    "proxy-write-timeout": ignored("integer", NO_PROXY),
-    "proxy-read-timeout": ignored("integer", NO_PROXY),
+    proxy: refusedFlag("text", `${NO_PROXY}; run a kv-gateway for that`, ["off"]),
+    "proxy-failure-wait": ignoredFlag("integer", NO_PROXY),
+    "proxy-refresh-interval": ignoredFlag("integer", NO_PROXY),
+    "proxy-dial-timeout": ignoredFlag("integer", NO_PROXY),
+    "proxy-write-timeout": ignoredFlag("integer", NO_PROXY),
+    "proxy-read-timeout": ignoredFlag("integer", NO_PROXY),
   },
   "Left from etcd 2": {
-    "cluster-active-size": ignored("switch", OBSOLETE),
-    "cluster-remove-delay": ignored("switch", OBSOLETE),
-    "cluster-sync-interval": ignored("switch", OBSOLETE),
-    config: ignored("switch", OBSOLETE),
-    force: ignored("switch", OBSOLETE),
-    "max-result-buffer": ignored("switch", OBSOLETE),
-    "max-retry-attempts": ignored("switch", OBSOLETE),
-    "peer-heartbeat-interval": ignored("switch", OBSOLETE),
-    "peer-election-timeout": ignored("switch", OBSOLETE),
-    "retry-interval": ignored("switch", OBSOLETE),
-    snapshot: ignored("switch", OBSOLETE),
-    v: ignored("switch", OBSOLETE),
-    vv: ignored("switch", OBSOLETE),
+    "cluster-active-size": ignoredFlag("switch", OBSOLETE),
+    "cluster-remove-delay": ignoredFlag("switch", OBSOLETE),
+    "cluster-sync-interval": ignoredFlag("switch", OBSOLETE),
+    config: ignoredFlag("switch", OBSOLETE),
+    force: ignoredFlag("switch", OBSOLETE),
+    "max-result-buffer": ignoredFlag("switch", OBSOLETE),
+    "max-retry-attempts": ignoredFlag("switch", OBSOLETE),
+    "peer-heartbeat-interval": ignoredFlag("switch", OBSOLETE),
+    "peer-election-timeout": ignoredFlag("switch", OBSOLETE),
+    "retry-interval": ignoredFlag("switch", OBSOLETE),
+    snapshot: ignoredFlag("switch", OBSOLETE),
+    v: ignoredFlag("switch", OBSOLETE),
+    vv: ignoredFlag("switch", OBSOLETE),
   },
 } as const satisfies Readonly<Record<string, Readonly<Record<string, EtcdFlag>>>>;
 
@@ -256,11 +265,15 @@ export const ETCD_COMMAND_FLAGS = {
   help: "`quorate member run --help` and `etcd --help` print the options. `quorate member --help` lists subcommands.",
 } as const;
 
-const BY_NAME: ReadonlyMap<string, EtcdFlag> = new Map(
+const ETCD_FLAG_BY_NAME: ReadonlyMap<string, EtcdFlag> = new Map(
   Object.values(ETCD_FLAGS).flatMap((group): [string, EtcdFlag][] => Object.entries(group)),
 );
 
-/** @param name Without dashes, and without the prefix `experimental-`. */
+/**
+ * Looks up one of etcd's flags.
+ *
+ * @param name The flag's name, without dashes and without the prefix `experimental-`.
+ */
 export function etcdFlag(name: string): EtcdFlag | undefined {
-  return BY_NAME.get(name);
+  return ETCD_FLAG_BY_NAME.get(name);
 }

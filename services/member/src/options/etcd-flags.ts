@@ -6,9 +6,9 @@ import { goBoolean, goDurationMs, goInteger } from "./go-values";
 
 /** A flag as its user gave it, on the command line, as a variable or in a file. */
 export interface GivenFlag {
-  /** For messages: `--name`, `ETCD_NAME` or `name in FILE`. */
+  /** Where the flag came from, for error messages: `--name`, `ETCD_NAME` or `name in FILE`. */
   readonly source: string;
-  /** Without dashes and without the prefix `experimental-`. */
+  /** The flag's name, without dashes and without the prefix `experimental-`. */
   readonly name: string;
   /** `undefined` for a switch without a value. */
   readonly value: string | undefined;
@@ -17,22 +17,28 @@ export interface GivenFlag {
 export interface FlagRules {
   /** Names of the member's options that take no value. */
   readonly switches: ReadonlySet<string>;
-  /** Whether the member's data directory has data already. Flags for the first start don't count then. */
+  /**
+   * Whether the member's data directory has data already. If so, flags that only matter at the first start
+   * are ignored.
+   */
   readonly hasData: boolean;
 }
 
 export interface ParsedFlags {
-  /** For the parser of the member's options: `--name=value`, or `--name` and `--no-name` for a switch. */
+  /**
+   * The arguments for the parser of the member's options: `--name=value`, or `--name` and `--no-name` for a
+   * boolean flag.
+   */
   readonly args: readonly string[];
-  /** A sentence for each flag without an effect. */
+  /** One warning for each flag that has no effect. */
   readonly warnings: readonly string[];
 }
 
 /**
- * Numbers that have a smaller range here than in etcd. A value outside is raised or lowered to the next one
- * that is possible.
+ * The allowed ranges of the integer flags whose range is smaller here than in etcd. A value outside the range
+ * is clamped to it.
  */
-const RANGES: Readonly<Record<string, readonly [min: number, max: number]>> = {
+const INTEGER_FLAG_RANGES: Readonly<Record<string, readonly [min: number, max: number]>> = {
   "election-timeout": [100, Infinity],
   "max-learners": [0, 64],
   "max-request-bytes": [1, REQUEST_BYTES_LIMIT],
@@ -41,9 +47,10 @@ const RANGES: Readonly<Record<string, readonly [min: number, max: number]>> = {
 };
 
 /**
- * etcd takes its default in place of a smaller number. Generated configuration files have 0 for "not set".
+ * For these flags, etcd uses its default if the value is below the given minimum. That matters because
+ * generated configuration files write 0 for "not set".
  */
-const DEFAULT_BELOW: Readonly<Record<string, number | undefined>> = {
+const USE_DEFAULT_BELOW: Readonly<Record<string, number | undefined>> = {
   "auth-token-ttl": 1,
   "bcrypt-cost": 4,
   "self-signed-cert-validity": 1,
@@ -65,7 +72,10 @@ function normalizeList(text: string): string {
   return [...new Set(text.split(",").map((part) => part.trim()))].filter((part) => part !== "").join();
 }
 
-/** Feature gates that are flags here. All others have no effect. */
+/**
+ * Maps those of etcd's feature gates that Quorate supports to the equivalent flags. All other feature gates
+ * have no effect.
+ */
 const FEATURE_GATE_FLAGS: Readonly<Record<string, string | undefined>> = {
   InitialCorruptCheck: "initial-corrupt-check",
 };
@@ -85,31 +95,33 @@ export function flagsOfArguments(
   argv: readonly string[],
   switches: ReadonlySet<string>,
 ): { readonly given: readonly GivenFlag[]; readonly rest: readonly string[] } {
-  const given: GivenFlag[] = [];
-  const rest: string[] = [];
+  const flags: GivenFlag[] = [];
+  const otherArgs: string[] = [];
   for (let index = 0; index < argv.length; index += 1) {
     const arg = argv[index]!;
-    const [, written = "", inline] = /^--?([a-z][a-z0-9.-]*)(?:=(.*))?$/s.exec(arg) ?? [];
-    const name = withoutExperimentalPrefix(written);
-    if (written === "" || /^(?:help|h|version|no-.*)$/.test(name)) {
-      rest.push(arg);
+    const [, writtenName = "", inlineValue] = /^--?([a-z][a-z0-9.-]*)(?:=(.*))?$/s.exec(arg) ?? [];
+    const name = withoutExperimentalPrefix(writtenName);
+    if (writtenName === "" || /^(?:help|h|version|no-.*)$/.test(name)) {
+      otherArgs.push(arg);
       continue;
     }
-    const next = argv[index + 1];
-    const takesNext = inline === undefined && next !== undefined && !takesNoValue(name, next, switches);
+    const nextArg = argv[index + 1];
+    const takesNext = inlineValue === undefined && nextArg !== undefined && !takesNoValue(name, nextArg, switches);
     if (takesNext) index += 1;
-    given.push({ source: `--${written}`, name, value: takesNext ? next : inline });
+    flags.push({ source: `--${writtenName}`, name, value: takesNext ? nextArg : inlineValue });
   }
-  return { given, rest };
+  return { given: flags, rest: otherArgs };
 }
 
-function takesNoValue(name: string, next: string, switches: ReadonlySet<string>): boolean {
+function takesNoValue(name: string, nextArg: string, switches: ReadonlySet<string>): boolean {
   if (switches.has(name)) return true;
-  // An unknown switch must not swallow the next flag, whose value would then get the blame.
-  if (etcdFlag(name) === undefined && next.startsWith("--")) return true;
+  // An unknown flag doesn't take a following `--flag` as its value. Otherwise the error message would be
+  // about that second flag's value, and not about the unknown flag.
+  if (etcdFlag(name) === undefined && nextArg.startsWith("--")) return true;
   if (etcdFlag(name)?.value !== "switch") return false;
-  // A switch of etcd that is an option with the values on and off here.
-  return name !== "initial-corrupt-check" || !/^(?:on|off|true|false)$/.test(next);
+  // `--initial-corrupt-check` is a boolean flag in etcd, but an option with the values on and off here. So it
+  // takes the next argument only if that is such a value.
+  return name !== "initial-corrupt-check" || !/^(?:on|off|true|false)$/.test(nextArg);
 }
 
 /**
@@ -123,15 +135,15 @@ export function flagsOfEnvironment(
   env: Environment,
   isFlag: (name: string) => boolean,
 ): { readonly given: readonly GivenFlag[]; readonly unknown: readonly string[] } {
-  const given: GivenFlag[] = [];
-  const unknown: string[] = [];
+  const flags: GivenFlag[] = [];
+  const unknownVariables: string[] = [];
   for (const [source, value] of Object.entries(env)) {
     if (!source.startsWith("ETCD_") || !value || source === "ETCD_CONFIG_FILE") continue;
     const name = withoutExperimentalPrefix(source.slice("ETCD_".length).toLowerCase().replaceAll("_", "-"));
-    if (isFlag(name)) given.push({ source, name, value });
-    else unknown.push(source);
+    if (isFlag(name)) flags.push({ source, name, value });
+    else unknownVariables.push(source);
   }
-  return { given, unknown };
+  return { given: flags, unknown: unknownVariables };
 }
 
 /**
@@ -155,7 +167,7 @@ export function parseEtcdFlags(flags: readonly GivenFlag[], rules: FlagRules): P
       problems.push({
         source: flag.source,
         given: flag.value,
-        allowed: `needs ${EXPECTED[definition!.value]}`,
+        allowed: `needs ${EXPECTED_VALUE_TEXTS[definition!.value]}`,
       });
     } else if (definition === undefined || definition.effect.kind === "works") {
       pushAll(args, toMemberArgs(flag, value, definition, { ...rules, warnings }));
@@ -176,7 +188,7 @@ export function parseEtcdFlags(flags: readonly GivenFlag[], rules: FlagRules): P
 
 const INVALID = Symbol("invalid");
 
-const EXPECTED: Readonly<Record<EtcdFlag["value"], string>> = {
+const EXPECTED_VALUE_TEXTS: Readonly<Record<EtcdFlag["value"], string>> = {
   switch: "true or false",
   integer: "a whole number",
   duration: "a time such as 500ms, 10s or 1h30m",
@@ -226,15 +238,16 @@ function toMemberArgs(
 ): string[] {
   const option = definition?.effect.kind === "works" ? (definition.effect.as ?? name) : name;
   if (name === "debug") return value === "true" ? ["--log-level=debug"] : [];
-  // An empty token is a token of its own. Any other empty text means that the flag is not given.
+  // An empty text counts as an unset flag. The exception is the token, where an empty token differs from the
+  // default token.
   if (definition?.value === "text" && value === "" && name !== "initial-cluster-token") return [];
   if (switches.has(option)) {
     const isOn = value === "on" || value === "off" ? value === "on" : goBoolean(value ?? "true");
     return isOn === undefined ? [`--${option}=${value}`] : [isOn ? `--${option}` : `--no-${option}`];
   }
   if (value === undefined) return [`--${option}`];
-  if (Number(value) >= 0 && Number(value) < (DEFAULT_BELOW[option] ?? 0)) return [];
-  const [min, max] = RANGES[option] ?? [-Infinity, Infinity];
+  if (Number(value) >= 0 && Number(value) < (USE_DEFAULT_BELOW[option] ?? 0)) return [];
+  const [min, max] = INTEGER_FLAG_RANGES[option] ?? [-Infinity, Infinity];
   const clamped = definition?.value === "integer" ? Math.min(max, Math.max(min, Number(value))) : undefined;
   if (clamped === undefined || clamped === Number(value)) return [`--${option}=${value}`];
   warnings.push(`${source} is ${clamped}, not ${value}, which is beyond what is possible`);

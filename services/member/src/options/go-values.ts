@@ -13,22 +13,25 @@ export function goBoolean(text: string): boolean | undefined {
 }
 
 /**
- * Reads `10`, `+10`, `1_000`, `0x1f`, `0b11`, `0o17` and `017`, which is octal, too. A number beyond the
- * exact integers of JavaScript is lowered to the last one.
+ * Parses an integer as Go does: `10`, `+10`, `1_000`, `0x1f`, `0b11`, and the octal forms `0o17` and `017`.
+ * The result is clamped to JavaScript's range of safe integers.
  */
 export function goInteger(text: string): number | undefined {
   const [, sign = "", digits = ""] = /^([+-]?)(\w+)$/.exec(text) ?? [];
   if (!/^(?:0[xX](?:_?[0-9a-fA-F])+|0[bB](?:_?[01])+|0[oO]?(?:_?[0-7])+|0|[1-9](?:_?[0-9])*)$/.test(digits))
     return undefined;
-  const plain = digits.replaceAll("_", "").toLowerCase();
-  const size = BigInt(plain.replace(/^0(?=[0-7])/, "0o"));
-  const most = BigInt(Number.MAX_SAFE_INTEGER);
-  return Number(size < most ? size : most) * (sign === "-" ? -1 : 1);
+  const normalizedDigits = digits.replaceAll("_", "").toLowerCase();
+  const magnitude = BigInt(normalizedDigits.replace(/^0(?=[0-7])/, "0o"));
+  const maxSafeInteger = BigInt(Number.MAX_SAFE_INTEGER);
+  return Number(magnitude < maxSafeInteger ? magnitude : maxSafeInteger) * (sign === "-" ? -1 : 1);
 }
 
-/** Returns milliseconds; 0 for a negative duration, which counts as none in etcd. */
+/**
+ * Parses a duration as Go does, and returns it in milliseconds. A negative duration becomes 0, because etcd
+ * treats it as unset.
+ */
 export function goDurationMs(text: string): number | undefined {
-  const [, sign, size = ""] = /^([+-]?)(.*)$/s.exec(text) ?? [];
-  const milliseconds = parseDurationMs(size);
+  const [, sign, unsignedText = ""] = /^([+-]?)(.*)$/s.exec(text) ?? [];
+  const milliseconds = parseDurationMs(unsignedText);
   return sign === "-" && milliseconds !== undefined ? 0 : milliseconds;
 }

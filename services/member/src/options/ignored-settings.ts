@@ -1,8 +1,11 @@
 /**
- * Like etcd, a member ignores flags and variables when it has a configuration file, and settings whose names
- * it doesn't know. If such a setting is for security, the member would admit more than its operator expects.
- * So it starts only if the setting asks for nothing that isn't in force anyway. Many files repeat a
- * restriction under a wrong name, such as `ca-file` beside `trusted-ca-file`.
+ * Keeps a member from starting with a security setting that would be silently ignored.
+ *
+ * Like etcd, a member ignores flags and variables when it has a configuration file, and ignores settings with
+ * unknown names. If such a setting is about security, the member would allow more access than its operator
+ * expects. So the member starts only if the effective settings already provide what the ignored setting asks
+ * for. That is common: many files repeat a restriction under a wrong name, such as `ca-file` beside
+ * `trusted-ca-file`.
  */
 import { resolve } from "node:path";
 import { flagName, isEncryptedUrl, type ConfigurationProblem, type OptionDefinition } from "@quorate/options";
@@ -11,30 +14,39 @@ import type { GivenFlag } from "./etcd-flags";
 import { goBoolean } from "./go-values";
 import { MEMBER_OPTIONS } from "./member-option-definitions";
 
-/** A setting without an effect. `name` is the flag that its author has meant, if that can be told. */
+/** A setting that has no effect. `name` is the flag that its author meant, if that can be guessed. */
 export interface IgnoredSetting extends GivenFlag {
-  /** Why it has no effect, and what to do. */
+  /** Why the setting has no effect, and what the operator should do. */
   readonly why: string;
-  /** Set if it stands in a security group, which makes it a security setting whatever its name. */
+  /**
+   * Set if the setting is in a `*-transport-security` section of the file. It then counts as a security
+   * setting, whatever its name.
+   */
   readonly isForSecurity?: boolean;
 }
 
-/** Names of etcd 3.3 and before. */
+/** Maps flag names of etcd 3.3 and earlier to their current names. */
 const FORMER_NAMES: Readonly<Record<string, string | undefined>> = {
   "ca-file": "trusted-ca-file",
   "peer-ca-file": "peer-trusted-ca-file",
 };
-const OWN_SECURITY_FLAG = /^(?:nats-clients|audit-log(?:-subject)?|broker-(?:credentials|.*-file))$/;
-/** Without these, a member is stricter, or only uses other certificates of its own. */
-const HARMLESS = ["peer-skip-client-san-verification", "self-signed-cert-validity"];
-/** Each of these switches asks for no more than the flag beside it. */
+const QUORATE_SECURITY_FLAG = /^(?:nats-clients|audit-log(?:-subject)?|broker-(?:credentials|.*-file))$/;
+/**
+ * Security flags that are safe to ignore. Without them, a member is stricter, or only generates different
+ * certificates for itself.
+ */
+const SAFE_TO_IGNORE = ["peer-skip-client-san-verification", "self-signed-cert-validity"];
+/**
+ * Maps each boolean security flag to the flag that makes it redundant. For example, `--trusted-ca-file`
+ * already requires client certificates, so an ignored `--client-cert-auth` changes nothing.
+ */
 const IMPLIED_BY: Readonly<Record<string, string | undefined>> = {
   "client-cert-auth": "trusted-ca-file",
   "peer-client-cert-auth": "peer-trusted-ca-file",
   "auto-tls": "cert-file",
   "peer-auto-tls": "peer-cert-file",
 };
-const DEFAULTS = new Map(
+const DEFAULT_BY_FLAG = new Map(
   Object.entries<OptionDefinition>(MEMBER_OPTIONS).map(([name, option]) => [
     option.flag ?? flagName(name),
     option.default as string | number | boolean | readonly string[] | undefined,
@@ -42,7 +54,8 @@ const DEFAULTS = new Map(
 );
 
 /**
- * Returns a problem for each ignored setting without which the member must not start.
+ * Returns a problem for each ignored security setting that the effective flags don't satisfy. The member must
+ * not start with such a problem.
  *
  * @param effectiveFlags The flags that are in force.
  */
@@ -51,28 +64,28 @@ export function unmetSettings(
   effectiveFlags: readonly GivenFlag[],
 ): ConfigurationProblem[] {
   const valueOf = (name: string): string =>
-    effectiveFlags.findLast((flag) => flag.name === name)?.value ?? String(DEFAULTS.get(name) ?? "");
+    effectiveFlags.findLast((flag) => flag.name === name)?.value ?? String(DEFAULT_BY_FLAG.get(name) ?? "");
   return ignored
-    .filter((setting) => !isMet({ ...setting, name: FORMER_NAMES[setting.name] ?? setting.name }, valueOf))
+    .filter((setting) => !isSatisfiedAnyway({ ...setting, name: FORMER_NAMES[setting.name] ?? setting.name }, valueOf))
     .map(({ source, why }) => ({ source, given: undefined, allowed: `would have no effect: ${why}` }));
 }
 
-function isMet(setting: IgnoredSetting, valueOf: (name: string) => string): boolean {
+function isSatisfiedAnyway(setting: IgnoredSetting, valueOf: (name: string) => string): boolean {
   const { name, value = "true" } = setting;
-  const inForce = valueOf(name);
-  if (name === "listen-nats-url" && value === "off") return inForce === value;
-  if (/^listen-.*-urls?$/.test(name)) return !areEncrypted(value) || areEncrypted(inForce);
+  const effectiveValue = valueOf(name);
+  if (name === "listen-nats-url" && value === "off") return effectiveValue === value;
+  if (/^listen-.*-urls?$/.test(name)) return !areEncrypted(value) || areEncrypted(effectiveValue);
   if (!isForSecurity(setting) || value === "" || value === "*" || goBoolean(value) === false) return true;
   const implyingFlag = IMPLIED_BY[name];
-  if (implyingFlag !== undefined) return goBoolean(inForce) === true || valueOf(implyingFlag) !== "";
-  if (name.endsWith("-file")) return inForce !== "" && resolve(inForce) === resolve(value);
-  return value.split(",").sort().join() === inForce.split(",").sort().join();
+  if (implyingFlag !== undefined) return goBoolean(effectiveValue) === true || valueOf(implyingFlag) !== "";
+  if (name.endsWith("-file")) return effectiveValue !== "" && resolve(effectiveValue) === resolve(value);
+  return value.split(",").sort().join() === effectiveValue.split(",").sort().join();
 }
 
 function isForSecurity({ name, isForSecurity = false }: IgnoredSetting): boolean {
-  if (HARMLESS.includes(name) || etcdFlag(name)?.effect.kind === "ignored") return false;
-  const isOfEtcd = Object.hasOwn(ETCD_FLAGS.Security, name) || Object.hasOwn(ETCD_FLAGS.Auth, name);
-  return isForSecurity || isOfEtcd || OWN_SECURITY_FLAG.test(name);
+  if (SAFE_TO_IGNORE.includes(name) || etcdFlag(name)?.effect.kind === "ignored") return false;
+  const isEtcdSecurityFlag = Object.hasOwn(ETCD_FLAGS.Security, name) || Object.hasOwn(ETCD_FLAGS.Auth, name);
+  return isForSecurity || isEtcdSecurityFlag || QUORATE_SECURITY_FLAG.test(name);
 }
 
 function areEncrypted(urls: string): boolean {

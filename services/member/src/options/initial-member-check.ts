@@ -24,12 +24,12 @@ export function checkInitialMembers(options: InitialMemberOptions, hasData: bool
   if (initialCluster === undefined) return problems;
   if (options.discoverySrv !== undefined)
     problems.push("--initial-cluster and --discovery-srv exclude each other");
-  const own = parseInitialCluster(initialCluster).find((initialMember) => initialMember.name === name);
+  const ownEntry = parseInitialCluster(initialCluster).find((initialMember) => initialMember.name === name);
   const advertised = advertisedPeerUrls(options);
-  if (own === undefined) problems.push(`--initial-cluster does not name ${name}, which is --name`);
-  else if (portsOf(own.peerUrls) !== portsOf(advertised))
+  if (ownEntry === undefined) problems.push(`--initial-cluster does not name ${name}, which is --name`);
+  else if (schemesAndPorts(ownEntry.peerUrls) !== schemesAndPorts(advertised))
     problems.push(
-      `--initial-cluster has ${own.peerUrls.join()} for ${name}, but --initial-advertise-peer-urls is ${advertised.join()}`,
+      `--initial-cluster has ${ownEntry.peerUrls.join()} for ${name}, but --initial-advertise-peer-urls is ${advertised.join()}`,
     );
   return problems;
 }
@@ -41,9 +41,9 @@ export function advertisedPeerUrls(
 }
 
 /**
- * Returns the peer URLs that `--initial-cluster` has for this member. They may name another host than
- * `--initial-advertise-peer-urls`: etcd accepts that if both have the same address. The others know the
- * member by these URLs.
+ * Returns the peer URLs that `--initial-cluster` lists for this member. They may name a different host than
+ * `--initial-advertise-peer-urls`, which etcd accepts if both hosts resolve to the same address. The other
+ * members know this member by the URLs in `--initial-cluster`.
  */
 export function initialPeerUrls({
   name,
@@ -53,7 +53,7 @@ export function initialPeerUrls({
   return parseInitialCluster(initialCluster).find((initialMember) => initialMember.name === name)?.peerUrls;
 }
 
-function portsOf(urls: readonly string[]): string {
+function schemesAndPorts(urls: readonly string[]): string {
   return urls
     .map((url) => url.replace(/^(\w+:)\/\/.*(:\d+)$/, "$1$2"))
     .sort()

@@ -17,8 +17,8 @@ import { FANOUT_SETTINGS } from "@quorate/watch-fanout";
 const NAMED_URL = /[^,=]+=(?:https?:\/\/[^\s,=/]+:\d+|unixs?:\/\/[^\s,=]+)/;
 
 /**
- * The options of `quorate member`. Those of etcd have its names. What a service lists in its `…_SETTINGS`
- * needs no entry here.
+ * The options of `quorate member`. Options that etcd has too use etcd's names. The options of the services
+ * inside a member are spread in from their `…_SETTINGS` objects, and need no entry here.
  */
 export const MEMBER_OPTIONS = {
   name: {
@@ -76,7 +76,8 @@ export const MEMBER_OPTIONS = {
     description: "Suffix of the services that --discovery-srv asks for: _etcd-server-NAME._tcp",
   },
   initialClusterState: {
-    // "join" is a raft-node's word for the same. `member add` prints it.
+    // "join" means the same as "existing". It is the raft-node's name for that value, and `member add` prints
+    // it.
     schema: oneOf("new", "existing", "join"),
     description:
       "What an empty data directory means: bootstrap a new cluster (new), or join a running cluster to which this member was added (existing)",

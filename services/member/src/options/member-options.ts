@@ -30,7 +30,10 @@ import { checkPeerTls } from "./option-checks";
 import { MEMBER_OPTIONS } from "./member-option-definitions";
 import { natsAccessOf, type NatsAccess } from "./nats-access";
 
-/** The same rule as in etcd. One late heartbeat must not cause an election. */
+/**
+ * The minimum ratio of the election timeout to the heartbeat interval, as in etcd. A single late heartbeat
+ * must not cause an election.
+ */
 const HEARTBEATS_PER_ELECTION_MIN = 5;
 
 const parse = defineOptions({
@@ -46,9 +49,9 @@ const parse = defineOptions({
       options,
       natsUrl === undefined && listenNatsUrl !== "off" ? [listenNatsUrl] : [],
     );
-    const both = options.listenClientUrls.filter((url) => options.listenClientHttpUrls?.includes(url));
-    if (both.length > 0)
-      problems.push(`${both.join()} can't be in --listen-client-urls and in --listen-client-http-urls`);
+    const duplicateUrls = options.listenClientUrls.filter((url) => options.listenClientHttpUrls?.includes(url));
+    if (duplicateUrls.length > 0)
+      problems.push(`${duplicateUrls.join()} can't be in --listen-client-urls and in --listen-client-http-urls`);
     pushAll(problems, checkNodeSettings(options));
     pushAll(problems, checkPeerTls(options));
     pushAll(problems, checkInitialMembers(options, hasData(options)));
@@ -59,8 +62,8 @@ const parse = defineOptions({
       problems.push(
         `--election-timeout must be at least ${HEARTBEATS_PER_ELECTION_MIN} times --heartbeat-interval`,
       );
-    const login = Object.values(pickOptions(BROKER_OPTIONS, options));
-    if (natsUrl === undefined && login.some((value) => value !== undefined))
+    const brokerLoginValues = Object.values(pickOptions(BROKER_OPTIONS, options));
+    if (natsUrl === undefined && brokerLoginValues.some((value) => value !== undefined))
       problems.push(
         "--broker-credentials and the other --broker-* flags need --nats-url: a member creates the login for its own broker itself",
       );
@@ -83,11 +86,14 @@ export type MemberOptions = ReturnType<typeof parse> &
      * `initialClusterToken`.
      */
     readonly cluster: string;
-    /** The name that `initialClusterToken` stands for, if it was given. */
+    /**
+     * The cluster name that is derived from `--initial-cluster-token`. Only set if the operator gave that
+     * flag.
+     */
     readonly givenCluster: string | undefined;
     /** `--listen-nats-url`, if it was given. */
     readonly givenNatsUrl: string | undefined;
-    /** `--listen-peer-urls` was given. */
+    /** Whether the operator gave `--listen-peer-urls`. */
     readonly namesPeerUrls: boolean;
     /** The role that the member requests if the cluster has no member of its name. */
     readonly requestedRole: RequestedRole;
@@ -96,14 +102,17 @@ export type MemberOptions = ReturnType<typeof parse> &
 export interface ParsedMemberOptions {
   readonly options: MemberOptions;
   readonly warnings: readonly string[];
-  /** Nobody has set the address of the broker itself, so the member may take another port. */
+  /**
+   * True if the operator has not set the broker's own listen address, so that the member may choose a free
+   * port.
+   */
   readonly choosesNatsPort: boolean;
 }
 
-const OWN_FLAGS = new Set(
+const MEMBER_FLAG_NAMES = new Set(
   Object.entries<OptionDefinition>(MEMBER_OPTIONS).map(([name, { flag }]) => flag ?? flagName(name)),
 );
-/** Flags without a value. */
+/** The names of the boolean flags, which take no value. */
 const SWITCHES = new Set(
   Object.entries(MEMBER_OPTIONS)
     .filter(([, option]) => "default" in option && typeof option.default === "boolean")
@@ -111,8 +120,9 @@ const SWITCHES = new Set(
 );
 
 /**
- * Variables that still apply with a configuration file, unless the file sets the option. Pods of two builds
- * share a file during an upgrade, but each has its own variables.
+ * The environment variables that still apply when a configuration file is used, unless the file sets the same
+ * option. During a rolling upgrade, pods of two builds share one file, so options that only one build knows
+ * must come from each pod's own variables.
  */
 const VARIABLES_KEPT_WITH_FILE = [
   "QUORATE_AUTO_HEAL",
@@ -126,7 +136,7 @@ const VARIABLES_KEPT_WITH_FILE = [
 ];
 
 function isFlag(name: string): boolean {
-  return OWN_FLAGS.has(name) || etcdFlag(name) !== undefined || name === "feature-gates";
+  return MEMBER_FLAG_NAMES.has(name) || etcdFlag(name) !== undefined || name === "feature-gates";
 }
 
 /**
@@ -144,37 +154,37 @@ export function parseMemberOptions(
 ): ParsedMemberOptions {
   const { env, warnings: clientVariableWarnings } = withoutClientVariables(argv, environment);
   const commandLine = flagsOfArguments(argv, SWITCHES);
-  const [stray] = commandLine.rest.filter((arg) => !arg.startsWith("-"));
-  if (stray !== undefined)
+  const [positionalArg] = commandLine.rest.filter((arg) => !arg.startsWith("-"));
+  if (positionalArg !== undefined)
     throw new ConfigurationError([
       {
         source: "",
-        given: stray,
+        given: positionalArg,
         allowed: "is no flag. Give a switch its value with =, as in --switch=false",
       },
     ]);
-  // --cluster is the services' name. It has no variable here, because QUORATE_CLUSTER may be meant for the
-  // client commands.
+  // `--cluster` is what the separate services call this option, so it is accepted as an alias. The variable
+  // QUORATE_CLUSTER is not, because it may be meant for the client commands.
   const commandLineFlags = commandLine.given
     .filter(({ name }) => name !== "config-file")
     .map((flag) => (flag.name === "cluster" ? { ...flag, name: "initial-cluster-token" } : flag));
   const variables = flagsOfEnvironment(env, isFlag);
-  const file =
+  const configFile =
     commandLine.given.findLast(({ name }) => name === "config-file")?.value ||
     env["ETCD_CONFIG_FILE"] ||
     env["QUORATE_CONFIG_FILE"];
-  const unknownOwn = unknownVariables(env, [...parse.variables, "QUORATE_CONFIG_FILE"]);
-  const warnings = variableWarnings(file ? unknownOwn : [...variables.unknown, ...unknownOwn]);
+  const unknownQuorateVariables = unknownVariables(env, [...parse.variables, "QUORATE_CONFIG_FILE"]);
+  const warnings = variableWarnings(configFile ? unknownQuorateVariables : [...variables.unknown, ...unknownQuorateVariables]);
   const obsoleteCaFlags = flagsOfEnvironment(
     env,
     (name) => name.endsWith("ca-file") && !isFlag(name),
   ).given.map((flag) => ({ ...flag, why: "a member has no such variable. Correct its name, or remove it" }));
-  const quorateVariables = ownVariables(env);
-  if (!file) {
+  const quorateVariables = quorateVariablesAsFlags(env);
+  if (!configFile) {
     const overridingNames = new Set([...commandLineFlags, ...quorateVariables].map(({ name }) => name));
     const etcdVariables = variables.given.filter(({ name }) => !overridingNames.has(name));
     pushAll(warnings, clientVariableWarnings);
-    refuseUnmet(obsoleteCaFlags.filter(keepFlag), [
+    refuseIgnoredSecuritySettings(obsoleteCaFlags.filter(keepFlag), [
       ...etcdVariables,
       ...quorateVariables,
       ...commandLineFlags,
@@ -186,28 +196,28 @@ export function parseMemberOptions(
       warnings,
     );
   }
-  const { flags: given, ignored } = readConfigFile(file, isFlag);
-  const overridden = [...commandLineFlags, ...variables.given, ...quorateVariables]
+  const { flags: fileFlags, ignored: ignoredFileSettings } = readConfigFile(configFile, isFlag);
+  const flagsOverriddenByFile = [...commandLineFlags, ...variables.given, ...quorateVariables]
     .filter(({ source }) => !VARIABLES_KEPT_WITH_FILE.includes(source))
     .map((flag) => ({
       ...flag,
-      why: `only the configuration file counts. Move the setting into ${file}, or remove it`,
+      why: `only the configuration file counts. Move the setting into ${configFile}, or remove it`,
     }));
-  refuseUnmet([...ignored, ...overridden, ...obsoleteCaFlags].filter(keepFlag), given);
-  if (ignored.length > 0)
-    warnings.push(`${file} has unknown settings without an effect: ${sourcesOf(ignored)}`);
-  if (overridden.length > 0)
+  refuseIgnoredSecuritySettings([...ignoredFileSettings, ...flagsOverriddenByFile, ...obsoleteCaFlags].filter(keepFlag), fileFlags);
+  if (ignoredFileSettings.length > 0)
+    warnings.push(`${configFile} has unknown settings without an effect: ${sourcesOf(ignoredFileSettings)}`);
+  if (flagsOverriddenByFile.length > 0)
     warnings.push(
-      `only the configuration file ${file} counts, so these have no effect: ${sourcesOf(overridden)}`,
+      `only the configuration file ${configFile} counts, so these have no effect: ${sourcesOf(flagsOverriddenByFile)}`,
     );
   const keptVariables = Object.fromEntries(
     VARIABLES_KEPT_WITH_FILE.map((variable) => [variable, env[variable]]),
   );
-  return resolveOptions(given.filter(keepFlag), commandLine.rest, keptVariables, warnings);
+  return resolveOptions(fileFlags.filter(keepFlag), commandLine.rest, keptVariables, warnings);
 }
 
-function refuseUnmet(ignored: readonly IgnoredSetting[], given: readonly GivenFlag[]): void {
-  const problems = unmetSettings(ignored, given);
+function refuseIgnoredSecuritySettings(ignored: readonly IgnoredSetting[], effectiveFlags: readonly GivenFlag[]): void {
+  const problems = unmetSettings(ignored, effectiveFlags);
   if (problems.length > 0) throw new ConfigurationError(problems);
 }
 
@@ -239,7 +249,7 @@ function resolveOptions(
   const accessProblems = options.natsUrl === undefined ? checkPeerAccess(options) : [];
   if (accessProblems.length > 0)
     throw new ConfigurationError(
-      accessProblems.map((allowed) => ({ source: "", given: undefined, allowed })),
+      accessProblems.map((problemText) => ({ source: "", given: undefined, allowed: problemText })),
     );
   return {
     options: {
@@ -257,7 +267,7 @@ function resolveOptions(
       givenCluster: hasToken ? clusterNameFromToken(options.initialClusterToken) : undefined,
     },
     choosesNatsPort: !options.listenNatsUrl?.startsWith("nats:") && options.natsUrl === undefined,
-    warnings: [...warnings, ...translated.warnings, ...unusedCertificates(options)],
+    warnings: [...warnings, ...translated.warnings, ...peerCertificateWarnings(options)],
   };
 }
 
@@ -273,7 +283,7 @@ function discoveredInitialMembers(options: ReturnType<typeof parse>): string | u
  * Warns about peer certificate flags that have no effect. The gateway does the same for the certificates that
  * clients see.
  */
-function unusedCertificates(options: ReturnType<typeof parse>): string[] {
+function peerCertificateWarnings(options: ReturnType<typeof parse>): string[] {
   const warnings: string[] = [];
   if (options.peerAutoTls && options.peerCertFile !== undefined)
     warnings.push("--peer-auto-tls has no effect: --peer-cert-file is given");
@@ -287,9 +297,9 @@ function unusedCertificates(options: ReturnType<typeof parse>): string[] {
 }
 
 /** Returns the `QUORATE_*` variables that set an option of a member. */
-function ownVariables(env: Environment): GivenFlag[] {
+function quorateVariablesAsFlags(env: Environment): GivenFlag[] {
   return Object.entries(env).flatMap(([source, value]) => {
     const name = /^QUORATE_(.+)$/.exec(source)?.[1]?.toLowerCase().replaceAll("_", "-");
-    return value && name !== undefined && OWN_FLAGS.has(name) ? [{ source, name, value }] : [];
+    return value && name !== undefined && MEMBER_FLAG_NAMES.has(name) ? [{ source, name, value }] : [];
   });
 }

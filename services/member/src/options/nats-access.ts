@@ -3,7 +3,7 @@ import { isEncryptedUrl, socketPathOf, type TlsSettings } from "@quorate/options
 /** Where the broker listens for applications, unless that port is taken. */
 export const NATS_URL_DEFAULT = "nats://127.0.0.1:4222";
 
-/** The options of a member that decide who gets to its broker. */
+/** The options of a member that decide who may connect to its broker. */
 export interface NatsAccessSettings extends Pick<TlsSettings, "trustedCaFile" | "clientCertAuth"> {
   readonly listenClientUrls: readonly string[];
   readonly listenClientHttpUrls?: readonly string[] | undefined;
@@ -12,13 +12,16 @@ export interface NatsAccessSettings extends Pick<TlsSettings, "trustedCaFile" | 
   readonly natsInboxes: "private" | "shared";
 }
 
-/** How applications get to a member's own broker. */
+/** Where applications connect to a member's embedded broker, and who may connect. */
 export interface NatsAccess {
-  /** Address of the broker itself, without TLS. A member that starts may choose another port. */
+  /** The address of the broker itself, without TLS. A starting member may choose another port. */
   readonly listenNatsUrl: string;
   /** The address of this process's NATS proxy, which accepts applications for the broker. */
   readonly natsProxyUrl: string | undefined;
-  /** Who gets in. `off`: as `with-secret`, and at no address for applications. */
+  /**
+   * Who may connect to the broker. With "off", a secret is required too, and the broker has no address for
+   * applications.
+   */
   readonly natsAdmits: "anybody" | "with-certificate" | "with-secret" | "off";
 }
 
@@ -29,8 +32,8 @@ export function needsClientCertificates(
 }
 
 /**
- * Returns whether every user of the machine gets in at the client URLs. The directory of a unix socket may
- * keep them out.
+ * Returns whether every user of this machine can connect at the client URLs. That is not so if certificates
+ * are required, or if all URLs are unix sockets, whose directory may restrict access.
  */
 export function admitsLocalUsers(settings: NatsAccessSettings): boolean {
   const urls = [...settings.listenClientUrls, ...(settings.listenClientHttpUrls ?? [])];
@@ -47,12 +50,13 @@ export function natsAccessOf(settings: NatsAccessSettings): NatsAccess {
   if (configuredUrl === "off")
     return { listenNatsUrl: NATS_URL_DEFAULT, natsProxyUrl: undefined, natsAdmits: "off" };
   if (configuredUrl !== undefined && isEncryptedUrl(configuredUrl)) {
-    const withoutSecret = needsCertificates ? "with-certificate" : "anybody";
-    const natsAdmits = natsClients === undefined ? withoutSecret : "with-secret";
+    const admitsWithoutSecret = needsCertificates ? "with-certificate" : "anybody";
+    const natsAdmits = natsClients === undefined ? admitsWithoutSecret : "with-secret";
     return { listenNatsUrl: NATS_URL_DEFAULT, natsProxyUrl: configuredUrl, natsAdmits };
   }
   const url = configuredUrl ?? NATS_URL_DEFAULT;
-  // The broker itself would cut off an application that is slow or busy.
+  // Applications connect through the NATS proxy even with secrets, because the broker itself would disconnect
+  // an application that is slow or busy.
   if (natsClients !== undefined) return { listenNatsUrl: url, natsProxyUrl: url, natsAdmits: "with-secret" };
   return configuredUrl === undefined && !admitsLocalUsers(settings)
     ? { listenNatsUrl: url, natsProxyUrl: undefined, natsAdmits: "with-secret" }
@@ -73,8 +77,8 @@ export interface NatsWeakness {
 }
 
 /**
- * Lists the ways in which the broker is less protected than the client port. They count on loopback addresses
- * too: every user of the machine reaches those.
+ * Lists the ways in which the broker is less protected than the client port. They are reported for loopback
+ * addresses too, because every user of the machine can reach those.
  */
 export function natsWeaknesses(options: NatsAccess & NatsAccessSettings): NatsWeakness[] {
   const { natsProxyUrl: url, natsAdmits } = options;

@@ -3,14 +3,17 @@ import { parseInitialCluster } from "@quorate/member-directory";
 import { listSetFlags, isEncryptedUrl } from "@quorate/options";
 
 interface PeerTlsOptions extends PeerOptions {
-  /** The brokers run already, and have their own settings. */
+  /**
+   * The external brokers, if the member uses any. Those brokers have their own TLS settings, so the peer TLS
+   * flags don't apply.
+   */
   readonly natsUrl?: readonly string[] | undefined;
   readonly initialCluster?: string | undefined;
   readonly join?: readonly string[] | undefined;
 }
 
 /** These options decide which certificates a member accepts from the others. */
-const RESTRICTIONS = [
+const PEER_CERTIFICATE_RESTRICTIONS = [
   "peerTrustedCaFile",
   "peerClientCertAuth",
   "peerCrlFile",
@@ -24,9 +27,9 @@ const RESTRICTIONS = [
  * @returns A sentence for each broken rule.
  */
 export function checkPeerTls(options: PeerTlsOptions): string[] {
-  const given = listSetFlags(options, RESTRICTIONS);
-  const why = given === "" ? undefined : whyNoCertificateIsChecked(options);
-  const problems = why === undefined ? [] : [`${given} would have no effect: ${why}`];
+  const givenFlagsText = listSetFlags(options, PEER_CERTIFICATE_RESTRICTIONS);
+  const whyIneffective = givenFlagsText === "" ? undefined : whyNoCertificateIsChecked(options);
+  const problems = whyIneffective === undefined ? [] : [`${givenFlagsText} would have no effect: ${whyIneffective}`];
   if (options.natsUrl !== undefined) return problems;
   if ((options.peerCertFile === undefined) !== (options.peerKeyFile === undefined))
     problems.push("--peer-cert-file and --peer-key-file need each other");
@@ -43,8 +46,8 @@ export function checkPeerTls(options: PeerTlsOptions): string[] {
 function hasPeerTls(options: PeerTlsOptions): boolean {
   const initialMembers =
     options.initialCluster === undefined ? [] : parseInitialCluster(options.initialCluster);
-  const others = [...initialMembers.flatMap(({ peerUrls }) => peerUrls), ...(options.join ?? [])];
-  return options.listenPeerUrls.some(isEncryptedUrl) || encryptsPlainUrls(options, others);
+  const otherPeerUrls = [...initialMembers.flatMap(({ peerUrls }) => peerUrls), ...(options.join ?? [])];
+  return options.listenPeerUrls.some(isEncryptedUrl) || encryptsPlainUrls(options, otherPeerUrls);
 }
 
 function whyNoCertificateIsChecked(options: PeerTlsOptions): string | undefined {

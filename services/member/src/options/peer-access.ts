@@ -1,30 +1,39 @@
 /**
- * Anyone who can connect at a peer URL can read and change all keys. A member always has one, by default
- * `http://localhost:2380`, which every user of the machine reaches. So a member that is alone in its cluster
- * refuses all peers there, until it has another member.
+ * The options that decide who may connect at a member's peer URLs.
  *
- * Not every lone member does that. One that has lost its data may wrongly think that it is alone, and only
- * incoming connections from the others can correct that.
+ * Anyone who can connect at a peer URL can read and change all keys. A member always has a peer URL, by
+ * default `http://localhost:2380`, which every user of the machine can reach. So a member that is alone in
+ * its cluster refuses all peer connections, until another member is added.
+ *
+ * Not every lone member does so. A member that has lost its data may wrongly think that it is alone, and only
+ * incoming connections from the other members can correct that.
  */
 import { peerUrlsWithoutCertificates, type PeerOptions } from "@quorate/broker";
 import { isLocalUrl, socketPathOf } from "@quorate/options";
 import { admitsLocalUsers, type NatsAccessSettings } from "./nats-access";
 
 export interface PeerAccessSettings extends PeerOptions, NatsAccessSettings {
-  /** `--listen-peer-urls` was given. */
+  /** Whether the operator gave `--listen-peer-urls`. */
   readonly namesPeerUrls: boolean;
-  /** New members add themselves at a peer URL. */
+  /**
+   * `--auto-heal`. With it, new members add themselves by connecting at a peer URL, so the peer URLs must
+   * stay open.
+   */
   readonly autoHeal: boolean;
 }
 
+/**
+ * Whether the member's broker refuses all peer connections while the member is the only one in its cluster.
+ */
 export function locksPeerUrlsWhileAlone(options: PeerAccessSettings): boolean {
-  const isUnwanted = !options.namesPeerUrls || !admitsLocalUsers(options);
-  return isUnwanted && !options.autoHeal && isOpenOnlyLocally(options);
+  const isLocalAccessUnintended = !options.namesPeerUrls || !admitsLocalUsers(options);
+  return isLocalAccessUnintended && !options.autoHeal && isOpenOnlyLocally(options);
 }
 
 /**
- * Returns a problem if the flags would open the default peer port to local users whom the client URLs refuse,
- * or may refuse once authentication is on.
+ * Returns a problem if `--auto-heal` or `--join` would leave the default peer port open to all local users.
+ * Through that port they could bypass the client URLs' restrictions, including authentication that is turned
+ * on later.
  */
 export function checkPeerAccess(options: PeerAccessSettings): string[] {
   if (options.namesPeerUrls || !options.autoHeal || !isOpenOnlyLocally(options)) return [];
@@ -35,6 +44,6 @@ export function checkPeerAccess(options: PeerAccessSettings): string[] {
 }
 
 function isOpenOnlyLocally(options: PeerOptions): boolean {
-  const open = peerUrlsWithoutCertificates(options).filter((url) => socketPathOf(url) === undefined);
-  return open.length > 0 && options.listenPeerUrls.every(isLocalUrl);
+  const unprotectedUrls = peerUrlsWithoutCertificates(options).filter((url) => socketPathOf(url) === undefined);
+  return unprotectedUrls.length > 0 && options.listenPeerUrls.every(isLocalUrl);
 }

@@ -1,7 +1,8 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 /**
- * A recovery from a copy that can't be continued in place: a backup, quarantined data, or a log that has lost
- * its end. The new data are restored beside those in use, and then swapped for them.
+ * Carries out a recovery whose data can't be continued in place: a backup, data that were moved aside
+ * (quarantined), or a log that has lost its last entries. The new data are restored into a staging directory
+ * beside the current data, and then the two are swapped.
  */
 import { copyFileSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -35,89 +36,100 @@ import type { Logger } from "@quorate/telemetry";
 import { tryLock } from "../data-directory/file-lock";
 import { lineageOfOldIntent } from "../migrations/staged-recovery";
 
-const TEXTS = z.array(z.string()).readonly();
-const INTENT = z.object({
+const STRING_LIST = z.array(z.string()).readonly();
+const RECOVERY_INTENT_SCHEMA = z.object({
   name: z.string(),
-  peerUrls: TEXTS,
+  peerUrls: STRING_LIST,
   cluster: z.string(),
-  /** All ids are in hexadecimal. */
+  /** The id of the new cluster's only member. This id and the following ids are in hexadecimal. */
   memberId: HEX_ID,
   clusterId: HEX_ID,
-  /** The clusters whose members shall join the new one. */
+  /** The ids of the replaced clusters, whose members must join the new cluster. */
   formerIds: z.array(HEX_ID).readonly(),
-  /** Those of them whose lineage nonce (`mark`) is known. */
+  /**
+   * Those replaced clusters whose nonce is known. The nonce (`mark`) tells two clusters with the same id
+   * apart.
+   */
   marked: z.array(z.object({ clusterId: HEX_ID, mark: z.int() })).optional(),
   /** The peer URLs of the other members. */
-  formerPeers: TEXTS.optional(),
-  /** The new revision, which counts as compacted. */
+  formerPeers: STRING_LIST.optional(),
+  /** The revision at which the new cluster begins. All earlier revisions count as compacted. */
   revision: z.int(),
-  /** The directory in which the former data are quarantined. */
+  /** The name of the directory to which the former data are moved (quarantined). */
   aside: z.string(),
   /**
-   * True once the new data are completely staged. While it is false, they are still to be made from the
-   * directory's own data.
+   * True once the new data are complete in the staging directory. While it is false, they must still be built
+   * from this directory's current data.
    */
   isStaged: z.boolean(),
 });
-const INTENT_JSON = { format: FORMATS.recovery, schema: INTENT };
+const RECOVERY_INTENT_FORMAT = { format: FORMATS.recovery, schema: RECOVERY_INTENT_SCHEMA };
 
 /**
- * What the operator has confirmed in `quorate recover`: this directory becomes the only member of a new
- * cluster. It is a file in the directory, so only the directory's owner can write it. An interrupted run is
- * finished by the next run, or by the member's next start.
+ * A recovery intent: the stored instruction that the operator has confirmed in `quorate recover`. It makes
+ * this data directory the only member of a new cluster. The intent is a file in the data directory, so only
+ * the directory's owner can write it. If the command is interrupted, its next run or the member's next start
+ * finishes the recovery.
  */
-export type RestoreRecoveryIntent = Readonly<z.infer<typeof INTENT>>;
+export type RestoreRecoveryIntent = Readonly<z.infer<typeof RECOVERY_INTENT_SCHEMA>>;
 
-const INTENT_FILE = "recovery.json";
+const RECOVERY_INTENT_FILE = "recovery.json";
 const LOCK_FILE = "recovery.lock";
 const STAGING_DIRECTORY = "recovery.new";
 const SCRATCH_DIRECTORY = "recovery.copy";
 const POLL_MS = 200;
 
 export function hasRestoreIntent(directory: string): boolean {
-  return existsSync(join(directory, INTENT_FILE));
+  return existsSync(join(directory, RECOVERY_INTENT_FILE));
 }
 
 /** Like `hasRestoreIntent`, but a hanging disk doesn't block the thread. */
 export function hasRestoreIntentAsync(directory: string): Promise<boolean> {
-  return existsAsync(join(directory, INTENT_FILE));
+  return existsAsync(join(directory, RECOVERY_INTENT_FILE));
 }
 
 export function readRestoreIntent(directory: string): RestoreRecoveryIntent | undefined {
-  return readRecoveryFile(join(directory, INTENT_FILE), INTENT_JSON);
+  return readRecoveryFile(join(directory, RECOVERY_INTENT_FILE), RECOVERY_INTENT_FORMAT);
 }
 
-export function writeRestoreIntent(directory: string, intent: RestoreRecoveryIntent): void {
-  writeJsonFile(join(directory, INTENT_FILE), INTENT_JSON, intent);
+export function writeRestoreIntent(directory: string, recoveryIntent: RestoreRecoveryIntent): void {
+  writeJsonFile(join(directory, RECOVERY_INTENT_FILE), RECOVERY_INTENT_FORMAT, recoveryIntent);
 }
 
 export function removeRestoreIntent(directory: string): void {
-  rmSync(join(directory, INTENT_FILE), { force: true });
+  rmSync(join(directory, RECOVERY_INTENT_FILE), { force: true });
   rmSync(join(directory, STAGING_DIRECTORY), { recursive: true, force: true });
   syncDirectory(directory);
 }
 
-/** The copy from which a cluster is recovered. Only a backup supplies `mark` and `ancestors`. */
+/**
+ * The data from which a cluster is recovered. `mark` (the cluster's nonce) and `ancestors` (the clusters that
+ * it replaced) are only set if the data come from a backup.
+ */
 interface RecoverySource extends Partial<Pick<Lineage, "mark" | "ancestors">> {
   readonly clusterId: bigint;
   readonly fork: Fork;
-  /** Only for quarantined data. The directory's record is about other data. */
+  /**
+   * The lineage (identity and ancestry) of the data's cluster. Only set for data that were moved aside
+   * (quarantined), because the directory's member record describes the current data instead.
+   */
   readonly lineage?: Lineage | undefined;
 }
 
-/** Makes the data of the new cluster beside the former ones, which don't change. */
+/** Builds the new cluster's data in a staging directory. The member's current data are not changed. */
 export async function stageRecovery(
   directory: string,
-  intent: RestoreRecoveryIntent,
+  recoveryIntent: RestoreRecoveryIntent,
   state: Pick<RestoreMembersRequest, "backups" | "revision" | "expected" | "progress">,
   source: RecoverySource,
 ): Promise<void> {
-  const { name, peerUrls, cluster, formerIds, formerPeers } = intent;
-  const memberId = parseHexId(intent.memberId);
-  const clusterId = parseHexId(intent.clusterId);
+  const { name, peerUrls, cluster, formerIds, formerPeers } = recoveryIntent;
+  const memberId = parseHexId(recoveryIntent.memberId);
+  const clusterId = parseHexId(recoveryIntent.clusterId);
   const stagingDirectory = join(directory, STAGING_DIRECTORY);
   const record = dataDirectoryHandle(directory).read();
-  // It overrides the `--member-id` of a raft-node that has healed.
+  // If the leader gave this raft-node a new id when it replaced itself, that id overrides `--member-id`. The
+  // new record must keep that override.
   const admittedId = admittedIdOf(record.membership) === memberId ? memberId : undefined;
   rmSync(stagingDirectory, { recursive: true, force: true });
   try {
@@ -128,11 +140,11 @@ export async function stageRecovery(
         members: [{ id: memberId, name, peerUrls }],
         source: hexId(clusterId),
         formerIds: formerIds.map((id) => parseHexId(id)),
-        bumpRevision: Math.max(1, intent.revision - state.revision),
+        bumpRevision: Math.max(1, recoveryIntent.revision - state.revision),
       },
       targets: [{ memberId, directory: stagingDirectory }],
       record: {
-        lineage: recoveredLineage(record, intent, source),
+        lineage: recoveredLineage(record, recoveryIntent, source),
         membership: { state: "active", admittedId },
         addresses: { formerPeers },
       },
@@ -142,33 +154,34 @@ export async function stageRecovery(
     rmSync(stagingDirectory, { recursive: true, force: true });
     throw error;
   }
-  writeRestoreIntent(directory, { ...intent, isStaged: true });
+  writeRestoreIntent(directory, { ...recoveryIntent, isStaged: true });
 }
 
 function recoveredLineage(
   record: MemberRecord,
-  intent: RestoreRecoveryIntent,
+  recoveryIntent: RestoreRecoveryIntent,
   source: RecoverySource,
 ): Lineage {
   const { clusterId, mark, ancestors = [], fork } = source;
-  const own = record.identity && lineageOf(record, record.identity.clusterId);
-  // A backup without a lineage has no nonce (`mark`).
-  const isOwnCluster = clusterId === own?.clusterId && mark === undefined;
-  const lineage = source.lineage ?? (isOwnCluster ? own : { clusterId, mark: mark ?? ANY_MARK, ancestors });
-  const named = [
-    ...(intent.marked ?? []),
-    ...intent.formerIds.map((id) => ({ clusterId: id, mark: ANY_MARK })),
+  const ownLineage = record.identity && lineageOf(record, record.identity.clusterId);
+  // A backup that was stored without a lineage has no nonce (`mark`). If its cluster id matches this
+  // member's, it is taken to be from this member's cluster.
+  const isOwnCluster = clusterId === ownLineage?.clusterId && mark === undefined;
+  const lineage = source.lineage ?? (isOwnCluster ? ownLineage : { clusterId, mark: mark ?? ANY_MARK, ancestors });
+  const replacedClusters = [
+    ...(recoveryIntent.marked ?? []),
+    ...recoveryIntent.formerIds.map((id) => ({ clusterId: id, mark: ANY_MARK })),
   ].map((former) => ({ clusterId: parseHexId(former.clusterId), mark: former.mark, ancestors: [] }));
   return {
-    clusterId: parseHexId(intent.clusterId),
-    ancestors: ancestorsAfterRecovery(lineage, fork, own ? [own, ...named] : named, Date.now()),
+    clusterId: parseHexId(recoveryIntent.clusterId),
+    ancestors: ancestorsAfterRecovery(lineage, fork, ownLineage ? [ownLineage, ...replacedClusters] : replacedClusters, Date.now()),
     restoredIndex: fork.index,
   };
 }
 
 /**
- * Finishes the directory's recovery intent when a member starts. An intent that fails is withdrawn, and the
- * member goes on as it was.
+ * When a member starts, finishes the recovery that `quorate recover` has left pending in its data directory.
+ * If the new data can't be built, the recovery is abandoned, and the member continues with its former data.
  */
 export async function finishRestoreIntent(directory: string, logger: Logger): Promise<void> {
   logger.warn("quorate recover makes this member the only one of a new cluster");
@@ -183,35 +196,37 @@ export async function finishRestoreIntent(directory: string, logger: Logger): Pr
         `A member runs already in ${directory}. Stop it first, or give another --data-dir.`,
       );
   } catch (error) {
-    if (hasRestoreIntent(directory)) throw error; // the former data may be quarantined already
+    if (hasRestoreIntent(directory)) throw error; // the recovery is still pending, and may have moved the former data aside
     logger.error(`cannot recover, so this member goes on with its data as they were: ${messageOf(error)}`);
   }
 }
 
 /**
- * Carries out the directory's recovery intent, if it has one. Each step follows from what is on disk.
+ * Carries out the pending recovery (`recovery.json`) in this data directory, if there is one. Each step is
+ * derived from what is on disk, so an interrupted run can be repeated.
  *
- * @returns "busy": another process is doing it right now. "running": the member must stop first.
- * @throws The new data can't be made. The intent is then withdrawn, and the former data are unchanged.
+ * @returns "busy" if another process is carrying out the recovery right now, and "running" if the member must
+ *   stop first.
+ * @throws The new data can't be built. The recovery is then abandoned, and the former data are unchanged.
  */
 export async function applyRestoreIntent(directory: string): Promise<"done" | "busy" | "running"> {
   if (!hasRestoreIntent(directory)) return "done";
   using lock = await tryLock(join(directory, LOCK_FILE), "exclusive");
   if (lock === undefined) return "busy";
-  const intent = readRestoreIntent(directory);
-  if (intent === undefined) return "done";
+  const recoveryIntent = readRestoreIntent(directory);
+  if (recoveryIntent === undefined) return "done";
   const handle = dataDirectoryHandle(directory);
   const { nodeDir } = handle;
   if (await isLogInUse(nodeDir)) return "running";
-  if (!intent.isStaged) {
-    await stageOwnData(directory, nodeDir, intent);
+  if (!recoveryIntent.isStaged) {
+    await stageOwnData(directory, nodeDir, recoveryIntent);
     if (await isLogInUse(nodeDir)) return "running";
   }
-  if (handle.isSeparateNode) swapInside(directory);
-  else if (existsSync(join(directory, STAGING_DIRECTORY))) swap(handle, intent.aside);
-  const { name, cluster } = intent;
-  const memberId = parseHexId(intent.memberId);
-  const clusterId = parseHexId(intent.clusterId);
+  if (handle.isSeparateNode) swapInStagedFiles(directory);
+  else if (existsSync(join(directory, STAGING_DIRECTORY))) swapInStagedDirectory(handle, recoveryIntent.aside);
+  const { name, cluster } = recoveryIntent;
+  const memberId = parseHexId(recoveryIntent.memberId);
+  const clusterId = parseHexId(recoveryIntent.clusterId);
   const identity = {
     name,
     memberId,
@@ -221,8 +236,8 @@ export async function applyRestoreIntent(directory: string): Promise<"done" | "b
     peers: [],
     origin: "founder",
   } as const;
-  const staged = readRecord(nodeDir);
-  await handle.write({ ...staged, lineage: staged.lineage ?? lineageOfOldIntent(intent), identity });
+  const stagedRecord = readRecord(nodeDir);
+  await handle.write({ ...stagedRecord, lineage: stagedRecord.lineage ?? lineageOfOldIntent(recoveryIntent), identity });
   removeRestoreIntent(directory);
   return "done";
 }
@@ -230,21 +245,24 @@ export async function applyRestoreIntent(directory: string): Promise<"done" | "b
 async function stageOwnData(
   directory: string,
   nodeDir: string,
-  intent: RestoreRecoveryIntent,
+  recoveryIntent: RestoreRecoveryIntent,
 ): Promise<void> {
   try {
-    await stageRecoveryFrom(nodeDir, directory, intent);
+    await stageRecoveryFrom(nodeDir, directory, recoveryIntent);
   } catch (error) {
     removeRestoreIntent(directory);
     throw error;
   }
 }
 
-/** Like {@link stageRecovery}, from the data in `nodeDir`, which no process may be using. */
+/**
+ * Like {@link stageRecovery}, but builds the new data from the member data in `nodeDir`. No process may be
+ * using that directory.
+ */
 export async function stageRecoveryFrom(
   nodeDir: string,
   directory: string,
-  intent: RestoreRecoveryIntent,
+  recoveryIntent: RestoreRecoveryIntent,
   lineage?: Lineage,
 ): Promise<void> {
   await using copy = await openMemberCopy(nodeDir, join(directory, SCRATCH_DIRECTORY));
@@ -252,7 +270,7 @@ export async function stageRecoveryFrom(
   const fork = { ...copy.last, revision: copy.committed.revision };
   await stageRecovery(
     directory,
-    intent,
+    recoveryIntent,
     { backups, revision: copy.position.revision },
     { clusterId: copy.identity.clusterId, fork, lineage },
   );
@@ -262,7 +280,7 @@ export async function stageRecoveryFrom(
  * Swaps in the staged data of a separate raft-node file by file. Its directory may be the root of a volume,
  * which no rename can replace.
  */
-function swapInside(directory: string): void {
+function swapInStagedFiles(directory: string): void {
   if (existsSync(join(directory, STAGING_DIRECTORY))) {
     quarantineData(directory);
     renameSync(join(directory, STAGING_DIRECTORY), join(directory, STAGED_DATA_DIRECTORY));
@@ -271,14 +289,14 @@ function swapInside(directory: string): void {
     installStagedData(directory);
 }
 
-function swap({ directory, nodeDir }: DataDirectoryHandle, quarantineName: string): void {
+function swapInStagedDirectory({ directory, nodeDir }: DataDirectoryHandle, quarantineName: string): void {
   const dataDir = dirname(nodeDir);
-  const former = join(directory, quarantineName);
+  const quarantineDirectory = join(directory, quarantineName);
   if (existsSync(nodeDir)) {
-    mkdirSync(former, { recursive: true, mode: 0o700 });
+    mkdirSync(quarantineDirectory, { recursive: true, mode: 0o700 });
     if (existsSync(join(dataDir, MEMBER_FILE)))
-      copyFileSync(join(dataDir, MEMBER_FILE), join(former, MEMBER_FILE));
-    moveInto(former, dataDir, ["member"]);
+      copyFileSync(join(dataDir, MEMBER_FILE), join(quarantineDirectory, MEMBER_FILE));
+    moveInto(quarantineDirectory, dataDir, ["member"]);
   }
   renameSync(join(directory, STAGING_DIRECTORY), nodeDir);
   syncDirectory(dataDir);

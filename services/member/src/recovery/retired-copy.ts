@@ -5,16 +5,23 @@ import { jsonWithIds } from "@quorate/storage";
 import * as z from "zod";
 
 /**
- * A member with retired data waits to be healed, and runs no raft-node that could report its status. Without
- * a majority it waits for ever, and its data may be the most up-to-date copy. So it reports them to
- * `quorate recover`.
+ * Lets a member with retired data (intact, but barred from voting) report those data to `quorate recover`.
+ *
+ * Such a member waits for the leader to let it rejoin, and runs no raft-node that could report its status.
+ * Without a majority it waits for ever, although its data may be the most up-to-date ones.
  */
 
-/** The name of the request, on `Subjects.nodeExtension` of the member's former id. */
+/**
+ * The name of the request for a member's retired data. It is sent on the subject `Subjects.nodeExtension` of
+ * the member's former id.
+ */
 export const RETIRED_COPY = "retired-copy";
 
 const LOG_POSITION = z.object({ term: z.int(), index: z.int() });
-/** The retirement has the field names that members and commands of 0.4.0 use. */
+/**
+ * The schema of the response. `retirement` uses the field names of version 0.4.0, so that members and
+ * commands of that version can read it.
+ */
 const RETIRED_COPY_RESPONSE = z.object({
   lineage: LINEAGE.optional(),
   retirement: FLAT_RETIREMENT,
@@ -28,11 +35,15 @@ export function encodeRetiredCopy(
   { last, committed, revision }: OwnData,
 ): Uint8Array {
   invariant(retired.state !== "none", "only a retired member tells of its copy");
-  const { state: cause, extraWrites: kept, ...rest } = retired;
-  return utf8(jsonWithIds({ lineage, retirement: { ...rest, cause, kept }, last, committed, revision }));
+  const { state: cause, extraWrites, ...otherFields } = retired;
+  return utf8(jsonWithIds({ lineage, retirement: { ...otherFields, cause, kept: extraWrites }, last, committed, revision }));
 }
 
-/** @throws The response is malformed. */
+/**
+ * Decodes a member's report about its retired data (data that are barred from voting).
+ *
+ * @throws The response is malformed.
+ */
 export function decodeRetiredCopy(payload: Uint8Array): Pick<
   SurveyedCopy,
   "last" | "committed" | "revision"
@@ -40,9 +51,9 @@ export function decodeRetiredCopy(payload: Uint8Array): Pick<
   readonly record: MemberRecord;
   readonly clusterId: bigint;
 } {
-  const { lineage, retirement, ...copy } = RETIRED_COPY_RESPONSE.parse(JSON.parse(decodeUtf8(payload)));
+  const { lineage, retirement, ...dataSummary } = RETIRED_COPY_RESPONSE.parse(JSON.parse(decodeUtf8(payload)));
   return {
-    ...copy,
+    ...dataSummary,
     record: { ...ACTIVE_RECORD, lineage, retirement: retirementOf(retirement) },
     clusterId: retirement.clusterId,
   };

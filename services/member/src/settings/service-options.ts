@@ -31,7 +31,7 @@ import type { MemberOptions } from "../options/member-options";
 
 /** Settings of a member that follow from its options. */
 export interface MemberSettings {
-  /** Absolute path. */
+  /** The absolute path of the directory with the member's files. */
   readonly dataDir: string;
   /** The raft-node's directory inside `dataDir`. */
   readonly nodeDir: string;
@@ -76,9 +76,9 @@ function toConnectableUrl(url: string): string {
 }
 
 /**
- * Returns the directory for the certificate of `--auto-tls`. After a takeover, clients still trust the one
- * that etcd made. So it stays in use until it expires, unless this member has its own already. A new one is
- * never made among the files of etcd.
+ * Returns the directory for the certificate of `--auto-tls`. After a takeover from etcd, clients still trust
+ * the certificate that etcd generated. So that certificate stays in use until it expires, unless this member
+ * already has its own. A new certificate is never written among etcd's files.
  */
 export function autoTlsDirectoryOf(options: MemberOptions): string {
   const etcdCertDirectory = join(configuredDataDir(options), "fixtures", "client");
@@ -147,11 +147,12 @@ function commonOptions(
 }
 
 /**
- * Returns the hosts of the peer URLs, because other members can reach this one there. `undefined` without
- * such a host.
+ * Returns the hosts for direct connections between members, which bypass the brokers. They are the hosts of
+ * the peer URLs, because other members can reach this member there. Returns `undefined` if the peer URLs have
+ * no such host.
  */
 export function directHosts(options: MemberOptions): DirectHosts | undefined {
-  if (options.natsUrl !== undefined) return undefined; // peer URLs are only names
+  if (options.natsUrl !== undefined) return undefined; // with external brokers, nothing listens at the peer URLs
   const [listen] = hostsOf(options.listenPeerUrls);
   const advertised = hostsOf(advertisedPeerUrls(options));
   if (listen === undefined || advertised.length === 0) return undefined;

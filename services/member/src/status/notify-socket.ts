@@ -19,7 +19,7 @@ export async function notifySocket(
   { logger }: { readonly logger: Pick<Logger, "warn"> },
 ): Promise<Notify> {
   if (!path) return () => undefined;
-  const failed = (error: unknown): void =>
+  const logFailure = (error: unknown): void =>
     logger.warn("can't tell the service manager about this process", {
       path,
       reason: messageOf(error),
@@ -34,10 +34,10 @@ export async function notifySocket(
     return (message) => {
       const bytes = Buffer.from(message);
       if (sendTo(descriptor, bytes, bytes.length, 0, address, address.length) < 0)
-        failed(new Error(`error ${errno()}`));
+        logFailure(new Error(`error ${errno()}`));
     };
   } catch (error) {
-    failed(error);
+    logFailure(error);
     return () => undefined;
   }
 }

@@ -2,7 +2,10 @@ import { synchronousCheck, type HealthCheck } from "@quorate/http-server";
 import { hasVote } from "@quorate/quorum";
 import type { NodeStatus } from "@quorate/wire";
 
-/** Fails until the cluster knows this member's name. Others list it as not started before. */
+/**
+ * Returns a readiness check that fails until this member has published its name to the cluster. Until then,
+ * the member list shows it as not started.
+ */
 export function publishedCheck(status: () => Pick<NodeStatus, "memberId" | "members">): HealthCheck {
   return synchronousCheck("published", () => {
     const { memberId, members } = status();
@@ -12,8 +15,9 @@ export function publishedCheck(status: () => Pick<NodeStatus, "memberId" | "memb
 }
 
 /**
- * Fails while the member is a learner, but no standby. The gateway's own check uses a list of members that it
- * gets a moment later. Until then, that check takes a learner for a voter.
+ * Returns a readiness check that fails while the member is a learner, unless it is a standby. The gateway has
+ * a similar check, but gets the member list a moment later, and assumes until then that the member is a
+ * voter.
  */
 export function voteCheck(status: () => Pick<NodeStatus, "memberId" | "members">): HealthCheck {
   return synchronousCheck("has_vote", () => {

@@ -9,7 +9,7 @@ const READY_CHECK_MS = 100;
 export class ServiceManagerNotifier {
   #isStopping = false;
   #isAlive = true;
-  #isChecking = false;
+  #isLivenessCheckRunning = false;
 
   constructor(
     private readonly notify: Notify,
@@ -18,7 +18,8 @@ export class ServiceManagerNotifier {
   ) {}
 
   /**
-   * Takes the variables of the service manager out of `env`, so that no child of this process speaks for it.
+   * Creates a notifier from systemd's environment variables. The variables are removed from `env`, so that no
+   * child process can send notifications in this process's name.
    */
   static async fromEnvironment(
     env: NodeJS.ProcessEnv,
@@ -31,17 +32,18 @@ export class ServiceManagerNotifier {
   }
 
   /**
-   * Reports that the member is ready as soon as all checks succeed.
+   * Reports to the service manager that the member is ready, as soon as all `checks` succeed.
    *
-   * @param live The checks of `/livez`. While one fails, the service manager's watchdog hears nothing.
+   * @param livenessChecks The checks of `/livez`. While one of them fails, the service manager's watchdog gets no
+   *   pings.
    */
-  async readyAfter(checks: readonly HealthCheck[], live: readonly HealthCheck[] = []): Promise<void> {
+  async readyAfter(checks: readonly HealthCheck[], livenessChecks: readonly HealthCheck[] = []): Promise<void> {
     while (!this.#isStopping) {
       const faults = await new Promise<readonly (string | undefined)[]>((done) =>
         runHealthChecks(checks, done),
       );
       if (this.#isStopping) return;
-      if (faults.every((fault) => fault === undefined)) return this.#ready(live);
+      if (faults.every((fault) => fault === undefined)) return this.#reportReady(livenessChecks);
       await pause(READY_CHECK_MS);
     }
   }
@@ -51,22 +53,23 @@ export class ServiceManagerNotifier {
     this.notify("STOPPING=1");
   }
 
-  #ready(live: readonly HealthCheck[]): void {
+  #reportReady(livenessChecks: readonly HealthCheck[]): void {
     this.notify("READY=1");
-    if (this.watchdogMs > 0) this.#pingWatchdog(live);
+    if (this.watchdogMs > 0) this.#pingWatchdog(livenessChecks);
   }
 
   /**
-   * Pings the watchdog regularly. A main thread that hangs sends nothing, and is restarted. systemd advises
-   * two pings per watchdog interval.
+   * Pings the service manager's watchdog, twice per watchdog interval as systemd advises. If the main thread
+   * hangs, the pings stop, and the service manager restarts the process.
    */
-  #pingWatchdog(live: readonly HealthCheck[]): void {
-    startTimer(this.watchdogMs / 2, () => this.#pingWatchdog(live));
-    // A check may take longer than the watchdog waits, so the last verdict counts meanwhile.
-    if (!this.#isChecking && !this.#isStopping) {
-      this.#isChecking = true;
-      runHealthChecks(live, (faults) => {
-        this.#isChecking = false;
+  #pingWatchdog(livenessChecks: readonly HealthCheck[]): void {
+    startTimer(this.watchdogMs / 2, () => this.#pingWatchdog(livenessChecks));
+    // A liveness check may take longer than the watchdog interval. So the checks run in the background, and
+    // the ping depends on their last result.
+    if (!this.#isLivenessCheckRunning && !this.#isStopping) {
+      this.#isLivenessCheckRunning = true;
+      runHealthChecks(livenessChecks, (faults) => {
+        this.#isLivenessCheckRunning = false;
         this.#isAlive = faults.every((fault) => fault === undefined);
       });
     }

@@ -1,27 +1,27 @@
 import { synchronousCheck, ProbeServer } from "@quorate/http-server";
 
 /**
- * Responds to health probes while a start converts or restores data, which may take longer than a supervisor
- * waits. `/livez` passes, and `/readyz` fails with the work that is being done. The gateway takes the
- * addresses over.
+ * Responds to health probes while a starting member converts or restores data, which may take longer than a
+ * supervisor waits. `/livez` passes, and `/readyz` fails with a description of the current work. Once the
+ * gateway starts, it listens on these addresses instead.
  */
 export class StartProbes {
   #server: Promise<ProbeServer | undefined> | undefined;
-  #work = "";
+  #workDescription = "";
 
   /**
-   * Starts serving the probes, or updates the work that they report.
+   * Starts serving the health probes, or updates the description of the work that `/readyz` reports.
    *
-   * @param urls Those of `--listen-metrics-urls`. `https://` ones wait for the gateway, which owns their
-   *   certificates.
+   * @param urls The addresses of `--listen-metrics-urls`. `https://` addresses are served only later, by the
+   *   gateway, which manages their certificates.
    */
-  open(work: string, urls: readonly string[] = []): void {
-    this.#work = work;
-    const plain = urls.filter((url) => url.startsWith("http://"));
-    if (plain.length === 0) return;
-    const ready = [synchronousCheck("started", () => this.#work)];
-    // If an address is in use, the gateway will say so.
-    this.#server ??= ProbeServer.listen({ urls: plain }, { ready }).catch(() => undefined);
+  open(workDescription: string, urls: readonly string[] = []): void {
+    this.#workDescription = workDescription;
+    const plainHttpUrls = urls.filter((url) => url.startsWith("http://"));
+    if (plainHttpUrls.length === 0) return;
+    const readinessChecks = [synchronousCheck("started", () => this.#workDescription)];
+    // An error is ignored here. If an address is in use, the gateway reports that when it starts.
+    this.#server ??= ProbeServer.listen({ urls: plainHttpUrls }, { ready: readinessChecks }).catch(() => undefined);
   }
 
   async close(): Promise<void> {

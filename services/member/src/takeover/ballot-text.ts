@@ -3,16 +3,17 @@ import { ID, jsonWithIds, TEXTS_BY_ID } from "@quorate/storage";
 import * as z from "zod";
 import type { Acceptor, BallotRequest, TakeoverReport } from "./ballot";
 
-// Reports and ballots in JSON, for messages and for the file of a member. `jsonWithIds` writes them.
+// The JSON schemas for the Paxos ballot in which the members of an etcd cluster choose whose log to continue.
+// They are used for messages and for each member's takeover file. `jsonWithIds` writes this JSON.
 
 const BALLOT = z.object({ round: z.int().nonnegative(), proposer: ID });
-const CHOICE = z.object({ source: ID, directories: TEXTS_BY_ID, cluster: z.string().optional() });
+const SOURCE_CHOICE = z.object({ source: ID, directories: TEXTS_BY_ID, cluster: z.string().optional() });
 
 export const ACCEPTOR = z
   .object({
     promised: BALLOT,
-    accepted: z.object({ ballot: BALLOT, choice: CHOICE }).optional(),
-    chosen: CHOICE.optional(),
+    accepted: z.object({ ballot: BALLOT, choice: SOURCE_CHOICE }).optional(),
+    chosen: SOURCE_CHOICE.optional(),
   })
   .transform(({ promised, accepted, chosen }): Acceptor => ({ promised, accepted, chosen }));
 
@@ -36,11 +37,11 @@ const BALLOT_REQUEST = z.object({
   takeover: z.discriminatedUnion("kind", [
     z.object({ cluster: ID, kind: z.literal("report") }),
     z.object({ cluster: ID, kind: z.literal("prepare"), ballot: BALLOT }),
-    z.object({ cluster: ID, kind: z.literal("accept"), ballot: BALLOT, choice: CHOICE }),
+    z.object({ cluster: ID, kind: z.literal("accept"), ballot: BALLOT, choice: SOURCE_CHOICE }),
   ]),
 });
 
-/** Returns the fields that {@link REPORT} reads. */
+/** Converts a member's takeover report to the JSON fields that the schema {@link REPORT} parses. */
 export function reportFields({
   memberId,
   directoryId,
@@ -53,8 +54,8 @@ export function reportFields({
 }
 
 /**
- * Encodes a request to a member. Members that aren't in a takeover read only the first two fields, which an
- * initial member's request has too.
+ * Encodes a Paxos request of the takeover ballot. The first two fields are the same as in an initial member's
+ * bootstrap request, so that a member that isn't taking over from etcd can still read them.
  */
 export function encodeBallotRequest(
   requester: bigint,
@@ -67,17 +68,14 @@ export function encodeBallotRequest(
 }
 
 /**
- * Decodes a ballot request. Returns `undefined` if it comes from an initial member without data or from a
- * member of another cluster, or is malformed.
- *
- * @returns `undefined` for the question of an initial member without data, of a member of another cluster, or
- *   a malformed one.
+ * Decodes a Paxos request of the takeover ballot. Returns `undefined` if the payload is malformed, comes from
+ * a member of another cluster, or is the bootstrap request of an initial member.
  */
 export function decodeBallotRequest(payload: Uint8Array, clusterId: bigint): BallotRequest | undefined {
   try {
     const { cluster, ...request } = BALLOT_REQUEST.parse(JSON.parse(decodeUtf8(payload))).takeover;
     return cluster === clusterId ? request : undefined;
   } catch {
-    return undefined; // any client may publish here
+    return undefined; // any client may publish on this subject, so garbage is expected
   }
 }

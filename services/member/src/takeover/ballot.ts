@@ -24,7 +24,7 @@ import type { EtcdEntryId } from "@quorate/etcd-data";
 import { compareLogEnds } from "@quorate/lineage";
 import { includesMajority } from "@quorate/quorum";
 
-/** A Paxos ballot number. Those of different proposers are never equal. */
+/** A Paxos ballot number. The ballot numbers of different proposers are never equal. */
 export interface Ballot {
   readonly round: number;
   readonly proposer: bigint;
@@ -35,37 +35,49 @@ export interface SourceChoice {
   /** The member whose data the new cluster continues. */
   readonly source: bigint;
   /**
-   * The data directories of the members that took part. A member with another directory has lost what it had
-   * since then.
+   * The data directory id of each member that voted in the ballot, by member id. If such a member later has a
+   * different directory id, it has lost its data since the ballot.
    */
   readonly directories: ReadonlyMap<bigint, string>;
-  /** The name of the new cluster. The members may have different tokens. */
+  /**
+   * The name of the new cluster. It is part of the choice because the etcd members may have had different
+   * cluster tokens.
+   */
   readonly cluster?: string | undefined;
 }
 
 /**
- * The Paxos acceptor state of a member: what it has promised to the others. It must be on disk before a
+ * The Paxos acceptor state of a member: what it has promised and accepted. The state must be on disk before a
  * response is sent.
  */
 export interface Acceptor {
   readonly promised: Ballot;
   readonly accepted: { readonly ballot: Ballot; readonly choice: SourceChoice } | undefined;
-  /** A majority has accepted this choice. */
+  /** The final choice, once this member knows that a majority has accepted it. */
   readonly chosen: SourceChoice | undefined;
 }
 
-/** What a member with data of etcd reports about itself to the others. */
+/** What a member that is taking over etcd's data reports about itself to the other members. */
 export interface TakeoverReport {
   readonly memberId: bigint;
   readonly directoryId: string;
-  /** The last entry of its log. */
+  /** The last entry of the member's etcd log. */
   readonly last: EtcdEntryId;
-  /** See `EtcdDirectory.voters`. */
+  /**
+   * The voter sets that may be in force according to the member's etcd log, oldest first. There are several
+   * if the log ends with uncommitted membership changes.
+   */
   readonly voters: readonly (readonly bigint[])[];
   readonly acceptor: Acceptor;
-  /** Set if the data come from `etcdutl snapshot restore`, and no etcd has served from them. */
+  /**
+   * The revision of the data. Only set if they come from `etcdutl snapshot restore`, and no etcd has served
+   * from them since.
+   */
   readonly restoredRevision?: number | undefined;
-  /** The name of the cluster. Only the own report has it. */
+  /**
+   * The cluster name that the member uses. It is only set in the local member's report, and is not sent to
+   * others.
+   */
   readonly cluster?: string;
 }
 
@@ -73,7 +85,7 @@ export const NO_BALLOT: Ballot = { round: 0, proposer: 0n };
 export const FRESH_ACCEPTOR: Acceptor = { promised: NO_BALLOT, accepted: undefined, chosen: undefined };
 
 export type BallotRequest =
-  /** Only asks for the report. */
+  /** Only asks for the member's `TakeoverReport`, and changes no Paxos state. */
   | { readonly kind: "report" }
   | { readonly kind: "prepare"; readonly ballot: Ballot }
   | { readonly kind: "accept"; readonly ballot: Ballot; readonly choice: SourceChoice };
@@ -90,38 +102,39 @@ export function handleBallotRequest(
 ): { readonly acceptor: Acceptor; readonly agrees: boolean } {
   if (request.kind === "report") return { acceptor, agrees: true };
   const { ballot } = request;
-  const order = compareBallots(ballot, acceptor.promised);
+  const ballotOrder = compareBallots(ballot, acceptor.promised);
   if (request.kind === "prepare") {
     // A repeated request gets the same response.
-    if (order < 0) return { acceptor, agrees: false };
-    return { acceptor: order === 0 ? acceptor : { ...acceptor, promised: ballot }, agrees: true };
+    if (ballotOrder < 0) return { acceptor, agrees: false };
+    return { acceptor: ballotOrder === 0 ? acceptor : { ...acceptor, promised: ballot }, agrees: true };
   }
-  if (order < 0) return { acceptor, agrees: false };
+  if (ballotOrder < 0) return { acceptor, agrees: false };
   const accepted = { ballot, choice: request.choice };
   return { acceptor: { ...acceptor, promised: ballot, accepted }, agrees: true };
 }
 
 /**
- * Returns the voters whose responses are missing for a majority; empty if there is one. The majority is
- * counted in the configurations of the newest log, in each of them, because the last one may be uncommitted.
+ * Returns the voters whose responses are still needed for a majority, or an empty list if a majority has
+ * responded. A majority is needed in each voter set of the newest log, because the last membership change may
+ * be uncommitted.
  *
- * @param newest The member whose log decides. An accepted choice needs a majority in the configurations that
- *   the promises had.
+ * @param newestReport The report whose voter sets count. For the accept phase, the caller passes the newest report
+ *   among the promises, so that both phases use the same voter sets.
  */
 export function missingVoters(
   reports: readonly TakeoverReport[],
-  newest: TakeoverReport | undefined = newestVoter(reports),
+  newestReport: TakeoverReport | undefined = newestVoter(reports),
 ): readonly bigint[] {
-  const present = new Set(reports.map(({ memberId }) => memberId));
-  const missing = (newest?.voters ?? [])
-    .filter((voters) => !includesMajority(voters, (id) => present.has(id)))
-    .flatMap((voters) => voters.filter((id) => !present.has(id)));
-  return [...new Set(missing)];
+  const respondedIds = new Set(reports.map(({ memberId }) => memberId));
+  const missingIds = (newestReport?.voters ?? [])
+    .filter((voters) => !includesMajority(voters, (id) => respondedIds.has(id)))
+    .flatMap((voters) => voters.filter((id) => !respondedIds.has(id)));
+  return [...new Set(missingIds)];
 }
 
 /**
- * Whether members were restored from different snapshots. The logs of all restores end at the same entry, so
- * no rule can prefer one. Only the operator knows which snapshot is wanted.
+ * Whether the members were restored from different etcd snapshots. Every restore produces a log that ends at
+ * the same entry, so comparing logs can't pick one. Only the operator knows which snapshot is wanted.
  */
 export function areFromDifferentSnapshots(reports: readonly TakeoverReport[]): boolean {
   return new Set(reports.flatMap(({ restoredRevision }) => restoredRevision ?? [])).size > 1;
@@ -145,14 +158,14 @@ export function newestVoter(reports: readonly TakeoverReport[]): TakeoverReport 
  * @param promises The reports of a majority, given with their promises for one ballot.
  */
 export function choiceToPropose(promises: readonly TakeoverReport[]): SourceChoice {
-  const accepted = promises
+  const latestAccepted = promises
     .flatMap(({ acceptor }) => (acceptor.accepted === undefined ? [] : [acceptor.accepted]))
     .reduce<Acceptor["accepted"]>(
       (last, vote) => (last === undefined || compareBallots(vote.ballot, last.ballot) > 0 ? vote : last),
       undefined,
     );
-  // An accepted choice may have been chosen already, so it stays.
-  if (accepted !== undefined) return accepted.choice;
+  // A majority may have accepted this choice already, so Paxos requires proposing it again.
+  if (latestAccepted !== undefined) return latestAccepted.choice;
   return {
     source: newestVoter(promises)!.memberId,
     directories: new Map(promises.map(({ memberId, directoryId }) => [memberId, directoryId])),
@@ -161,12 +174,13 @@ export function choiceToPropose(promises: readonly TakeoverReport[]): SourceChoi
 }
 
 /**
- * Proposes a choice if `proposer` is the member that should propose, and a majority is present.
+ * Runs one Paxos ballot to choose the member whose etcd log the new cluster continues. Does nothing unless
+ * `proposer` is the member that should propose, and a majority has reported.
  *
- * @param reports Those of `proposer` and of all members that it has reached.
- * @param broadcast Returns the reports of the members that agree, `proposer` among them; empty if it does not
- *   agree itself.
- * @returns `undefined` if there was no majority. Then the same or another member tries again.
+ * @param reports The reports of `proposer` and of all members that it has reached.
+ * @param broadcast Sends a request to all members, and returns the reports of those that agree, including
+ *   `proposer`. The list is empty if `proposer` itself doesn't agree.
+ * @returns The choice, or `undefined` if there was no majority. The same or another member then tries again.
  */
 export async function proposeSource(
   proposer: bigint,
@@ -175,9 +189,9 @@ export async function proposeSource(
 ): Promise<SourceChoice | undefined> {
   // Only one member proposes, so that ballots rarely compete. It is the member with the newest log. If a
   // choice was accepted in an earlier ballot, it is the member with the lowest id.
-  const isInterrupted = reports.some(({ acceptor }) => acceptor.accepted !== undefined);
+  const hasEarlierAcceptedChoice = reports.some(({ acceptor }) => acceptor.accepted !== undefined);
   const ids = reports.map(({ memberId }) => memberId);
-  const designatedProposer = isInterrupted
+  const designatedProposer = hasEarlierAcceptedChoice
     ? ids.reduce((lowest, other) => (lowest < other ? lowest : other))
     : newestVoter(reports)?.memberId;
   if (proposer !== designatedProposer || missingVoters(reports).length > 0) return undefined;
@@ -188,8 +202,8 @@ export async function proposeSource(
   if (promises.length === 0 || missingVoters(promises).length > 0 || areFromDifferentSnapshots(promises))
     return undefined;
   const choice = choiceToPropose(promises);
-  const accepted = await broadcast({ kind: "accept", ballot, choice });
-  const isChosen = accepted.length > 0 && missingVoters(accepted, newestVoter(promises)).length === 0;
+  const acceptances = await broadcast({ kind: "accept", ballot, choice });
+  const isChosen = acceptances.length > 0 && missingVoters(acceptances, newestVoter(promises)).length === 0;
   return isChosen ? choice : undefined;
 }
 
@@ -200,6 +214,6 @@ export function compareBallots(a: Ballot, b: Ballot): number {
 }
 
 function isNewer(report: TakeoverReport, other: TakeoverReport): boolean {
-  const order = compareLogEnds(report.last, other.last);
-  return order === 0 ? report.memberId < other.memberId : order > 0;
+  const logEndOrder = compareLogEnds(report.last, other.last);
+  return logEndOrder === 0 ? report.memberId < other.memberId : logEndOrder > 0;
 }

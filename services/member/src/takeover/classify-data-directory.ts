@@ -39,8 +39,11 @@ export interface MemberDirectoryOptions extends DirectoryFlags {
   readonly walDir?: string | undefined;
 }
 
-/** The longest time that copying one file takes: see `hasOriginalTimestamps`. */
-const COPY_OF_ONE_FILE_MS = 50;
+/**
+ * The longest time that copying one small file is assumed to take. A file that was modified within this time
+ * of its creation looks like a copy: see `hasOriginalTimestamps`.
+ */
+const FILE_COPY_MS_MAX = 50;
 
 /**
  * Classifies a data directory. It reads only what `detectMemberDirChange` asks for, and changes nothing.
@@ -49,21 +52,22 @@ const COPY_OF_ONE_FILE_MS = 50;
  */
 export function classifyDataDirectory(options: MemberDirectoryOptions): DirectoryVerdict {
   const { directory } = options;
-  const member = join(directory, "member");
-  const inputs = lazyFields({
-    halfRestoredPath: () => [directory, member].find(isHalfRestored),
+  const memberDir = join(directory, "member");
+  const directoryState = lazyFields({
+    halfRestoredPath: () => [directory, memberDir].find(isHalfRestored),
     contents: () => classifyMemberContents(directory),
-    isNested: () => existsSync(join(member, "member")),
+    isNested: () => existsSync(join(memberDir, "member")),
     storedIdentity: () => readMember(directory),
-    anchorIds: () => readAnchor(member),
-    // A rename changes both times. `chown` changes only the second.
-    memberDirAddedAt: () => Math.min(statSync(directory).mtimeMs, statSync(member).ctimeMs),
-    lastRanAt: () => (hasOriginalTimestamps(directory) ? lastRun(directory) : undefined),
-    marksRestores: () => recordIn(directory).etcdRestore.isMarked === true,
+    anchorIds: () => readAnchor(memberDir),
+    // Moving `member` into the data directory changes both timestamps, while `chown` changes only the ctime
+    // of `member`. So the earlier of the two is used.
+    memberDirAddedAt: () => Math.min(statSync(directory).mtimeMs, statSync(memberDir).ctimeMs),
+    lastRanAt: () => (hasOriginalTimestamps(directory) ? lastRunTime(directory) : undefined),
+    marksRestores: () => readMemberRecordIn(directory).etcdRestore.isMarked === true,
     etcd: () => inspectEtcdFiles(options),
-    takeoverDir: () => (hasTakenOver(directory) ? inspectOwnDirectory(directory) : undefined),
+    takeoverDir: () => (hasTakenOver(directory) ? inspectTakeoverDirectory(directory) : undefined),
   });
-  return detectMemberDirChange(inputs, options);
+  return detectMemberDirChange(directoryState, options);
 }
 
 export function describeDirectoryProblem(directory: string, problem: DirectoryProblem): string {
@@ -75,21 +79,21 @@ export function describeDirectoryProblem(directory: string, problem: DirectoryPr
 }
 
 export function classifyMemberContents(directory: string): MemberDirContents {
-  const member = join(directory, "member");
-  if (existsSync(join(member, LOG_DIRECTORY))) return "quorate";
+  const memberDir = join(directory, "member");
+  if (existsSync(join(memberDir, LOG_DIRECTORY))) return "quorate";
   if (isEtcdDirectory(directory)) return "etcd";
   // A link whose target is missing may lead to a disk that is not mounted yet.
-  if (!existsSync(member)) return lstatSync(member, { throwIfNoEntry: false }) ? "other" : "nothing";
-  return listDataDirectory(member).every(isTakeoverMarker) ? "nothing" : "other";
+  if (!existsSync(memberDir)) return lstatSync(memberDir, { throwIfNoEntry: false }) ? "other" : "nothing";
+  return listDataDirectory(memberDir).every(isTakeoverMarker) ? "nothing" : "other";
 }
 
-function recordIn(directory: string): MemberRecord {
+function readMemberRecordIn(directory: string): MemberRecord {
   return readRecord(join(resolveMemberDirectory(directory), "member"));
 }
 
 function inspectEtcdFiles({ directory, walDir }: MemberDirectoryOptions): EtcdFiles {
   const paths = etcdPaths(directory, walDir);
-  const database = join(paths.snapshots, "db");
+  const databasePath = join(paths.snapshots, "db");
   return lazyFields({
     log: () => (isEtcdDirectory(directory) ? lastLogFile(paths) : undefined),
     end: () => {
@@ -100,15 +104,15 @@ function inspectEtcdFiles({ directory, walDir }: MemberDirectoryOptions): EtcdFi
       }
     },
     hasRestoreMarker: () =>
-      hasRestoreMarker(database) ||
-      Math.abs(statSync(database).mtimeMs - (recordIn(directory).etcdRestore.writtenAt ?? 0)) < 1,
-    lastRanAt: () => lastWrite(paths.log),
-    writtenAt: () => statSync(database).mtimeMs,
-    placedAt: () => statSync(database).ctimeMs,
+      hasRestoreMarker(databasePath) ||
+      Math.abs(statSync(databasePath).mtimeMs - (readMemberRecordIn(directory).etcdRestore.writtenAt ?? 0)) < 1,
+    lastRanAt: () => lastWriteTime(paths.log),
+    writtenAt: () => statSync(databasePath).mtimeMs,
+    placedAt: () => statSync(databasePath).ctimeMs,
   });
 }
 
-function inspectOwnDirectory(directory: string): TakeoverDirectory {
+function inspectTakeoverDirectory(directory: string): TakeoverDirectory {
   const dataDir = join(directory, TAKEOVER_SUBDIRECTORY);
   return lazyFields({
     hasMarker: () =>
@@ -126,7 +130,7 @@ function inspectOwnDirectory(directory: string): TakeoverDirectory {
       readdirSync(directory)
         .filter((name) => existsSync(join(directory, name, expectedTakeoverMarker(dataDir)!)))
         .flatMap((name) => lastLogFile({ log: join(directory, name, "wal") })?.last ?? []),
-    lastRanAt: () => lastRun(dataDir),
+    lastRanAt: () => lastRunTime(dataDir),
     hasOriginalTimes: () => hasOriginalTimestamps(dataDir),
   });
 }
@@ -137,21 +141,22 @@ function lazyFields<T extends object>(readers: { readonly [Key in keyof T]: () =
 }
 
 /**
- * Whether the files still have their original timestamps, which a copy may not keep. A member changes its
- * anchor long after creating it, while such a copy does both at once.
+ * Whether the files still have their original timestamps, which copying a directory may not preserve. The
+ * test uses the anchor file, a small file beside the Raft log. A running member modifies that file long after
+ * creating it, while a copy is created and written at the same moment.
  */
 function hasOriginalTimestamps(dataDir: string): boolean {
   const anchor = statSync(join(dataDir, "member", "anchor"), { throwIfNoEntry: false });
   if (anchor === undefined || anchor.birthtimeMs === 0) return false;
-  return Math.abs(anchor.mtimeMs - anchor.birthtimeMs) > COPY_OF_ONE_FILE_MS;
+  return Math.abs(anchor.mtimeMs - anchor.birthtimeMs) > FILE_COPY_MS_MAX;
 }
 
-function lastRun(dataDir: string): number {
-  return lastWrite(join(dataDir, "member", LOG_DIRECTORY));
+function lastRunTime(dataDir: string): number {
+  return lastWriteTime(join(dataDir, "member", LOG_DIRECTORY));
 }
 
 /** Returns when the newest file was written, in milliseconds; 0 if there is none. */
-function lastWrite(directory: string): number {
+function lastWriteTime(directory: string): number {
   if (!existsSync(directory)) return 0;
   return maxOf([0, ...readdirSync(directory).map((name) => statSync(join(directory, name)).mtimeMs)]);
 }

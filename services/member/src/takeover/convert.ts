@@ -33,77 +33,87 @@ import {
 import { needsRevisionBump } from "./restored-directory";
 
 /**
- * The cluster version of a converted state, until the first leader raises it. All members of a takeover must
- * begin with the same one, and those of 0.4.0 begin with this.
+ * The cluster version that a state converted from etcd starts with, until the first leader raises it. All
+ * members of a takeover must start with the same version, and members of release 0.4.0 start with this value.
  */
-const CLUSTER_VERSION = 5;
+const INITIAL_CLUSTER_VERSION = 5;
 
 export interface ConversionOptions extends LoggedCommandsOptions {
   readonly directory: EtcdDirectory;
-  /** Quorate's directory inside the directory of etcd. */
+  /** The subdirectory that Quorate creates inside etcd's data directory. */
   readonly dataDir: string;
-  /** The raft-node's directory in it. */
+  /** The raft-node's directory, inside `dataDir`. */
   readonly nodeDir: string;
   /**
-   * Keeps the revision of a restored directory instead of bumping it. Only the source member's setting
-   * counts.
+   * If etcd's data come from a restore, keeps their revision instead of bumping it. The setting counts only
+   * on the member whose log the new cluster continues.
    */
   readonly keepRevisions?: boolean | undefined;
 }
 
-/** A state in the raft-node's directory. It is on disk, and has no log yet. */
+/**
+ * The result of converting etcd's data: a state that is on disk in the raft-node's directory, and has no Raft
+ * log yet.
+ */
 export interface ConvertedState extends Pick<SourceState, "hash" | "rows"> {
   readonly position: AppliedPosition;
   readonly membership: Membership;
 }
 
-const LOG_PARTS = ["raft", "anchor"];
+const RAFT_LOG_FILES = ["raft", "anchor"];
 const ENTRIES_PER_BATCH = 200;
 /**
- * How long to wait for the lock on the prepared data. `quorate takeover prepare` ends within one step when it
- * sees that a member has started.
+ * How long to wait for the lock on the data that `quorate takeover prepare` has converted in advance. If that
+ * command still runs, it exits after its current step once it sees that a member has started.
  */
 const LOCK_WAIT_MS = 10_000;
-const LOCK_PAUSE_MS = 10;
-const REPORT_MS = 5000;
+const LOCK_RETRY_MS = 10;
+const PROGRESS_LOG_INTERVAL_MS = 5000;
 
 /**
- * Converts the data of a stopped etcd into a member's state. It starts at once with the database, whose
- * entries are all committed, and resumes from prepared data if it can. The rest of the log is applied once it
- * is known whose log counts.
+ * Converts the data of a stopped etcd into a member's state.
+ *
+ * The conversion starts at once with etcd's database, which holds only committed entries. If `quorate
+ * takeover prepare` has converted part of the database in advance (the "prepared data"), the conversion
+ * resumes from there. The log entries that the database lacks are applied later, once the members have chosen
+ * whose log to continue.
  */
 export class Conversion implements AsyncDisposable {
-  /** The directory of etcd. */
+  /** The path of etcd's data directory. */
   readonly #etcdDirectory: string;
-  readonly #copying: Promise<void>;
-  #open: OpenCopy | undefined;
-  #lock: Disposable | undefined;
-  #isPrepared = false;
+  readonly #databaseCopyDone: Promise<void>;
+  #openedCopy: OpenCopy | undefined;
+  #preparedDataLock: Disposable | undefined;
+  #usesPreparedData = false;
   #isDisposed = false;
   #isDone = false;
-  #reportAt = performance.now() + REPORT_MS;
+  #nextProgressLogAt = performance.now() + PROGRESS_LOG_INTERVAL_MS;
 
   constructor(
     private readonly options: ConversionOptions,
     private readonly dependencies: { readonly logger: Logger },
   ) {
     this.#etcdDirectory = dirname(options.dataDir);
-    // An earlier start may have been interrupted. Nothing has used its log, and its state may be worth
-    // resuming from.
-    this.#removeParts(LOG_PARTS);
-    this.#copying = this.#copy();
-    this.#copying.catch(() => undefined); // whoever needs the copy gets the error
+    // An earlier start may have been interrupted. Its Raft log is deleted, because nothing has used that log.
+    // Its partly converted state is kept, because the conversion may be able to resume from it.
+    this.#removeNodeFiles(RAFT_LOG_FILES);
+    this.#databaseCopyDone = this.#copyDatabase();
+    this.#databaseCopyDone.catch(() => undefined); // the error is rethrown to whoever awaits the copy
   }
 
-  /** Waits until the database is copied, and returns the index of the last entry whose effects it has. */
+  /**
+   * Waits until etcd's database is copied, and returns the index of the last log entry whose effects the copy
+   * has.
+   */
   async awaitCopiedIndex(): Promise<number> {
-    await this.#copying;
+    await this.#databaseCopyDone;
     return this.options.directory.withStore(({ consistentIndex }) => consistentIndex);
   }
 
   /**
-   * Applies all later entries of the log. Those that etcd had not committed yet count, too, as a new leader
-   * would commit them.
+   * Finishes the conversion on the member whose log the new cluster continues (the source). Applies all
+   * entries of etcd's log that the database lacks. That includes entries that etcd had not committed yet,
+   * because a new leader would commit them too.
    */
   async finishAsSource(): Promise<ConvertedState> {
     const { directory } = this.options;
@@ -115,9 +125,10 @@ export class Conversion implements AsyncDisposable {
   }
 
   /**
-   * Applies the source's entries.
+   * Finishes the conversion on a member whose log was not chosen. Applies the log entries that the chosen
+   * member (the source) has sent.
    *
-   * @returns `undefined` if the result differs from the source's.
+   * @returns `undefined` if the resulting state differs from the source's state.
    */
   finishFromHandover({ entries, hash, rows }: Handover): Promise<ConvertedState | undefined> {
     return this.#finish(
@@ -130,32 +141,38 @@ export class Conversion implements AsyncDisposable {
     );
   }
 
-  /** The member begins without data. Prepared data are of no use any more. */
+  /**
+   * Abandons the conversion, so that the member starts without data. Deletes the converted state, and the
+   * data that `quorate takeover prepare` converted in advance.
+   */
   async discard(): Promise<void> {
     await this[Symbol.asyncDispose]();
-    this.#removeParts();
-    this.#removePrepared();
+    this.#removeNodeFiles();
+    this.#removePreparedData();
   }
 
-  /** Prepared data stay for the next start, unless they were used. */
+  /**
+   * Stops the conversion. Data that `quorate takeover prepare` converted in advance are kept for the next
+   * start, unless the conversion has finished with them.
+   */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#isDisposed) return;
     this.#isDisposed = true;
-    await this.#copying.catch(() => undefined);
+    await this.#databaseCopyDone.catch(() => undefined);
     await this.#close().catch(() => undefined);
-    this.#lock?.[Symbol.dispose]();
+    this.#preparedDataLock?.[Symbol.dispose]();
     if (this.#isDone) return;
-    // etcd needs the disk space if the operator rolls back. An empty state keeps a raft-node from
-    // bootstrapping a cluster here.
-    this.#removeParts();
+    // The unfinished state is deleted, because etcd needs the disk space if the operator rolls back. An empty
+    // `state` directory is left, which keeps a raft-node from bootstrapping a new cluster here.
+    this.#removeNodeFiles();
     mkdirSync(join(this.options.nodeDir, "state"));
   }
 
-  async #copy(): Promise<void> {
+  async #copyDatabase(): Promise<void> {
     const { logger } = this.dependencies;
     const { directory } = this.options;
     if (await this.#resumeInterruptedCopy()) return;
-    this.#removeParts();
+    this.#removeNodeFiles();
     if (!existsSync(preparedDirectory(this.#etcdDirectory))) {
       logger.info("converting all data of etcd, because none were prepared");
       return this.#catchUp(this.options.nodeDir, undefined);
@@ -164,11 +181,11 @@ export class Conversion implements AsyncDisposable {
     const verdict = checkPreparedData(this.#etcdDirectory, directory);
     if (verdict.kind !== "usable")
       return this.#copyFromScratch(verdict.kind === "unusable" ? verdict.why : INCOMPLETE_REASON);
-    const { bookmark, progress } = verdict.record;
+    const { bookmark: walResumePoint, progress } = verdict.record;
     logger.info("going on from the prepared data", { revision: progress.revision });
     try {
-      this.#isPrepared = true;
-      writePrepared(this.#etcdDirectory, { bookmark, progress, isClosed: false });
+      this.#usesPreparedData = true;
+      writePrepared(this.#etcdDirectory, { bookmark: walResumePoint, progress, isClosed: false });
       await this.#catchUp(preparedDirectory(this.#etcdDirectory), progress);
     } catch (error) {
       if (this.#isDisposed) throw error;
@@ -177,17 +194,18 @@ export class Conversion implements AsyncDisposable {
   }
 
   /**
-   * Resumes the copy of a start that was killed, and returns whether it could. Without this, a supervisor
-   * that kills slow starts would never see one finish.
+   * Resumes the conversion that an earlier, killed start has left, and returns whether that was possible.
+   * Without this, a supervisor that kills slow starts would never let the conversion finish.
    */
   async #resumeInterruptedCopy(): Promise<boolean> {
     const { nodeDir, directory } = this.options;
     const { logger } = this.dependencies;
-    const state = join(nodeDir, "state");
-    if (!existsSync(state) || listDataDirectory(state).length === 0) return false;
+    const stateDirectory = join(nodeDir, "state");
+    if (!existsSync(stateDirectory) || listDataDirectory(stateDirectory).length === 0) return false;
     try {
       const { copy } = await this.#openCopy(nodeDir, undefined);
-      // A state without stored progress may have entries that etcd never commits.
+      // The copy stores its progress only until log entries are applied to it. So a state without stored
+      // progress may contain entries that etcd never committed, and can't be reused.
       if (copy.loader.progress !== undefined) {
         logger.info("going on from the data that an earlier start has converted", {
           revision: copy.progress.revision,
@@ -206,35 +224,35 @@ export class Conversion implements AsyncDisposable {
   async #copyFromScratch(why: string): Promise<void> {
     this.dependencies.logger.warn(`the prepared data are not used: ${why}. Converting all data of etcd anew`);
     await this.#close().catch(() => undefined);
-    this.#isPrepared = false;
-    if (this.#lock !== undefined) this.#removePrepared();
+    this.#usesPreparedData = false;
+    if (this.#preparedDataLock !== undefined) this.#removePreparedData();
     await this.#catchUp(this.options.nodeDir, undefined);
   }
 
-  async #catchUp(directory: string, expected: CopyProgress | undefined): Promise<void> {
-    const { copy } = await this.#openCopy(directory, expected);
+  async #catchUp(directory: string, expectedProgress: CopyProgress | undefined): Promise<void> {
+    const { copy } = await this.#openCopy(directory, expectedProgress);
     await copy.catchUp(() => Promise.resolve(this.options.directory.log));
   }
 
-  async #openCopy(directory: string, expected: CopyProgress | undefined): Promise<OpenCopy> {
+  async #openCopy(directory: string, expectedProgress: CopyProgress | undefined): Promise<OpenCopy> {
     const { databasePath } = this.options.directory;
-    const open = await openCopy({
+    const openedCopy = await openCopy({
       directory,
       databasePath,
-      expected,
-      afterStep: (done) => this.#afterStep(done),
+      expected: expectedProgress,
+      afterStep: (step) => this.#afterStep(step),
     });
-    this.#open = open;
-    return open;
+    this.#openedCopy = openedCopy;
+    return openedCopy;
   }
 
-  async #afterStep({ phase: what, fraction: share }: Parameters<AfterStep>[0]): Promise<void> {
-    if (performance.now() >= this.#reportAt) {
-      this.#reportAt = performance.now() + REPORT_MS;
-      this.#open?.copy.sync();
+  async #afterStep({ phase, fraction }: Parameters<AfterStep>[0]): Promise<void> {
+    if (performance.now() >= this.#nextProgressLogAt) {
+      this.#nextProgressLogAt = performance.now() + PROGRESS_LOG_INTERVAL_MS;
+      this.#openedCopy?.copy.sync();
       this.dependencies.logger.info("converting the data of etcd", {
-        what,
-        percent: Math.floor(100 * share),
+        what: phase,
+        percent: Math.floor(100 * fraction),
       });
     }
     await yieldToOthers();
@@ -242,88 +260,94 @@ export class Conversion implements AsyncDisposable {
   }
 
   async #takeLock(): Promise<boolean> {
-    for (const end = performance.now() + LOCK_WAIT_MS; performance.now() < end; await pause(LOCK_PAUSE_MS)) {
-      // A user who may not open the file can't use the data either.
+    for (const deadline = performance.now() + LOCK_WAIT_MS; performance.now() < deadline; await pause(LOCK_RETRY_MS)) {
+      // Give up if the lock file can't be opened. A user who may not open that file can't use the data in the
+      // directory either.
       const lock = await tryLock(preparedLock(this.#etcdDirectory), "exclusive").catch(() => null);
       if (lock === null) return false;
-      this.#lock = lock;
+      this.#preparedDataLock = lock;
       if (lock !== undefined) return true;
     }
     return false;
   }
 
   /**
-   * Applies the remaining entries, and moves the state into the raft-node's directory.
+   * Applies the remaining log entries, and moves the state into the raft-node's directory.
    *
-   * @param seal Makes the state durable, and returns its shared rows; `undefined` if the state is of no use.
+   * @param finalizeState Makes the state durable, and returns the rows that all members must share. Returns
+   *   `undefined` if the state can't be used.
    */
   async #finish(
     entries: () => Iterable<EntryWithRequest>,
-    seal: (state: LoadedState, hash: number) => SourceState["rows"] | undefined,
+    finalizeState: (state: LoadedState, hash: number) => SourceState["rows"] | undefined,
   ): Promise<ConvertedState | undefined> {
-    await this.#copying;
+    await this.#databaseCopyDone;
     try {
-      const { copy, directory } = this.#open!;
-      // From here on the copy has entries that etcd may never commit.
-      if (this.#isPrepared) rmSync(join(directory, RECORD_FILE));
-      const state = copy.loader.finish(readPosition(this.options));
-      await this.#apply(state, entries());
+      const { copy, directory } = this.#openedCopy!;
+      // From here on, the copy gets entries that etcd may never commit. So the record file of `quorate
+      // takeover prepare` is deleted, to keep a later start from resuming from this copy.
+      if (this.#usesPreparedData) rmSync(join(directory, RECORD_FILE));
+      const state = copy.loader.finish(readNonKeyState(this.options));
+      await this.#applyEntries(state, entries());
       const hash = state.hash();
-      const rows = seal(state, hash);
+      const rows = finalizeState(state, hash);
       if (rows === undefined) return undefined;
       const { position, membership } = state;
       await this.#close();
       this.#moveIntoNodeDir(directory);
       return { position, membership, hash, rows };
     } catch (error) {
-      if (!this.#isPrepared) throw error;
+      if (!this.#usesPreparedData) throw error;
       await this.#copyFromScratch(whyUnusable(error));
-      return this.#finish(entries, seal);
+      return this.#finish(entries, finalizeState);
     }
   }
 
-  async #apply(state: LoadedState, entries: Iterable<EntryWithRequest>): Promise<void> {
+  async #applyEntries(state: LoadedState, entries: Iterable<EntryWithRequest>): Promise<void> {
     let batch: CommittedEntry[] = [];
-    const apply = (): void => {
+    const flushBatch = (): void => {
       if (batch.length > 0) state.apply(batch);
       batch = [];
     };
-    const leases = (): ReturnType<LoadedState["leases"]> => {
-      apply();
+    const currentLeases = (): ReturnType<LoadedState["leases"]> => {
+      flushBatch();
       return state.leases();
     };
     for (const entry of entries) {
-      const committed = loggedCommand(entry, leases, this.options);
-      batch.push(committed);
+      const committedEntry = loggedCommand(entry, currentLeases, this.options);
+      batch.push(committedEntry);
       if (batch.length < ENTRIES_PER_BATCH) continue;
-      apply();
+      flushBatch();
       await yieldToOthers();
     }
-    apply();
+    flushBatch();
   }
 
   #moveIntoNodeDir(directory: string): void {
     const { nodeDir } = this.options;
     if (directory !== nodeDir) {
       renameSync(join(directory, "state"), join(nodeDir, "state"));
-      for (const changed of [directory, nodeDir]) syncDirectory(changed);
+      for (const changedDirectory of [directory, nodeDir]) syncDirectory(changedDirectory);
     }
-    this.#removePrepared();
+    this.#removePreparedData();
     this.#isDone = true;
   }
 
   async #close(): Promise<void> {
-    const open = this.#open;
-    this.#open = undefined;
-    await open?.[Symbol.asyncDispose]();
+    const openedCopy = this.#openedCopy;
+    this.#openedCopy = undefined;
+    await openedCopy?.[Symbol.asyncDispose]();
   }
 
-  /** The log goes first: no member starts from a state alone. */
-  #removeParts(parts = [...LOG_PARTS, "state"]): void {
-    for (const part of parts) rmSync(join(this.options.nodeDir, part), { recursive: true, force: true });
+  /**
+   * Deletes files from the raft-node's directory, by default the Raft log and the state. The log is deleted
+   * first, because a member never starts from a state without a log. So a crash in between is safe.
+   */
+  #removeNodeFiles(fileNames = [...RAFT_LOG_FILES, "state"]): void {
+    for (const fileName of fileNames) rmSync(join(this.options.nodeDir, fileName), { recursive: true, force: true });
   }
 
-  #removePrepared(): void {
+  #removePreparedData(): void {
     try {
       for (const path of [preparedDirectory(this.#etcdDirectory), preparedLock(this.#etcdDirectory)])
         rmSync(path, { recursive: true, force: true });
@@ -334,11 +358,11 @@ export class Conversion implements AsyncDisposable {
 }
 
 /**
- * Reads what etcd's database holds besides the history. All of that is small, so it is never prepared in
- * advance.
+ * Reads everything in etcd's database except the key history: applied position, members, leases, alarms,
+ * users and quotas. These are small, so `quorate takeover prepare` doesn't convert them in advance.
  */
-function readPosition({ directory, keepRevisions }: ConversionOptions): LoadedPosition {
-  const jumps = keepRevisions !== true && needsRevisionBump(directory);
+function readNonKeyState({ directory, keepRevisions }: ConversionOptions): LoadedPosition {
+  const bumpsRevision = keepRevisions !== true && needsRevisionBump(directory);
   return directory.withStore((store) => ({
     position: {
       index: store.consistentIndex,
@@ -347,7 +371,7 @@ function readPosition({ directory, keepRevisions }: ConversionOptions): LoadedPo
       compactRevision: store.compactRevision,
       effectHash: 0,
     } as AppliedPosition,
-    membership: { ...membershipOf(directory), ...(jumps && { jumpAbove: 0 }) },
+    membership: { ...membershipOf(directory), ...(bumpsRevision && { jumpAbove: 0 }) },
     leases: store.leases.map(({ id, ttlSeconds, remainingSeconds }) => ({
       id: id as LoadedPosition["leases"][number]["id"],
       ttlSeconds: Number(ttlSeconds),
@@ -360,18 +384,18 @@ function readPosition({ directory, keepRevisions }: ConversionOptions): LoadedPo
 }
 
 /**
- * The members of the new cluster with etcd's ids. Only this member has a name and client URLs at first. The
- * others publish theirs when they have started, so the cluster knows who has run.
+ * Returns the membership of the new cluster, with etcd's member ids. At first only this member has client
+ * URLs. The other members publish theirs when they start, so the cluster can tell which members have run.
  */
 function membershipOf({ clusterId, memberId, members }: EtcdDirectory): Membership {
   type Id = Membership["members"][number]["id"];
-  const all = members.all;
+  const allMembers = members.all;
   const idsOf = (etcdMembers: readonly EtcdMember[]): Id[] => etcdMembers.map(({ id }) => id as Id);
   return {
     isBootstrapped: true,
     clusterId,
-    clusterVersion: CLUSTER_VERSION,
-    members: all.map(({ id, name, peerUrls, clientUrls }) => ({
+    clusterVersion: INITIAL_CLUSTER_VERSION,
+    members: allMembers.map(({ id, name, peerUrls, clientUrls }) => ({
       id: id as Id,
       name,
       peerUrls,
@@ -379,15 +403,18 @@ function membershipOf({ clusterId, memberId, members }: EtcdDirectory): Membersh
     })),
     removed: members.removed as readonly Id[],
     configuration: {
-      incoming: idsOf(all.filter(({ isLearner }) => !isLearner)),
+      incoming: idsOf(allMembers.filter(({ isLearner }) => !isLearner)),
       outgoing: [],
-      learners: idsOf(all.filter(({ isLearner }) => isLearner)),
+      learners: idsOf(allMembers.filter(({ isLearner }) => isLearner)),
     },
     changes: [],
   };
 }
 
-/** The first effect hash of the new cluster. */
+/**
+ * Returns the initial value of the new cluster's effect hash, the running hash over all applied changes by
+ * which members compare their states.
+ */
 function initialEffectHash({ clusterId, memberId, last }: EtcdDirectory): number {
   return crc32(utf8([hexId(clusterId), hexId(memberId), last.term, last.index].join()));
 }

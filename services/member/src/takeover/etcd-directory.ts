@@ -20,30 +20,35 @@ const SNAPSHOT_NAME = /^[0-9a-f]{16}-[0-9a-f]{16}\.snap$/;
 
 /** The directories of an etcd member. */
 export interface EtcdPaths {
-  /** With the database and the snapshot files. */
+  /** The directory `snap`, which has etcd's database and snapshot files. */
   readonly snapshots: string;
+  /** The directory of etcd's write-ahead log. */
   readonly log: string;
 }
 
-/** @param walDir The directory of the log, if etcd ran with `--wal-dir`. */
+/**
+ * Returns the directories in which etcd keeps its files.
+ *
+ * @param walDir The directory of the log, if etcd ran with `--wal-dir`.
+ */
 export function etcdPaths(dataDir: string, walDir?: string): EtcdPaths {
   const member = join(dataDir, "member");
   return { snapshots: join(member, "snap"), log: walDir ?? join(member, "wal") };
 }
 
 /**
- * The data that an etcd member has left, as this member would read them at its next start. Nothing here
+ * The data that a stopped etcd member has left, interpreted as etcd would at its next start. This class never
  * writes to the directories.
  */
 export class EtcdDirectory {
   readonly log: EtcdLog;
-  /** The last entry of the log, or of the state if that is newer. */
+  /** The last entry of etcd's log, or the entry that its database has applied if that is newer. */
   readonly last: EtcdEntryId;
-  /** The members after the last entry. */
+  /** The cluster's members, after applying all membership changes in the log. */
   readonly members: EtcdMembers;
   /**
-   * The voters after each configuration change that may be uncommitted, and before the first one. The
-   * configuration that the cluster has agreed on is one of them.
+   * The voter sets that may be in force: the last committed set, and the set after each later membership
+   * change that may be uncommitted.
    */
   readonly voters: readonly (readonly bigint[])[];
   /** The entries whose effects the database lacks. */
@@ -53,7 +58,8 @@ export class EtcdDirectory {
   readonly snapshotIndex: number;
 
   /**
-   * Reads the log from `bookmark` on if it is in this log, and else all of it.
+   * Reads etcd's data. `bookmark` is a position in the write-ahead log that an earlier read has saved. If
+   * that position is still in the log, reading starts there. Otherwise the whole log is read.
    *
    * @throws {CorruptLogError | CorruptDatabaseError} etcd itself would not start with these data.
    */
@@ -67,14 +73,17 @@ export class EtcdDirectory {
   }
 
   /**
+   * Reads etcd's data. If `bookmark` (a saved position in the write-ahead log) is given, the log is read only
+   * from there on.
+   *
    * @throws {CorruptLogError | CorruptDatabaseError} etcd itself would not start with these data, or the
-   *   bookmark is of no use.
+   *   saved position is not in the log.
    */
   constructor(
     readonly paths: EtcdPaths,
     readonly bookmark?: LogBookmark,
   ) {
-    this.log = openLog(paths, logNames(paths), bookmark);
+    this.log = openLog(paths, listWalFileNames(paths), bookmark);
     const snapshot = newestSnapshot(paths.snapshots, this.log);
     this.snapshotIndex = snapshot?.at.index ?? 0;
     this.databasePath = findDatabasePath(paths.snapshots, this.snapshotIndex);
@@ -94,15 +103,15 @@ export class EtcdDirectory {
 
     this.members = new EtcdMembers();
     if (snapshot !== undefined) this.members.loadSnapshot(snapshot);
-    const isInDatabase = snapshot !== undefined && this.members.all.length === 0;
-    if (isInDatabase) withStore(this.databasePath, ({ reader }) => this.members.loadDatabase(reader));
-    const loaded = isInDatabase ? Math.max(consistentIndex, snapshot.at.index) : 0;
-    let voters = [this.members.voters];
+    const areMembersOnlyInDatabase = snapshot !== undefined && this.members.all.length === 0;
+    if (areMembersOnlyInDatabase) withStore(this.databasePath, ({ reader }) => this.members.loadDatabase(reader));
+    const membersLoadedUpToIndex = areMembersOnlyInDatabase ? Math.max(consistentIndex, snapshot.at.index) : 0;
+    let voterSets = [this.members.voters];
     for (const entry of entries) {
-      if (entry.index <= loaded || !this.members.apply(entry)) continue;
-      voters = entry.index <= this.log.commit ? [this.members.voters] : [...voters, this.members.voters];
+      if (entry.index <= membersLoadedUpToIndex || !this.members.apply(entry)) continue;
+      voterSets = entry.index <= this.log.commit ? [this.members.voters] : [...voterSets, this.members.voters];
     }
-    this.voters = voters;
+    this.voters = voterSets;
   }
 
   get memberId(): bigint {
@@ -118,29 +127,37 @@ export class EtcdDirectory {
     return withStore(this.databasePath, use);
   }
 
-  /** Whether the log goes on from `bookmark`. */
+  /**
+   * Whether etcd's write-ahead log can be read from `bookmark`, a position that an earlier read has saved.
+   */
   hasBookmark(bookmark: LogBookmark): boolean {
     if (JSON.stringify(bookmark) === JSON.stringify(this.bookmark)) return true;
     try {
-      return openLog(this.paths, logNames(this.paths), bookmark).memberId === this.memberId;
+      return openLog(this.paths, listWalFileNames(this.paths), bookmark).memberId === this.memberId;
     } catch (error) {
       if (error instanceof CorruptLogError) return false;
       throw error;
     }
   }
 
-  /** Whether etcd has deleted the file of its log in which `bookmark` is. */
+  /**
+   * Whether etcd has already deleted the WAL file that contains `bookmark`, a position that an earlier read
+   * has saved.
+   */
   hasPurged(bookmark: LogBookmark): boolean {
-    return logNames(this.paths).every((name) => name.slice(0, 16) > bookmark.file.slice(0, 16));
+    return listWalFileNames(this.paths).every((name) => name.slice(0, 16) > bookmark.file.slice(0, 16));
   }
 
-  /** Returns a log with all entries after `index`, if at most `filesMax` files must be read for it. */
+  /**
+   * Returns a log that has all entries after `index`. Returns `undefined` if the entries are gone, or if more
+   * than `filesMax` WAL files would have to be read.
+   */
   logAfter(index: number, filesMax: number): EtcdLog | undefined {
     if (this.log.covers(index, this.last.index)) return this.log;
-    const names = logNames(this.paths);
-    const first = names.findLastIndex((name) => Number.parseInt(name.slice(17), 16) <= index + 1);
-    if (first < 0 || names.length - first > filesMax) return undefined;
-    const log = openLog(this.paths, names.slice(first));
+    const names = listWalFileNames(this.paths);
+    const firstFileIndex = names.findLastIndex((name) => Number.parseInt(name.slice(17), 16) <= index + 1);
+    if (firstFileIndex < 0 || names.length - firstFileIndex > filesMax) return undefined;
+    const log = openLog(this.paths, names.slice(firstFileIndex));
     return log.covers(index, this.last.index) ? log : undefined;
   }
 
@@ -149,9 +166,12 @@ export class EtcdDirectory {
   }
 }
 
-/** Reads only the last file with entries, because this happens at every start. */
+/**
+ * Returns the last WAL file that has entries, as a log. Only that file is read, because this function runs at
+ * every start.
+ */
 export function lastLogFile(paths: Pick<EtcdPaths, "log">): EtcdLog | undefined {
-  for (const name of logNames(paths).reverse()) {
+  for (const name of listWalFileNames(paths).reverse()) {
     try {
       const file = openLog(paths, [name]);
       if (file.last !== undefined) return file;
@@ -165,21 +185,21 @@ export function lastLogFile(paths: Pick<EtcdPaths, "log">): EtcdLog | undefined 
 }
 
 /** Returns the names of the WAL files, in order. */
-function logNames({ log }: Pick<EtcdPaths, "log">): string[] {
+function listWalFileNames({ log }: Pick<EtcdPaths, "log">): string[] {
   return namesIn(log).filter(isLogFileName).sort();
 }
 
-function openLog({ log }: Pick<EtcdPaths, "log">, names: readonly string[], from?: LogBookmark): EtcdLog {
+function openLog({ log }: Pick<EtcdPaths, "log">, names: readonly string[], bookmark?: LogBookmark): EtcdLog {
   const files = names.map((name) => ({
     name,
     read: (offset: number) => readLogFile(join(log, name), offset),
   }));
-  return new EtcdLog(files, from);
+  return new EtcdLog(files, bookmark);
 }
 
 /**
- * A corrupt snapshot file is passed over, as in etcd. The log then reaches back to an earlier one, or lacks
- * entries.
+ * Returns the newest snapshot file that etcd's log confirms as committed. A corrupt snapshot file is skipped,
+ * as in etcd. The log must then reach back to an earlier snapshot, or else entries are missing.
  */
 function newestSnapshot(directory: string, log: EtcdLog): EtcdSnapshotFile | undefined {
   for (const name of namesIn(directory)
@@ -189,8 +209,8 @@ function newestSnapshot(directory: string, log: EtcdLog): EtcdSnapshotFile | und
     try {
       const snapshot = decodeSnapshotFile(name, readFileSync(join(directory, name)));
       const { term, index } = snapshot.at;
-      const isKnown = log.snapshots.some((known) => known.term === term && known.index === index);
-      if (isKnown && index <= log.commit) return snapshot;
+      const isRecordedInLog = log.snapshots.some((known) => known.term === term && known.index === index);
+      if (isRecordedInLog && index <= log.commit) return snapshot;
     } catch (error) {
       if (!(error instanceof CorruptLogError)) throw error;
     }
@@ -203,10 +223,10 @@ function newestSnapshot(directory: string, log: EtcdLog): EtcdSnapshotFile | und
  * `db`, but may have crashed before that.
  */
 function findDatabasePath(directory: string, snapshotIndex: number): string {
-  const own = join(directory, "db");
-  const received = join(directory, `${snapshotIndex.toString(16).padStart(16, "0")}.snap.db`);
-  const isOlder = existsSync(received) && withStore(own, (store) => store.consistentIndex < snapshotIndex);
-  return isOlder ? received : own;
+  const currentPath = join(directory, "db");
+  const receivedPath = join(directory, `${snapshotIndex.toString(16).padStart(16, "0")}.snap.db`);
+  const isCurrentOutdated = existsSync(receivedPath) && withStore(currentPath, (store) => store.consistentIndex < snapshotIndex);
+  return isCurrentOutdated ? receivedPath : currentPath;
 }
 
 function withStore<T>(path: string, use: (store: EtcdStore) => T): T {

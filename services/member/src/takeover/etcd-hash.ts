@@ -10,10 +10,11 @@ import type { EtcdHash } from "./verify-copy";
 const HASH_TIMEOUT_MS = 120_000;
 
 /**
- * Asks the etcd that runs in a directory for its HashKV, as its peers do it. Its flags name the certificates
- * for that, but no login of a client. etcd 3.4 and 3.5 commit nothing while they hash.
+ * Asks the etcd that runs in a data directory for its HashKV. The request goes to the peer endpoint, because
+ * etcd's flags name the peer certificates but no client login. Note that etcd 3.4 and 3.5 commit nothing
+ * while they compute the hash.
  *
- * @throws {Error} There is no response with a hash.
+ * @throws {Error} etcd did not respond with a hash.
  */
 export async function requestEtcdHash(
   { clusterId, memberId, members }: EtcdDirectory,
@@ -21,25 +22,26 @@ export async function requestEtcdHash(
   options: MemberOptions,
 ): Promise<EtcdHash> {
   const url = new URL("/members/hashkv", members.all.find(({ id }) => id === memberId)?.peerUrls[0]);
-  const files = [
+  const tlsFilePaths = [
     options.peerClientCertFile ?? options.peerCertFile,
     options.peerClientKeyFile ?? options.peerKeyFile,
     options.peerTrustedCaFile,
   ];
   const [cert, key, ca] = await Promise.all(
-    files.map(async (path) => (path ? readSmallFileAsync(path) : undefined)),
+    tlsFilePaths.map(async (path) => (path ? readSmallFileAsync(path) : undefined)),
   );
   const body = JSON.stringify({ revision });
   const request = (url.protocol === "https:" ? https : http).request(url, {
     headers: { "X-Etcd-Cluster-ID": hexId(clusterId), "Content-Length": body.length },
     agent: false,
     signal: AbortSignal.timeout(HASH_TIMEOUT_MS),
-    // Go trusts an intermediate CA without its root.
+    // Like Go's TLS, `allowPartialTrustChain` trusts an intermediate CA even if its root is not in the CA
+    // file.
     cert,
     key,
     ca,
     allowPartialTrustChain: true,
-    // With certificates that they make themselves, members of etcd don't verify each other.
+    // With `--peer-auto-tls`, etcd members generate their own certificates and don't verify each other's.
     rejectUnauthorized: !options.peerAutoTls || cert !== undefined,
   });
   const response = await new Promise<http.IncomingMessage>((resolve, reject) => {

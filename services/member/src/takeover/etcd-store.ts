@@ -22,11 +22,16 @@ export type Change = Parameters<StateLoader<unknown>["load"]>[0][number];
 export class EtcdStore {
   /** The last log entry whose effects are in the database. */
   readonly consistentIndex: number;
-  /** The term of that entry. `undefined`: etcd 3.4 does not store it. */
+  /** The term of the entry at `consistentIndex`. `undefined` for etcd 3.4, which doesn't store it. */
   readonly term: number | undefined;
-  /** -1: never compacted. */
+  /**
+   * The revision of the last compaction, including one that is only scheduled. -1 if the store was never
+   * compacted.
+   */
   readonly compactRevision: number;
-  /** Up to here etcd has deleted what is compacted. */
+  /**
+   * The revision up to which etcd has finished deleting compacted history. -1 if no compaction has finished.
+   */
   readonly finishedCompaction: number;
   #history: EtcdHistory | undefined;
 
@@ -36,16 +41,16 @@ export class EtcdStore {
         .readAllRows(EtcdBucket.META)
         .map(({ key, value }) => [Buffer.from(key).toString(), copyBytes(value)]),
     );
-    const metaOf = (name: Uint8Array): Uint8Array | undefined => meta.get(Buffer.from(name).toString());
-    this.consistentIndex = decodeUint64(metaOf(EtcdMeta.CONSISTENT_INDEX)) ?? 0;
-    this.term = decodeUint64(metaOf(EtcdMeta.TERM));
-    // etcd finishes a scheduled compaction at its next start.
-    const compactions = [EtcdMeta.SCHEDULED_COMPACTION, EtcdMeta.FINISHED_COMPACTION].map((name) => {
-      const row = metaOf(name);
+    const metaValue = (name: Uint8Array): Uint8Array | undefined => meta.get(Buffer.from(name).toString());
+    this.consistentIndex = decodeUint64(metaValue(EtcdMeta.CONSISTENT_INDEX)) ?? 0;
+    this.term = decodeUint64(metaValue(EtcdMeta.TERM));
+    // A compaction that is only scheduled counts too, because etcd would finish it at its next start.
+    const compactionRevisions = [EtcdMeta.SCHEDULED_COMPACTION, EtcdMeta.FINISHED_COMPACTION].map((name) => {
+      const row = metaValue(name);
       return row === undefined ? -1 : (parseRevisionKey(row)?.main ?? -1);
     });
-    this.compactRevision = maxOf(compactions);
-    this.finishedCompaction = compactions[1]!;
+    this.compactRevision = maxOf(compactionRevisions);
+    this.finishedCompaction = compactionRevisions[1]!;
   }
 
   get history(): EtcdHistory {
@@ -60,7 +65,11 @@ export class EtcdStore {
     return etcdLeases(this.reader);
   }
 
-  /** @param tokenKey For tokens of the new cluster. */
+  /**
+   * Returns etcd's users and roles, converted for Quorate.
+   *
+   * @param tokenKey The key with which the new cluster signs its tokens.
+   */
   auth(tokenKey: string): ReturnType<typeof decodeEtcdAuth> {
     return decodeEtcdAuth(etcdAuthRows(this.reader), tokenKey);
   }
@@ -71,7 +80,7 @@ export class EtcdStore {
 
   get alarms(): readonly Alarm[] {
     return this.reader.readAllRows(EtcdBucket.ALARM).flatMap(({ key }) =>
-      // The key is the whole alarm.
+      // etcd stores each alarm as a serialized message in the row's key, not in its value.
       alarmsFromWire([decodeMessage("AlarmMember", etcdserverpb.AlarmMember, key)]),
     );
   }
@@ -86,7 +95,10 @@ export class EtcdDatabase implements Disposable {
     this.#file = new ChangingDatabase(path);
   }
 
-  /** As `ChangingDatabase.read`. The store is the same object until etcd commits. */
+  /**
+   * Calls `use` with the current contents of the database, like `ChangingDatabase.read`. `use` gets the same
+   * `EtcdStore` object until etcd commits another transaction.
+   */
   read<T>(use: (store: EtcdStore) => T): T {
     return this.#file.read((reader) => {
       if (this.#store?.reader !== reader) this.#store = new EtcdStore(reader);
@@ -99,7 +111,11 @@ export class EtcdDatabase implements Disposable {
   }
 }
 
-/** @returns `undefined` for the revision without a key that `snapshot restore --bump-revision` writes. */
+/**
+ * Converts a row of etcd's key history to a change for Quorate's store.
+ *
+ * @returns `undefined` for the row without a key that `snapshot restore --bump-revision` writes.
+ */
 export function changeOf({ main, sub, isTombstone, stored }: EtcdChange): Change | undefined {
   if (stored.key.length === 0) return undefined;
   const kv = {

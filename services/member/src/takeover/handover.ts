@@ -7,29 +7,44 @@ import * as z from "zod";
 import type { EntryWithRequest } from "./logged-commands";
 
 /**
- * What the source of a takeover gives to the other members, so that they can use their own copies. Only
- * members may request it, and responses go to the inboxes of members, because they hold values and the token
- * signing key.
+ * The *handover* in a takeover from etcd. The member whose log was chosen (the source) sends the other
+ * members its last log entries and a summary of its state. They can then use the data that they converted
+ * themselves, and need no snapshot.
+ *
+ * Only members may request a handover, and the responses go only to members' inboxes, because they contain
+ * values and the key that signs tokens.
  */
 
 /**
- * A summary of the source's final state, with which other members can check and complete their own copies.
+ * A summary of the final converted state of the member whose log was chosen (the source). The other members
+ * use it to verify and complete their own converted data.
  */
 export interface SourceState {
-  /** See `LoadedState.hash`. */
+  /**
+   * The hash of the source's state. A member whose own state has a different hash can't use its data. See
+   * `LoadedState.hash`.
+   */
   readonly hash: number;
+  /** The rows that must be equal on all members, but that each member can't derive from its own etcd data. */
   readonly rows: readonly SharedRow[];
-  /** The data directories in the members' `SourceChoice`. */
+  /** The data directory id of each member that voted in the takeover's ballot, as in `SourceChoice`. */
   readonly directories: ReadonlyMap<bigint, string>;
 }
 
+/**
+ * What the member whose etcd log was chosen (the source) sends to another member, so that this member can
+ * finish its own conversion.
+ */
 export interface Handover extends SourceState {
-  /** From the index that was asked for to the end of the source's log. */
+  /** The log entries after the requested index, up to the end of the source's log. */
   readonly entries: readonly EntryWithRequest[];
 }
 
 export interface ServedSourceState extends SourceState {
-  /** @returns `undefined` if the log doesn't reach back so far, or too much of it would have to be read. */
+  /**
+   * Returns the entries of etcd's log after `index`. Returns `undefined` if the log doesn't reach back that
+   * far, or if too much of it would have to be read.
+   */
   readonly entriesAfter: (index: number) => Iterable<EntryWithRequest> | undefined;
 }
 
@@ -38,7 +53,11 @@ export interface HandoverDependencies {
   readonly subjects: Subjects;
 }
 
-/** With `after`, the member requests the handover. Without it, it only asks whether one is ready. */
+/**
+ * A request to the member whose etcd log was chosen. `handover` is the cluster id. With `after`, it requests
+ * the log entries after that index and the state summary. Without `after`, it only asks whether these are
+ * ready.
+ */
 const HANDOVER_REQUEST = z.object({ handover: z.string(), after: z.number().optional() });
 type HandoverRequest = z.infer<typeof HANDOVER_REQUEST>;
 
@@ -50,17 +69,21 @@ interface ResponseHeader {
   readonly terms?: readonly number[];
 }
 
-/** A member that lacks more of the log gets a snapshot. */
+/**
+ * The maximum total size of the log entries in a handover. A member that is further behind gets a Raft
+ * snapshot instead.
+ */
 const HANDOVER_BYTES_MAX = 128 * 1024 * 1024;
 const POLL_TIMEOUT_MS = 1000;
 const FETCH_TIMEOUT_MS = 30_000;
 
 /**
- * Serves handovers to the other members of one cluster, and requests handovers from them. It owns the
- * transport.
+ * Both sides of the handover in a takeover from etcd. The member whose log was chosen serves its last entries
+ * and a summary of its state, and the other members request them. The service owns its transport, and closes
+ * it on disposal.
  */
 export class HandoverService implements AsyncDisposable {
-  #served: ServedSourceState | undefined;
+  #servedState: ServedSourceState | undefined;
 
   constructor(
     private readonly ids: { readonly memberId: bigint; readonly clusterId: bigint },
@@ -71,17 +94,18 @@ export class HandoverService implements AsyncDisposable {
     );
   }
 
-  /** Starts serving this member's state as the source. The state must be on disk, with its log. */
+  /**
+   * Starts serving handovers from this member's state, after its etcd log was chosen. The state and its Raft
+   * log must already be on disk.
+   */
   serve(state: ServedSourceState): void {
-    this.#served = state;
+    this.#servedState = state;
   }
 
   /**
-   * Whether a member has a handover ready. `undefined` if it doesn't respond: it is down, has restarted, or
-   * has joined by a snapshot.
-   *
-   * @returns `undefined` if the member doesn't answer: it is down, has restarted, or has joined by a
-   *   snapshot.
+   * Asks whether a member is ready to hand over its last log entries and its state summary. Returns
+   * `undefined` if the member doesn't respond, because it is down, has restarted, or has joined by a
+   * snapshot.
    */
   async isReady(member: bigint): Promise<boolean | undefined> {
     const response = await this.#request(member, {}, POLL_TIMEOUT_MS);
@@ -89,14 +113,16 @@ export class HandoverService implements AsyncDisposable {
   }
 
   /**
-   * @param after The last entry whose effects this member has.
-   * @returns Why there is none, as a text.
+   * Fetches the last log entries and the state summary from the member whose etcd log was chosen.
+   *
+   * @param afterIndex The index of the last entry whose effects this member has.
+   * @returns The handover, or a text that says why there is none.
    */
-  async fetch(source: bigint, after: number): Promise<Handover | string> {
-    const response = await this.#request(source, { after }, FETCH_TIMEOUT_MS);
+  async fetch(sourceMemberId: bigint, afterIndex: number): Promise<Handover | string> {
+    const response = await this.#request(sourceMemberId, { after: afterIndex }, FETCH_TIMEOUT_MS);
     if (response === undefined) return "the member with the newest data doesn't answer";
-    const { handover, hash, directories = [], columns = [], terms = [] } = response.head;
-    if (handover !== "given") return "its etcd was too far behind the newest one";
+    const { handover: status, hash, directories = [], columns = [], terms = [] } = response.head;
+    if (status !== "given") return "its etcd was too far behind the newest one";
     const { parts } = response;
     return {
       hash: hash!,
@@ -108,26 +134,27 @@ export class HandoverService implements AsyncDisposable {
       })),
       entries: terms.map((term, position) => ({
         term,
-        index: after + 1 + position,
+        index: afterIndex + 1 + position,
         data: parts[2 * columns.length + position]!,
       })),
     };
   }
 
   [Symbol.asyncDispose](): PromiseLike<void> {
-    this.#served = undefined;
+    this.#servedState = undefined;
     return this.dependencies.transport[Symbol.asyncDispose]();
   }
 
-  #handleRequest({ handover, after }: HandoverRequest): Uint8Array {
+  #handleRequest({ handover: requestedClusterId, after: afterIndex }: HandoverRequest): Uint8Array {
     try {
-      const state = handover === hexId(this.ids.clusterId) ? this.#served : undefined;
-      if (state === undefined) return encode({ handover: "not-yet" });
-      if (after === undefined) return encode({ handover: "ready" });
-      return encodeHandover(state, state.entriesAfter(after));
+      const state = requestedClusterId === hexId(this.ids.clusterId) ? this.#servedState : undefined;
+      if (state === undefined) return encodeResponse({ handover: "not-yet" });
+      if (afterIndex === undefined) return encodeResponse({ handover: "ready" });
+      return encodeHandover(state, state.entriesAfter(afterIndex));
     } catch {
-      // The operator may have deleted etcd's log. A snapshot does as well.
-      return encode({ handover: "too-far" });
+      // Reading can fail because the operator may have deleted etcd's log. The requesting member then gets a
+      // Raft snapshot instead.
+      return encodeResponse({ handover: "too-far" });
     }
   }
 
@@ -137,7 +164,7 @@ export class HandoverService implements AsyncDisposable {
     timeoutMs: number,
   ): Promise<{ readonly head: ResponseHeader; readonly parts: readonly Uint8Array[] } | undefined> {
     const request: HandoverRequest = { handover: hexId(this.ids.clusterId), ...fields };
-    return requestOnBootstrapSubject(this.dependencies, member, request, decode, timeoutMs);
+    return requestOnBootstrapSubject(this.dependencies, member, request, decodeResponse, timeoutMs);
   }
 }
 
@@ -145,27 +172,30 @@ function encodeHandover(
   { hash, rows, directories }: SourceState,
   entries: Iterable<EntryWithRequest> | undefined,
 ): Uint8Array {
-  if (entries === undefined) return encode({ handover: "too-far" });
+  if (entries === undefined) return encodeResponse({ handover: "too-far" });
   const parts = rows.flatMap(({ key, value }) => [key, value]);
   const terms: number[] = [];
-  let bytes = 0;
+  let entryBytes = 0;
   for (const { term, data } of entries) {
-    bytes += data.length;
-    if (bytes > HANDOVER_BYTES_MAX) return encode({ handover: "too-far" });
+    entryBytes += data.length;
+    if (entryBytes > HANDOVER_BYTES_MAX) return encodeResponse({ handover: "too-far" });
     terms.push(term);
     parts.push(data);
   }
-  const named = [...directories].map(([id, directory]) => [hexId(id), directory] as const);
-  return encode(
-    { handover: "given", hash, directories: named, columns: rows.map(({ column }) => column), terms },
+  const directoriesByHexId = [...directories].map(([id, directory]) => [hexId(id), directory] as const);
+  return encodeResponse(
+    { handover: "given", hash, directories: directoriesByHexId, columns: rows.map(({ column }) => column), terms },
     parts,
   );
 }
 
-/** The head in JSON, and the parts. Each follows its length (4 bytes). */
-function encode(head: ResponseHeader, parts: readonly Uint8Array[] = []): Uint8Array {
+/**
+ * Encodes a response: first the header as JSON, then the binary parts. Each of them is prefixed with its
+ * length in 4 bytes.
+ */
+function encodeResponse(header: ResponseHeader, parts: readonly Uint8Array[] = []): Uint8Array {
   return concatBytes(
-    [utf8(JSON.stringify(head)), ...parts].flatMap((part) => {
+    [utf8(JSON.stringify(header)), ...parts].flatMap((part) => {
       const length = new Uint8Array(4);
       writeUint32(length, 0, part.length);
       return [length, part];
@@ -173,8 +203,11 @@ function encode(head: ResponseHeader, parts: readonly Uint8Array[] = []): Uint8A
   );
 }
 
-/** @returns `undefined` for a malformed answer. */
-function decode(
+/**
+ * Decodes a response into its JSON header and its binary parts. Returns `undefined` if the response is
+ * malformed.
+ */
+function decodeResponse(
   bytes: Uint8Array,
 ): { readonly head: ResponseHeader; readonly parts: readonly Uint8Array[] } | undefined {
   const parts: Uint8Array[] = [];
@@ -184,6 +217,6 @@ function decode(
     parts.push(bytes.subarray(offset + 4, end));
     offset = end;
   }
-  const head = parts.shift();
-  return head && { head: JSON.parse(decodeUtf8(head)) as ResponseHeader, parts };
+  const headerBytes = parts.shift();
+  return headerBytes && { head: JSON.parse(decodeUtf8(headerBytes)) as ResponseHeader, parts };
 }

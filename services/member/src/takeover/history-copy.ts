@@ -6,27 +6,40 @@ import { deletedKeys, possiblyDeletedVersions } from "./missed-deletes";
 
 type Revision = AppliedPosition["revision"];
 
-/** How far a copy has come. It is stored with the changes. */
+/**
+ * How far the copying of etcd's key history has progressed. The progress is stored together with the copied
+ * changes.
+ */
 export interface CopyProgress {
-  /** Rises with each step. */
+  /**
+   * A counter that increases with each update of the progress. It reveals a copy that has lost its last
+   * writes.
+   */
   readonly step: number;
-  /** All changes up to here are copied, or etcd had compacted them. */
+  /** All changes up to this revision are copied, or etcd had already compacted them. */
   readonly revision: number;
-  /** The last row that was copied. */
+  /** The revision key and checksum of the last row that was copied from etcd's history. */
   readonly last: { readonly main: number; readonly sub: number; readonly checksum: number } | undefined;
-  /** The highest consistent index and compact revision that etcd has had. */
+  /** The highest consistent index that etcd's database has had during the copying. */
   readonly index: number;
+  /** The highest compact revision that etcd's database has had during the copying. */
   readonly compactRevision: number;
   /** The revision up to which etcd had finished compacting, when changes were last read. */
   readonly finishedCompaction: number;
   /**
-   * Versions before this revision may have ended by deletes that were compacted before they were copied. 0:
-   * none.
+   * If not 0, etcd has compacted changes before they were copied. A copied key whose last change is older
+   * than this revision may then have been deleted without the copy knowing it.
    */
   readonly gapBefore: number;
-  /** The copy has all effects of the entries up to this log index. `undefined` if it was never complete. */
+  /**
+   * The log index at which the copy was last complete: it has the effects of all entries up to this index.
+   * `undefined` if the copy was never complete.
+   */
   readonly wholeAt: number | undefined;
-  /** The copy is compared with etcd's database only once, because that reads all of it. */
+  /**
+   * Whether the copy has been verified against etcd's database. That is done only once, because it reads the
+   * whole database.
+   */
   readonly wasCompared: boolean;
 }
 
@@ -42,7 +55,10 @@ const NOTHING_COPIED: CopyProgress = {
   wasCompared: false,
 };
 
-/** Called after each step with the bytes that it has read. The work waits for it, and ends if it throws. */
+/**
+ * A callback that runs after each step of the copying, with the number of bytes that the step has read. The
+ * copying waits for the callback, and stops if the callback throws.
+ */
 export type AfterStep = (step: {
   readonly phase: CopyPhase;
   readonly bytes: number;
@@ -50,32 +66,42 @@ export type AfterStep = (step: {
 }) => Promise<void>;
 export type CopyPhase = "copying" | "finding deleted keys" | "compacting" | "verifying";
 
-/** A prepared copy doesn't belong to the data of etcd, or can't be trusted. The message says why. */
+/**
+ * Thrown if the data that were converted in advance don't match etcd's data, or can't be trusted. The message
+ * says why.
+ */
 export class UnusableCopyError extends Error {
   override readonly name = "UnusableCopyError";
   readonly code = "unusable-copy";
 }
 
-/** A step takes some milliseconds. A single revision may be larger. */
+/**
+ * How many bytes of etcd's history one step copies, which takes a few milliseconds. A step may exceed this,
+ * because a revision is never split.
+ */
 export const STEP_BYTES = 512 * 1024;
-/** What a row costs besides its bytes. */
+/** The bytes that are added to each row's size, to account for the fixed cost of handling a row. */
 export const ROW_OVERHEAD_BYTES = 128;
-const COMPACTION_BUDGET = 2000;
-/** Some versions of etcd store the consistent index an entry before its effects. */
-const INDEX_AHEAD_MAX = 10;
+const COMPACTION_ROWS_PER_STEP = 2000;
+/**
+ * A safety margin, in log entries. Some etcd versions store the consistent index of an entry before that
+ * entry's effects, so the search for missed deletes starts this many entries earlier.
+ */
+const CONSISTENT_INDEX_MARGIN = 10;
 
 /**
  * Copies the history of keys from etcd's database into a store, and keeps the copy up to date while etcd
- * runs. The cost of catching up depends on what has changed since, not on the size of the store.
+ * runs. The cost of catching up depends on what has changed since the last time, not on the size of the
+ * store.
  *
- * etcd only appends to its history, but a compaction may delete changes that aren't copied yet. That does no
- * harm with puts, because a later change follows. A delete may leave no trace, so missed deletes are searched
- * for afterwards.
+ * etcd only appends to its history, but a compaction may remove changes that aren't copied yet. A missed put
+ * does no harm, because it is removed only if the key has a later change, which gets copied. A compacted
+ * delete leaves no trace, so the copy searches for missed deletes afterwards.
  */
 export class HistoryCopy {
   readonly loader: StateLoader<CopyProgress>;
   #progress: CopyProgress;
-  /** The transaction of etcd from which changes were read last. */
+  /** The view of etcd's database (one bbolt transaction) from which changes were last read. */
   #lastReadStore: EtcdStore | undefined;
 
   constructor(
@@ -92,65 +118,65 @@ export class HistoryCopy {
   }
 
   /**
-   * Copies at least what etcd has now.
+   * Copies all changes that etcd's database has at the time of the call, and possibly later ones.
    *
-   * @param log Returns etcd's log as it is then.
-   * @returns The bytes of the new changes.
-   * @throws {UnusableCopyError} etcd has another history than the copy.
+   * @param readLog Reads etcd's current log. It is only called if missed deletes must be searched for.
+   * @returns The size of the copied changes in bytes.
+   * @throws {UnusableCopyError} etcd's history differs from the history that was copied so far.
    */
-  async catchUp(log: () => Promise<EtcdLog>): Promise<number> {
+  async catchUp(readLog: () => Promise<EtcdLog>): Promise<number> {
     const goal = this.database.read(({ revision, consistentIndex }) => ({ revision, consistentIndex }));
-    let copied = 0;
+    let copiedBytes = 0;
     do {
-      const { bytes, share } = this.#copyStep();
-      copied += bytes;
-      await this.afterStep({ phase: "copying", bytes, fraction: share });
+      const { bytes, share: fraction } = this.#copyStep();
+      copiedBytes += bytes;
+      await this.afterStep({ phase: "copying", bytes, fraction });
     } while (this.#progress.revision < Math.max(goal.revision, this.#progress.compactRevision));
-    if (this.#progress.gapBefore > 0) await this.#forgetDeleted(await log());
+    if (this.#progress.gapBefore > 0) await this.#applyMissedDeletes(await readLog());
     this.#updateProgress({ gapBefore: 0, wholeAt: goal.consistentIndex });
-    return copied;
+    return copiedBytes;
   }
 
   /**
-   * Deletes the versions that etcd has compacted. Must follow `catchUp`. A member does that by itself while
-   * it serves.
+   * Deletes the key versions that etcd has compacted from the copy. Call it only after `catchUp`. A takeover
+   * needn't call it, because a running member compacts its store by itself.
    */
   async compact(): Promise<void> {
-    const upTo = Math.min(this.#progress.compactRevision, this.#progress.revision) as Revision;
-    while (this.loader.compactStep(upTo, COMPACTION_BUDGET))
+    const compactUpToRevision = Math.min(this.#progress.compactRevision, this.#progress.revision) as Revision;
+    while (this.loader.compactStep(compactUpToRevision, COMPACTION_ROWS_PER_STEP))
       await this.afterStep({
         phase: "compacting",
-        bytes: COMPACTION_BUDGET * ROW_OVERHEAD_BYTES,
+        bytes: COMPACTION_ROWS_PER_STEP * ROW_OVERHEAD_BYTES,
         fraction: 0,
       });
   }
 
   /** Makes the copy durable. */
-  sync(change: Partial<CopyProgress> = {}): void {
-    this.#updateProgress(change);
+  sync(progressUpdate: Partial<CopyProgress> = {}): void {
+    this.#updateProgress(progressUpdate);
     this.loader.sync(this.#progress);
   }
 
   #copyStep(): { readonly bytes: number; readonly share: number } {
     const changes: Change[] = [];
-    let last: EtcdChange | undefined;
+    let lastCopiedRow: EtcdChange | undefined;
     let bytes = 0;
-    const { revision, share } = this.database.read((store) => {
-      const main = last === undefined ? this.#progress.revision + 1 : last.main;
-      const sub = last === undefined ? 0 : last.sub + 1;
+    const { revision, share: fractionCopied } = this.database.read((store) => {
+      const main = lastCopiedRow === undefined ? this.#progress.revision + 1 : lastCopiedRow.main;
+      const sub = lastCopiedRow === undefined ? 0 : lastCopiedRow.sub + 1;
       if (store !== this.#lastReadStore) this.#onNewTransaction(store, main);
       for (const row of store.history.changes(main, sub)) {
-        if (bytes >= STEP_BYTES && row.main > last!.main)
-          return { revision: last!.main, share: store.history.fractionBefore(row.main) };
+        if (bytes >= STEP_BYTES && row.main > lastCopiedRow!.main)
+          return { revision: lastCopiedRow!.main, share: store.history.fractionBefore(row.main) };
         const change = changeOf(row);
         if (change !== undefined) changes.push(change);
         bytes += row.row.value.length + ROW_OVERHEAD_BYTES;
-        last = row;
+        lastCopiedRow = row;
       }
       return { revision: store.revision, share: 1 };
     });
-    if (last !== undefined)
-      this.#updateProgress({ last: { main: last.main, sub: last.sub, checksum: checksumOf(last) } });
+    if (lastCopiedRow !== undefined)
+      this.#updateProgress({ last: { main: lastCopiedRow.main, sub: lastCopiedRow.sub, checksum: checksumOf(lastCopiedRow) } });
     this.#updateProgress({ revision });
     const { compactRevision, gapBefore } = this.#progress;
     const options = {
@@ -159,51 +185,53 @@ export class HistoryCopy {
       progress: this.#progress,
     };
     this.loader.load(changes, options);
-    return { bytes, share };
+    return { bytes, share: fractionCopied };
   }
 
   /**
-   * Checks a new transaction of etcd against the copy, and records how far etcd has compacted.
+   * Runs when etcd has committed a new database transaction. Checks that etcd's history still matches the
+   * copy, and records how far etcd has compacted.
    *
-   * @param next The revision at which reading continues.
+   * @param nextRevision The revision at which the copying continues.
    */
-  #onNewTransaction(store: EtcdStore, next: number): void {
-    const before = this.#progress;
-    if (compareHistory(before, store) === "other") throw new UnusableCopyError(OTHER_HISTORY_REASON);
+  #onNewTransaction(store: EtcdStore, nextRevision: number): void {
+    const progressSoFar = this.#progress;
+    if (compareHistory(progressSoFar, store) === "other") throw new UnusableCopyError(OTHER_HISTORY_REASON);
     const { consistentIndex: index, compactRevision, finishedCompaction } = store;
-    const isNextCompacted =
-      next > 1 && compactRevision >= next && compactRevision > before.finishedCompaction;
+    const hasMissedCompactedChanges =
+      nextRevision > 1 && compactRevision >= nextRevision && compactRevision > progressSoFar.finishedCompaction;
     this.#updateProgress({
       index,
       compactRevision,
       finishedCompaction,
-      ...(isNextCompacted && { gapBefore: next + 1 }),
+      ...(hasMissedCompactedChanges && { gapBefore: nextRevision + 1 }),
     });
     this.#lastReadStore = store;
   }
 
   /**
-   * Removes the keys whose deletes were compacted before they were copied. It checks the keys that the log
-   * names, or all keys if the log doesn't reach back far enough.
+   * Removes from the copy the keys that etcd has deleted, when etcd compacted the delete before it was
+   * copied. Only keys that the log entries may have deleted are checked. If the log doesn't reach back far
+   * enough, all keys are checked.
    */
-  async #forgetDeleted(log: EtcdLog): Promise<void> {
-    const { wholeAt, index, gapBefore } = this.#progress;
-    const after = [INDEX_AHEAD_MAX, 0]
-      .flatMap((margin) => (wholeAt === undefined ? [] : [Math.max(wholeAt - margin, 0)]))
+  async #applyMissedDeletes(log: EtcdLog): Promise<void> {
+    const { wholeAt: lastCompleteIndex, index, gapBefore: gapBeforeRevision } = this.#progress;
+    const scanAfterIndex = [CONSISTENT_INDEX_MARGIN, 0]
+      .flatMap((margin) => (lastCompleteIndex === undefined ? [] : [Math.max(lastCompleteIndex - margin, 0)]))
       .find((from) => log.covers(from, Math.max(index, from + 1)));
     const versions =
-      after === undefined
+      scanAfterIndex === undefined
         ? this.loader.versionsIn(EMPTY_BYTES, undefined)
-        : possiblyDeletedVersions(log.changes(log.after(after)), this.loader);
-    for (const { keys, bytes, compactRevision } of deletedKeys(versions, gapBefore, this.database)) {
+        : possiblyDeletedVersions(log.changes(log.after(scanAfterIndex)), this.loader);
+    for (const { keys, bytes, compactRevision } of deletedKeys(versions, gapBeforeRevision, this.database)) {
       if (compactRevision > this.#progress.compactRevision) this.sync({ compactRevision });
       this.loader.removeKeys(keys);
       await this.afterStep({ phase: "finding deleted keys", bytes, fraction: 0 });
     }
   }
 
-  #updateProgress(change: Partial<CopyProgress>): void {
-    this.#progress = { ...this.#progress, ...change, step: this.#progress.step + 1 };
+  #updateProgress(progressUpdate: Partial<CopyProgress>): void {
+    this.#progress = { ...this.#progress, ...progressUpdate, step: this.#progress.step + 1 };
   }
 }
 
@@ -211,20 +239,20 @@ export const OTHER_HISTORY_REASON =
   "they are of another history: etcd's data were restored or set back since";
 
 /**
- * Compares etcd's database with a copy.
+ * Checks whether etcd's database still continues the history that was copied.
  *
- * @returns "same" if etcd has the last row of the copy; "possible" if nothing speaks against it, but the row
- *   is compacted.
+ * @returns "same" if etcd has the last copied row, and "other" if the histories differ. "possible" if nothing
+ *   contradicts the copy, but there is no row to compare, as when etcd has compacted the last copied row.
  */
-export function compareHistory(copy: CopyProgress, store: EtcdStore): "same" | "possible" | "other" {
-  const { last } = copy;
-  if (store.consistentIndex < copy.index || store.compactRevision < copy.compactRevision) return "other";
-  if (store.revision < copy.revision) return "other";
-  if (last === undefined) return "possible";
-  const [row] = store.history.changes(last.main, last.sub);
-  if (row?.main === last.main && row.sub === last.sub)
-    return checksumOf(row) === last.checksum ? "same" : "other";
-  return last.main <= store.compactRevision ? "possible" : "other";
+export function compareHistory(copyProgress: CopyProgress, store: EtcdStore): "same" | "possible" | "other" {
+  const { last: lastCopiedRow } = copyProgress;
+  if (store.consistentIndex < copyProgress.index || store.compactRevision < copyProgress.compactRevision) return "other";
+  if (store.revision < copyProgress.revision) return "other";
+  if (lastCopiedRow === undefined) return "possible";
+  const [row] = store.history.changes(lastCopiedRow.main, lastCopiedRow.sub);
+  if (row?.main === lastCopiedRow.main && row.sub === lastCopiedRow.sub)
+    return checksumOf(row) === lastCopiedRow.checksum ? "same" : "other";
+  return lastCopiedRow.main <= store.compactRevision ? "possible" : "other";
 }
 
 function checksumOf({ row }: EtcdChange): number {

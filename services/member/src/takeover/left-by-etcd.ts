@@ -8,8 +8,11 @@ import { preparedBookmark } from "./prepared-record";
 import { isUnusedRestore } from "./restored-directory";
 import { stalenessAt } from "./stale-database";
 
-const START_ETCD = "Nothing was changed. Start etcd again";
-/** More keys of etcd 2 are named by their directories. */
+const RESTART_ETCD_ADVICE = "Nothing was changed. Start etcd again";
+/**
+ * The maximum number of keys of etcd's v2 API that an error message lists one by one. If there are more, it
+ * lists their top-level directories instead.
+ */
 const V2_KEYS_NAMED_MAX = 100;
 
 interface EtcdDirectoryOptions {
@@ -19,11 +22,13 @@ interface EtcdDirectoryOptions {
 }
 
 /**
- * @throws {StorageLockedError} etcd runs there. It may be stopping.
- * @throws {StoredMemberError} Its data can't be taken over completely. The text says what to do.
+ * Reads the data that a stopped etcd has left, and checks that they can be taken over.
+ *
+ * @throws {StorageLockedError} etcd still runs in the directory. It may be stopping.
+ * @throws {StoredMemberError} The data can't be taken over completely. The message says what to do.
  */
 export function readEtcdDirectory(options: EtcdDirectoryOptions): EtcdDirectory {
-  const etcd = read(options);
+  const etcd = readStoppedEtcd(options);
   const refusals = takeoverRefusals(etcd);
   if (refusals.length > 0)
     throw new StoredMemberError(
@@ -32,12 +37,12 @@ export function readEtcdDirectory(options: EtcdDirectoryOptions): EtcdDirectory 
   return etcd;
 }
 
-function read({ directory, walDir }: EtcdDirectoryOptions): EtcdDirectory {
+function readStoppedEtcd({ directory, walDir }: EtcdDirectoryOptions): EtcdDirectory {
   const paths = etcdPaths(directory, walDir);
-  const holder = lockHolder(join(paths.snapshots, "db"));
-  if (holder !== undefined)
+  const lockHolderPid = lockHolder(join(paths.snapshots, "db"));
+  if (lockHolderPid !== undefined)
     throw new StorageLockedError(
-      `Cannot take over the data of etcd in ${directory}: etcd runs there (process ${holder}). Stop it first.`,
+      `Cannot take over the data of etcd in ${directory}: etcd runs there (process ${lockHolderPid}). Stop it first.`,
     );
   try {
     return EtcdDirectory.read(paths, preparedBookmark(directory));
@@ -54,12 +59,13 @@ function read({ directory, walDir }: EtcdDirectoryOptions): EtcdDirectory {
 }
 
 /**
- * Returns all reasons why something of etcd's data would be missing after a takeover, each with what to do.
+ * Returns all reasons why etcd's data can't be taken over without losing something. Each reason is a text
+ * that also says what to do.
  */
 export function takeoverRefusals(directory: EtcdDirectory): string[] {
   const refusals: string[] = [];
   const refuse = (why: string): void => void refusals.push(why);
-  const { members, memberId, unappliedEntries: behindDatabase } = directory;
+  const { members, memberId, unappliedEntries } = directory;
   if (members.removed.includes(memberId))
     refuse("etcd's cluster has removed this member. Add it again, and start it with an empty directory.");
   if (isUnusedRestore(directory) && stalenessAt(directory.databasePath) === "same-keys")
@@ -69,32 +75,35 @@ export function takeoverRefusals(directory: EtcdDirectory): string[] {
         "Quorate's `etcdutl snapshot restore --skip-hash-check --accept-stale`.",
     );
   const alarms = directory.withStore((store) => store.alarms);
-  for (const { index, content } of behindDatabase) {
+  for (const { index, content } of unappliedEntries) {
     if (content.kind !== "other") continue;
     const { request } = content;
     if (request.kind !== "unknown") continue;
     refuse(`entry ${index} of its log has a request (${request.field}) of a later version of etcd.`);
     break;
   }
-  const keys = members.clientKeys(Date.now());
-  if (keys.length > 0)
+  const v2Keys = members.clientKeys(Date.now());
+  if (v2Keys.length > 0)
     refuse(
-      `it has keys of the API of etcd 2, which Quorate does not serve: ${listOfV2Keys(keys)}. ` +
-        `${START_ETCD} with --enable-v2, and copy or delete them (\`ETCDCTL_API=2 etcdctl rm --recursive\`).`,
+      `it has keys of the API of etcd 2, which Quorate does not serve: ${listOfV2Keys(v2Keys)}. ` +
+        `${RESTART_ETCD_ADVICE} with --enable-v2, and copy or delete them (\`ETCDCTL_API=2 etcdctl rm --recursive\`).`,
     );
   if (alarms.some(({ type }) => type === "corrupt"))
     refuse(
       "etcd has raised the alarm CORRUPT, so its members hold different data, and it is not known which are right. " +
-        `${START_ETCD}, replace the corrupt members, and run \`etcdctl alarm disarm\`.`,
+        `${RESTART_ETCD_ADVICE}, replace the corrupt members, and run \`etcdctl alarm disarm\`.`,
     );
   return refusals;
 }
 
-/** Names all keys, or else the directories at the top that hold them. So one round of deleting is enough. */
+/**
+ * Formats the v2 keys for an error message. If there are too many to list, lists their top-level directories.
+ * Either way the list is complete, so the operator can delete all keys in one go.
+ */
 function listOfV2Keys(keys: readonly string[]): string {
   if (keys.length <= V2_KEYS_NAMED_MAX) return keys.join(", ");
-  const tops = Map.groupBy(keys, (key) => /^\/[^/]*\/?/.exec(key)![0]);
-  return [...tops]
-    .map(([top, { length }]) => (top.endsWith("/") ? `${top} (${length} keys)` : top))
+  const keysByTopDirectory = Map.groupBy(keys, (key) => /^\/[^/]*\/?/.exec(key)![0]);
+  return [...keysByTopDirectory]
+    .map(([topDirectory, { length }]) => (topDirectory.endsWith("/") ? `${topDirectory} (${length} keys)` : topDirectory))
     .join(", ");
 }

@@ -8,12 +8,14 @@ import { decodeMessage, etcdserverpb } from "@quorate/protocol";
 type Caller = NonNullable<Command["caller"]>;
 type AuthCommand = Extract<Command, { readonly kind: "auth" }>["request"];
 
-/** etcd's default. */
+/** The bcrypt cost for hashing passwords from etcd's log. It is etcd's default. */
 const BCRYPT_COST = 10;
 
 /**
- * @returns `undefined`: the request is no change of users or roles.
- * @throws {DecodeError}
+ * Converts a request from etcd's log to the equivalent auth command of Quorate.
+ *
+ * @returns `undefined` if the request doesn't change authentication, users or roles.
+ * @throws {DecodeError} The request is malformed.
  */
 export function authCommandOf(kind: ChangeKind, data: Uint8Array): AuthCommand | undefined {
   const pb = etcdserverpb;
@@ -35,7 +37,8 @@ export function authCommandOf(kind: ChangeKind, data: Uint8Array): AuthCommand |
     case "user-change-password": {
       const type = pb.AuthUserChangePasswordRequest;
       const request = decodeMessage("AuthUserChangePasswordRequest", type, data);
-      // No password logs in after a change to the empty one.
+      // After a change to an empty password, the user can't log in with any password. An empty hash has that
+      // effect.
       const isEmpty = request.password === "" && request.hashedPassword === "";
       return {
         action: "user-change-password",
@@ -79,8 +82,9 @@ export function authCommandOf(kind: ChangeKind, data: Uint8Array): AuthCommand |
 }
 
 /**
- * Returns who made a logged request. The log also has requests that etcd refused when it applied them, so
- * they must be refused here too. etcd only checks these kinds then.
+ * Returns the user on whose behalf a request from etcd's log is applied. The log also contains requests that
+ * etcd refused for lack of permission when it applied them, and these must be refused here too. etcd checks
+ * permissions at that point only for the kinds listed below, so all other requests run as root.
  */
 export function callerOf(kind: Command["kind"], { user, authRevision }: LoggedCaller): Caller {
   const since = undefined;
@@ -97,7 +101,10 @@ export function callerOf(kind: Command["kind"], { user, authRevision }: LoggedCa
   }
 }
 
-/** etcd 3.4 logs the password itself, later versions its hash in base64. */
+/**
+ * Returns the bcrypt hash for a logged password. etcd 3.4 logs the password itself, and later versions log
+ * its hash in base64.
+ */
 function passwordHashOf({ password, hashedPassword }: Record<"password" | "hashedPassword", string>): string {
   return hashedPassword === ""
     ? hashSync(password, BCRYPT_COST)

@@ -21,38 +21,41 @@ type TxnRequest = ReturnType<typeof decodeTxnRequest>;
 type RequestOp = TxnRequest["success"][number];
 
 export interface LoggedCommandsOptions {
-  /** etcd raises shorter TTLs when it applies a grant, to 1.5 times this time. */
+  /**
+   * The election timeout. When etcd applies a lease grant, it raises the TTL to at least 1.5 times this
+   * timeout.
+   */
   readonly electionTimeoutMs: number;
 }
 
 /**
- * An entry of etcd's log with its request. That is empty unless it changes keys, leases, alarms, users or
- * roles.
+ * An entry of etcd's log, with its encoded request in `data`. `data` is empty unless the request changes
+ * keys, leases, alarms, users or roles.
  */
 export interface EntryWithRequest extends EtcdEntryId {
   readonly data: Uint8Array;
 }
 
 /**
- * Returns the entry with a command that changes the state in the same way as etcd does it.
+ * Converts an entry of etcd's log to a Quorate entry that changes the state in the same way.
  *
- * @param leases Returns the leases before this entry.
+ * @param getLeases Returns the leases as they are before this entry.
  */
 export function loggedCommand(
   { term, index, data }: EntryWithRequest,
-  leases: () => Leases,
+  getLeases: () => Leases,
   options: LoggedCommandsOptions,
 ): CommittedEntry {
-  const command = commandOf(decodeLoggedRequest(data), term, leases, options);
+  const command = toCommand(decodeLoggedRequest(data), term, getLeases, options);
   const commands =
     command === undefined ? [] : [{ ...command, caller: callerOf(command.kind, decodeLoggedCaller(data)) }];
   return { term, index, commands };
 }
 
-function commandOf(
+function toCommand(
   request: LoggedRequest,
   term: number,
-  leases: () => Leases,
+  getLeases: () => Leases,
   { electionTimeoutMs }: LoggedCommandsOptions,
 ): Command | undefined {
   switch (request.kind) {
@@ -74,24 +77,25 @@ function commandOf(
     case "lease-checkpoint":
       return {
         kind: "lease-checkpoint",
-        request: { term, checkpoints: checkpointsOf(request.data, leases()) },
+        request: { term, checkpoints: decodeLeaseCheckpoints(request.data, getLeases()) },
       };
     case "alarm": {
       const query = decodeAlarmQuery(request.data);
       return query.action === "get" ? undefined : { kind: "alarm", request: query };
     }
     default: {
-      const change = "data" in request && request.kind !== "member-attributes" ? request : undefined;
-      const command = change && authCommandOf(change.kind, change.data);
+      const authChange = "data" in request && request.kind !== "member-attributes" ? request : undefined;
+      const command = authChange && authCommandOf(authChange.kind, authChange.data);
       return command && { kind: "auth", request: command };
     }
   }
 }
 
 /**
- * Strips what a transaction would return, because nobody waits for its response. Without previous values and
- * large ranges, no response size limit can refuse what etcd has applied. The ranges stay, because a
- * transaction fails if one of them is invalid.
+ * Changes a transaction so that it returns as little as possible, because nobody waits for its response.
+ * Without previous values and large range results, Quorate's limit on response sizes can't refuse a
+ * transaction that etcd has applied. The range operations are kept, because an invalid range must still make
+ * the transaction fail.
  */
 function withoutTxnResults({ compare, success, failure }: TxnRequest): TxnRequest {
   return { compare, success: success.map(withoutOpResult), failure: failure.map(withoutOpResult) };
@@ -112,7 +116,7 @@ function withoutOpResult(op: RequestOp): RequestOp {
   }
 }
 
-function checkpointsOf(data: Uint8Array, leases: Leases) {
+function decodeLeaseCheckpoints(data: Uint8Array, leases: Leases) {
   const { checkpoints } = decodeMessage("LeaseCheckpointRequest", etcdserverpb.LeaseCheckpointRequest, data);
   return checkpoints.flatMap((checkpoint) => {
     const lease = leases.find(({ id }) => id === signedId(checkpoint.ID ?? 0));

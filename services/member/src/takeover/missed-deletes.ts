@@ -11,35 +11,41 @@ import type { EtcdDatabase } from "./etcd-store";
 import type { EntryWithRequest } from "./logged-commands";
 
 /**
- * Finds deletes that a copy has missed. A compaction in etcd leaves no trace of a deleted key. So a key of
- * the copy was deleted if etcd no longer has the row of its version, and no later change of it was copied.
- * The log only tells which keys are worth checking. Nothing depends on the results of its requests.
+ * Finds the deletes that were missed while copying etcd's history.
+ *
+ * A compaction in etcd leaves no trace of a deleted key. So a copied key counts as deleted if etcd no longer
+ * has the row of the key's copied version, and no later change of the key was copied. etcd's log is used only
+ * to narrow down which keys to check. The outcome of its requests doesn't matter.
  */
 
-type Copy = Pick<StateLoader<unknown>, "versionsOf" | "versionsIn" | "leaseKeys">;
+type CopiedKeys = Pick<StateLoader<unknown>, "versionsOf" | "versionsIn" | "leaseKeys">;
 type RequestOp = ReturnType<typeof decodeTxnRequest>["success"][number];
 
-interface Version {
+interface KeyVersion {
   readonly key: Uint8Array;
   readonly modRevision: number;
 }
 
-const STEP_KEYS = 1000;
+const KEYS_PER_STEP = 1000;
 
-/** The current versions of all keys that the entries may have deleted. A key may come several times. */
+/**
+ * Yields the copied version of each key that the given log entries may have deleted. A key may be yielded
+ * several times.
+ */
 export function* possiblyDeletedVersions(
   entries: Iterable<EntryWithRequest>,
-  copy: Copy,
-): Generator<Version> {
-  const ranges = new Set<string>();
+  copy: CopiedKeys,
+): Generator<KeyVersion> {
+  const visitedRanges = new Set<string>();
   let keys: Uint8Array[] = [];
-  const lookUp = (): Version[] => copy.versionsOf(keys).filter((version) => version !== undefined);
+  const lookUpVersions = (): KeyVersion[] => copy.versionsOf(keys).filter((version) => version !== undefined);
   for (const { data } of entries) {
     const request = decodeLoggedRequest(data);
     if (request.kind === "lease-revoke")
       for (const key of copy.leaseKeys(decodeLeaseRevokeRequest(request.data).id)) keys.push(key);
     for (const op of operationsOf(request)) {
-      // The copy may not know that the key has got a lease, which has ended since.
+      // A put with a lease makes the key a candidate. The copy may have missed this put, and so doesn't know
+      // that revoking the lease has deleted the key.
       if (op.kind === "put" && op.request.lease !== 0n) keys.push(copyBytes(op.request.key));
       if (op.kind !== "delete-range") continue;
       const { key, rangeEnd } = op.request;
@@ -47,16 +53,16 @@ export function* possiblyDeletedVersions(
         keys.push(copyBytes(key));
         continue;
       }
-      const name = JSON.stringify([binaryString(key), binaryString(rangeEnd)]);
-      if (ranges.has(name)) continue;
-      ranges.add(name);
+      const rangeId = JSON.stringify([binaryString(key), binaryString(rangeEnd)]);
+      if (visitedRanges.has(rangeId)) continue;
+      visitedRanges.add(rangeId);
       yield* copy.versionsIn(key, rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : rangeEnd);
     }
-    if (keys.length < STEP_KEYS) continue;
-    yield* lookUp();
+    if (keys.length < KEYS_PER_STEP) continue;
+    yield* lookUpVersions();
     keys = [];
   }
-  yield* lookUp();
+  yield* lookUpVersions();
 }
 
 function operationsOf(request: ReturnType<typeof decodeLoggedRequest>): readonly RequestOp[] {
@@ -66,58 +72,64 @@ function operationsOf(request: ReturnType<typeof decodeLoggedRequest>): readonly
     case "delete-range":
       return [{ kind: "delete-range", request: decodeDeleteRangeRequest(request.data) }];
     case "txn":
-      return flattened({ kind: "txn", request: decodeTxnRequest(request.data) });
+      return flattenOperations({ kind: "txn", request: decodeTxnRequest(request.data) });
     default:
       return [];
   }
 }
 
-function flattened(op: RequestOp): RequestOp[] {
-  return op.kind === "txn" ? [...op.request.success, ...op.request.failure].flatMap(flattened) : [op];
+function flattenOperations(op: RequestOp): RequestOp[] {
+  return op.kind === "txn" ? [...op.request.success, ...op.request.failure].flatMap(flattenOperations) : [op];
 }
 
 export interface DeletedKeys {
   readonly keys: readonly Uint8Array[];
-  /** What was read of etcd's database. */
+  /** The number of bytes that were read from etcd's database to find these keys. */
   readonly bytes: number;
-  /** From here on, no revision has the versions of these keys. */
+  /**
+   * etcd's compact revision when the keys were found. At this revision and later, the copied versions of
+   * these keys no longer exist.
+   */
   readonly compactRevision: number;
 }
 
-/** Finds the versions before the revision `before` that etcd has no more, in steps. */
+/**
+ * Finds the keys whose copied version is no longer in etcd's database, and yields them in batches. Only
+ * versions older than the revision `beforeRevision` are checked.
+ */
 export function* deletedKeys(
-  versions: Iterable<Version>,
-  before: number,
+  versions: Iterable<KeyVersion>,
+  beforeRevision: number,
   database: EtcdDatabase,
 ): Generator<DeletedKeys> {
-  let batch: Version[] = [];
+  let batch: KeyVersion[] = [];
   let count = 0;
   for (const { key, modRevision } of versions) {
-    if (modRevision < before) batch.push({ key, modRevision });
+    if (modRevision < beforeRevision) batch.push({ key, modRevision });
     count += 1;
-    if (count % STEP_KEYS !== 0) continue;
+    if (count % KEYS_PER_STEP !== 0) continue;
     yield findMissingVersions(batch, database);
     batch = [];
   }
   yield findMissingVersions(batch, database);
 }
 
-function findMissingVersions(versions: readonly Version[], database: EtcdDatabase): DeletedKeys {
+function findMissingVersions(versions: readonly KeyVersion[], database: EtcdDatabase): DeletedKeys {
   const keys: Uint8Array[] = [];
   let bytes = 0;
-  for (const [main, ofRevision] of Map.groupBy(versions, ({ modRevision }) => modRevision)) {
-    const missing = new Map(ofRevision.map(({ key }) => [binaryString(key), key]));
-    let sub = 0;
+  for (const [mainRevision, versionsOfRevision] of Map.groupBy(versions, ({ modRevision }) => modRevision)) {
+    const unseenKeys = new Map(versionsOfRevision.map(({ key }) => [binaryString(key), key]));
+    let nextSubRevision = 0;
     database.read(({ history }) => {
-      for (const change of history.changes(main, sub)) {
-        if (change.main > main) return;
+      for (const change of history.changes(mainRevision, nextSubRevision)) {
+        if (change.main > mainRevision) return;
         bytes += change.row.value.length;
-        sub = change.sub + 1;
-        missing.delete(binaryString(change.stored.key));
-        if (missing.size === 0) return;
+        nextSubRevision = change.sub + 1;
+        unseenKeys.delete(binaryString(change.stored.key));
+        if (unseenKeys.size === 0) return;
       }
     });
-    for (const key of missing.values()) keys.push(key);
+    for (const key of unseenKeys.values()) keys.push(key);
   }
   return { keys, bytes, compactRevision: database.read(({ compactRevision }) => compactRevision) };
 }

@@ -2,7 +2,10 @@ import { openState } from "@quorate/restore";
 import { EtcdDatabase } from "./etcd-store";
 import { HistoryCopy, UnusableCopyError, type CopyProgress, type AfterStep } from "./history-copy";
 
-/** A copy of etcd's history in `state/` of a directory, with the files that it has open. */
+/**
+ * An opened copy of etcd's key history, stored in `state/` inside `directory`. Disposing of it closes the
+ * copy's store and etcd's database.
+ */
 export interface OpenCopy extends AsyncDisposable {
   readonly directory: string;
   readonly copy: HistoryCopy;
@@ -11,22 +14,28 @@ export interface OpenCopy extends AsyncDisposable {
 export interface OpenCopyOptions {
   readonly directory: string;
   readonly databasePath: string;
-  /** How far the copy must have come. `undefined`: it is new. */
+  /**
+   * The progress that the copy must at least have, according to an earlier run. `undefined` for a new copy.
+   */
   readonly expected: CopyProgress | undefined;
   readonly afterStep: AfterStep;
 }
 
-/** @throws {UnusableCopyError} The copy has lost something. */
+/**
+ * Opens a copy of etcd's key history, or creates an empty copy.
+ *
+ * @throws {UnusableCopyError} The copy has less progress than `expectedProgress`, so it has lost its last changes.
+ */
 export async function openCopy({
   directory,
   databasePath,
-  expected,
-  afterStep: pace,
+  expected: expectedProgress,
+  afterStep,
 }: OpenCopyOptions): Promise<OpenCopy> {
   await using stack = new AsyncDisposableStack();
   const { store } = stack.use(await openState(directory));
-  const copy = new HistoryCopy(store, stack.use(new EtcdDatabase(databasePath)), pace);
-  if (copy.progress.step < (expected?.step ?? 0))
+  const copy = new HistoryCopy(store, stack.use(new EtcdDatabase(databasePath)), afterStep);
+  if (copy.progress.step < (expectedProgress?.step ?? 0))
     throw new UnusableCopyError("they are corrupt: their last changes are missing");
   const resources = stack.move();
   return { directory, copy, [Symbol.asyncDispose]: () => resources.disposeAsync() };
