@@ -10,7 +10,7 @@ import {
 } from "@aws-sdk/client-s3";
 import {
   BackupRepository,
-  chainTo,
+  findChainToTarget,
   listClusterNames,
   mergeBackups,
   openBlobStore,
@@ -20,7 +20,7 @@ import {
 
 import { contentOf, describeBlobStore, streamOfChunks } from "../../libs/backup/testing/blob-store.contract";
 import { useAwsEnvironment } from "../../libs/backup/testing/aws-environment";
-import { PART_BYTES, S3BlobStore } from "../../libs/backup/src/blobs/s3-blob-store";
+import { UPLOAD_PART_BYTES, S3BlobStore } from "../../libs/backup/src/blobs/s3-blob-store";
 import { sampleEnd, sampleHead } from "../../libs/backup/testing/sample-backups";
 import { SampleStream } from "../../libs/backup/testing/sample-stream";
 import { startFaultyProxy } from "../../libs/backup/testing/faulty-proxy";
@@ -62,7 +62,7 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
 
   it("stores an object that is larger than a part", async () => {
     await using store = await open();
-    const part = Buffer.alloc(PART_BYTES / 2 + 7, "abcdefghijk");
+    const part = Buffer.alloc(UPLOAD_PART_BYTES / 2 + 7, "abcdefghijk");
     expect((await store.write("large", streamOfChunks(part, part, part))).bytes).toBe(3 * part.length);
     expect((await contentOf(store, "large")).equals(Buffer.concat([part, part, part]))).toBe(true);
   });
@@ -107,7 +107,7 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
       expect.stringMatching(/0060$/),
     );
     expect(manifests.map((one) => one.stream!.pieces)).toEqual([1, 60, 1, 1, 1]);
-    expect(await stream.restore(chainTo(manifests, "newest"))).toBe(stream.state.index);
+    expect(await stream.restore(findChainToTarget(manifests, "newest"))).toBe(stream.state.index);
     expect(await listClusterNames(store)).toEqual(["north"]);
   }, 120_000);
 
@@ -130,7 +130,7 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
       const chunks = Array.from({ length: 18 }, () => randomBytes(1_000_000));
       const manifest = await repository.write(sampleHead(), streamOfChunks(...chunks), () => sampleEnd());
       await repository.verify(manifest);
-      expect(manifest.data.bytes).toBeGreaterThan(PART_BYTES);
+      expect(manifest.data.bytes).toBeGreaterThan(UPLOAD_PART_BYTES);
     });
 
   it("removes old unfinished uploads under its own prefix", async () => {

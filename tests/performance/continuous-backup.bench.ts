@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { parseArgs } from "node:util";
-import { BackupRepository, chainTo, openBlobStore, type Manifest } from "@quorate/backup";
+import { BackupRepository, findChainToTarget, openBlobStore, type Manifest } from "@quorate/backup";
 
 import { WriteLoad } from "../e2e/support/write-load";
 import { EtcdClient } from "../harness/etcd-client";
@@ -60,7 +60,7 @@ class Bench {
   }
 
   async changedBytes(): Promise<number> {
-    return totalSize(chainTo(await this.backups(), "newest").chain.slice(1));
+    return totalSize(findChainToTarget(await this.backups(), "newest").chain.slice(1));
   }
 
   /**
@@ -87,7 +87,7 @@ class Bench {
       return (await this.changedBytes()) >= changedBytes;
     });
     this.note("worst RPO during the verifications, s", worstRpoSeconds(load.acknowledged, proxy).toFixed(2));
-    const [base, ...changes] = chainTo(await this.backups(), "newest").chain as [Manifest, ...Manifest[]];
+    const [base, ...changes] = findChainToTarget(await this.backups(), "newest").chain as [Manifest, ...Manifest[]];
     this.note("verifications", `${verifications()}`);
     this.note("full backup, changes", `${mb(base.rowBytes)}, ${mb(totalSize(changes))}`);
     this.note("largest merged backup", mb(Math.max(...changes.map(({ rowBytes }) => rowBytes))));
@@ -154,7 +154,7 @@ class Bench {
       ...this.members.initialMembers.map((name) => this.members.kill(name)),
     ]);
     await load.stop();
-    const { revision } = chainTo(await this.backups(), "newest");
+    const { revision } = findChainToTarget(await this.backups(), "newest");
     const firstLost = load.acknowledged.find((write) => write.revision > revision);
     this.note(
       "RPO when all are killed, s",

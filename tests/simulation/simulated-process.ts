@@ -231,7 +231,7 @@ export class SimulatedProcess {
       { state, reports, clock },
     );
     const written = (): void => this.dependencies.crashPoint.cross("apply");
-    const steps = this.options.background ?? { stepWork: 10, stepPauseMs: 10 };
+    const steps = this.options.background ?? { rowsPerStep: 10, stepPauseMs: 10 };
     // A step takes no virtual time. Without this delay, no fault could hit an idle member in the middle of a
     // job.
     const scheduler = { post: (step: () => void) => void clock.setTimer(steps.stepPauseMs, step) };

@@ -1,7 +1,7 @@
 import { utf8 } from "@quorate/base";
 import { AccessControl } from "./access-control";
 import { decodeAuth, encodeAuth } from "./auth-bytes";
-import { changeAuth, NO_AUTH, type AuthState } from "./auth-state";
+import { changeAuth, INITIAL_AUTH_STATE, type AuthState } from "./auth-state";
 import type { Access, AuthCommand, Caller, KeyPermission } from "./types";
 
 const password = (name: string): AuthCommand => ({
@@ -26,7 +26,7 @@ function after(...commands: readonly (AuthCommand | readonly AuthCommand[])[]): 
     const next = changeAuth(state, command);
     expect(next).not.toHaveProperty("code");
     return next as AuthState;
-  }, NO_AUTH);
+  }, INITIAL_AUTH_STATE);
 }
 
 describe("the key of tokens", () => {

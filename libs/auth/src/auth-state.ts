@@ -28,7 +28,7 @@ export interface AuthState {
 }
 
 /** The initial state: authentication is off, and there are no users or roles. */
-export const NO_AUTH: AuthState = {
+export const INITIAL_AUTH_STATE: AuthState = {
   isEnabled: false,
   revision: 1,
   tokenKey: "",

@@ -46,7 +46,7 @@ export interface Caller {
 }
 
 /** The caller identity of the cluster's own services, whose reads need no login. */
-export const SYSTEM: Caller = { user: ROOT, revision: undefined, since: undefined };
+export const SYSTEM_CALLER: Caller = { user: ROOT, revision: undefined, since: undefined };
 
 /** A command that changes users or roles, or turns authentication on or off. */
 export type AuthCommand =

@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
 import { AccessControl } from "./access-control";
-import { authVersionOf, changeAuth, NO_AUTH, type AuthState } from "./auth-state";
+import { authVersionOf, changeAuth, INITIAL_AUTH_STATE, type AuthState } from "./auth-state";
 import type { AuthCommand, Caller } from "./types";
 import { WatchRights } from "./watch-rights";
 
@@ -29,7 +29,7 @@ function changed(state: AuthState, commands: readonly AuthCommand[]): AuthState 
   return commands.reduce((before, command) => changeAuth(before, command) as AuthState, state);
 }
 
-const ON = changed(NO_AUTH, SETUP);
+const ON = changed(INITIAL_AUTH_STATE, SETUP);
 const LOGINS: Readonly<Record<string, Caller>> = {
   simple: { user: "ann", revision: undefined, since: ON.users.get("ann")!.since },
   jwt: { user: "ann", revision: ON.revision, since: undefined },
@@ -69,7 +69,7 @@ describe("WatchRights", () => {
 });
 
 it("the version of users and roles grows with every change", () => {
-  let state = NO_AUTH;
+  let state = INITIAL_AUTH_STATE;
   for (const command of [...SETUP, PASSWORD, { action: "disable" } as const, ENABLE]) {
     const next = changed(state, [command]);
     expect(authVersionOf(next)).toBeGreaterThan(authVersionOf(state));

@@ -1,4 +1,4 @@
-import { isComplete, listingFingerprint, type ListedBackup, type PartSizes } from "./backup-listing";
+import { hasAllBlobs, listingFingerprint, type ListedBackup, type PartSizes } from "./backup-listing";
 import type { BackupRepository, RepositoryProblem } from "./backup-repository";
 import { chainLinksById } from "./chain";
 import { branchesOf, groupIntoHistories, type History, type RunningCluster } from "./histories";
@@ -24,11 +24,11 @@ interface CatalogEntry {
 /** The views that are computed from the catalog's entries, and cached until an entry changes. */
 interface CatalogViews {
   readonly histories: readonly History<BackupRecord>[];
-  historiesOfAllKeys?: readonly History<BackupRecord>[];
+  historiesIncludingOtherKeys?: readonly History<BackupRecord>[];
   readonly ownHistory: History<BackupRecord> | undefined;
   readonly backups: readonly BackupRecord[];
   readonly newestRestorable: BackupRecord | undefined;
-  readonly covered: ReadonlySet<BackupRecord>;
+  readonly mergedSegments: ReadonlySet<BackupRecord>;
   readonly problems: readonly BackupProblem[];
 }
 
@@ -47,7 +47,7 @@ export class BackupCatalog {
     return this.#isLoaded;
   }
 
-  get running(): RunningCluster | undefined {
+  get runningCluster(): RunningCluster | undefined {
     return this.#runningCluster;
   }
 
@@ -57,11 +57,11 @@ export class BackupCatalog {
   }
 
   /** Like `histories`, but includes the backups that are encrypted with other keys. Such backups can reveal that an unrelated cluster uses the same target, or that the cluster was rolled back before a key rotation. */
-  get historiesOfAllKeys(): readonly History<BackupRecord>[] {
+  get historiesIncludingOtherKeys(): readonly History<BackupRecord>[] {
     const views = this.#views;
     const backupsWithOtherKeys = views.problems.flatMap(({ unverified }) => unverified ?? []);
     if (backupsWithOtherKeys.length === 0) return views.histories;
-    return (views.historiesOfAllKeys ??= groupIntoHistories(
+    return (views.historiesIncludingOtherKeys ??= groupIntoHistories(
       [...views.histories.flatMap(({ ownBackups }) => ownBackups), ...backupsWithOtherKeys],
       this.#runningCluster,
     ));
@@ -83,8 +83,8 @@ export class BackupCatalog {
   }
 
   /** The segments of the cluster's continuous backup that a merged backup has replaced. The getters `backups` and `histories` leave these segments out. */
-  get covered(): ReadonlySet<BackupRecord> {
-    return this.#views.covered;
+  get mergedSegments(): ReadonlySet<BackupRecord> {
+    return this.#views.mergedSegments;
   }
 
   /** The problems of the backups that can't be used, sorted by backup id. */
@@ -118,7 +118,7 @@ export class BackupCatalog {
 
   /** Adds a backup that was just made. */
   add(manifest: Manifest): void {
-    const writtenSizes = this.dependencies.repository.sizesOf(manifest);
+    const writtenSizes = this.dependencies.repository.getBlobSizes(manifest);
     this.#setOrDeleteEntry(manifest.id, { record: toRecord(manifest), writtenSizes });
   }
 
@@ -130,19 +130,19 @@ export class BackupCatalog {
   }
 
   /** Makes the next `refresh` read the backup again. */
-  forget({ id }: BackupRecord): void {
+  invalidate({ id }: BackupRecord): void {
     this.#setOrDeleteEntry(id, undefined);
   }
 
   /** Makes the next `refresh` read all backups again. */
-  forgetAll(): void {
+  invalidateAll(): void {
     this.#entries.clear();
     this.#cachedViews = undefined;
   }
 
   async remove(backup: BackupRecord): Promise<void> {
     await this.dependencies.repository.remove(backup);
-    this.forget(backup);
+    this.invalidate(backup);
   }
 
   async #refresh(retriesUnreadable: boolean): Promise<readonly BackupProblem[]> {
@@ -155,7 +155,7 @@ export class BackupCatalog {
       if (
         entry.fingerprint === undefined &&
         entry.writtenSizes !== undefined &&
-        isComplete(entry.writtenSizes, listedBackup)
+        hasAllBlobs(entry.writtenSizes, listedBackup)
       )
         entry.fingerprint = listingFingerprint(listedBackup);
       return entry.fingerprint === listingFingerprint(listedBackup);
@@ -212,7 +212,7 @@ function computeViews(entries: readonly CatalogEntry[], runningCluster: RunningC
     ownHistory,
     backups,
     newestRestorable: [...chainLinksById(backups).values()].at(-1)?.backup,
-    covered: new Set([...segmentsReplacedByMerges].filter(({ stream }) => ownStreamIds.has(stream?.id))),
+    mergedSegments: new Set([...segmentsReplacedByMerges].filter(({ stream }) => ownStreamIds.has(stream?.id))),
     problems: allProblems
       .filter(({ manifest }) => manifest === undefined || !segmentsReplacedByMerges.has(manifest))
       .sort((a, b) => (a.id < b.id ? -1 : 1)),

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { BackupKey, isPrivate } from "./backup-key";
+import { BackupKey, isPrivateFileMode } from "./backup-key";
 import { KeyFileError } from "./errors";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-key-"));
@@ -23,11 +23,11 @@ describe("isPrivate", () => {
     [0o660, 0, false],
     [0o444, 0, false],
   ])("mode %o, owned by %d, for user 10001: %s", (mode, owner, expected) => {
-    expect(isPrivate(mode, { owner, user: 10001 })).toBe(expected);
+    expect(isPrivateFileMode(mode, { owner, user: 10001 })).toBe(expected);
   });
 
   it("refuses a file with group access if root reads it", () => {
-    expect(isPrivate(0o640, { owner: 0, user: 0 })).toBe(false);
+    expect(isPrivateFileMode(0o640, { owner: 0, user: 0 })).toBe(false);
   });
 });
 

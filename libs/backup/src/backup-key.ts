@@ -47,7 +47,7 @@ export class BackupKey {
       const stats = await stat(path);
       if (stats.isDirectory()) throw new KeyFileError(path, "it is a directory: name the file in it");
       const { mode, uid } = stats;
-      if (!isPrivate(mode, { owner: uid, user: process.geteuid?.() ?? uid }))
+      if (!isPrivateFileMode(mode, { owner: uid, user: process.geteuid?.() ?? uid }))
         throw new KeyFileError(path, `others may read it (mode ${(mode & 0o777).toString(8)}): chmod 600 it`);
       content = await readSmallFileAsync(path, KEY_FILE_BYTES_MAX);
     } catch (error) {
@@ -110,7 +110,7 @@ export class BackupKey {
 }
 
 /** True if only `user` and root can read a file with this mode. */
-export function isPrivate(
+export function isPrivateFileMode(
   mode: number,
   { owner, user }: { readonly owner: number; readonly user: number },
 ): boolean {

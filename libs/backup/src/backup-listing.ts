@@ -2,7 +2,7 @@
 import {
   FLOOR_MARKER_PREFIX,
   segmentDirectoryPath,
-  ID_PREFIXES,
+  BACKUP_ID_PREFIXES,
   formatSequenceNumber,
   OPEN_MARKERS_DIRECTORY,
   BACKUP_PARTS,
@@ -14,7 +14,7 @@ import {
 import type { BlobInfo, BlobStore } from "./blobs/blob-store";
 import type { BlobUnreadableError } from "./blobs/errors";
 import { inParallel } from "./in-parallel";
-import { CLUSTER_NAME } from "./manifest";
+import { CLUSTER_NAME_PATTERN } from "./manifest";
 
 /** The size of each blob of a backup, in bytes. `undefined` means that the backup has no such blob. */
 export type PartSizes = Readonly<Partial<Record<BackupPart, number>>>;
@@ -67,7 +67,7 @@ export async function listCluster(store: BlobStore, cluster: string): Promise<Cl
       ([name, markers]) => listSegmentDirectory(store, cluster, name, markers),
     );
   const directories = [...(await listSegmentDirectories(false)), ...(await listSegmentDirectories(true))];
-  const permanentBackups = await inParallel(ID_PREFIXES, (prefix) => listBackups(store, `${cluster}/${prefix}`));
+  const permanentBackups = await inParallel(BACKUP_ID_PREFIXES, (prefix) => listBackups(store, `${cluster}/${prefix}`));
   const backups = new Map<string, ListedBackup>();
   // The same backup id can appear twice, because an operator may have copied a segment out of its directory. A copy with a manifest is preferred.
   for (const backup of [...permanentBackups.flat(), ...directories.flatMap((directory) => directory.backups)])
@@ -119,7 +119,7 @@ export async function listBackups(
 }
 
 /** Whether the listing shows all blobs of a backup with the expected sizes, and flags none of them as possibly unreadable. */
-export function isComplete(expectedSizes: PartSizes, listedBackup: ListedBackup): boolean {
+export function hasAllBlobs(expectedSizes: PartSizes, listedBackup: ListedBackup): boolean {
   return BACKUP_PARTS.every(
     (part) => listedBackup[part]?.bytes === expectedSizes[part] && listedBackup[part]?.mayBeUnreadable !== true,
   );
@@ -158,7 +158,7 @@ export async function listClusterNames(
     if (parsedName?.part === "manifest") clusters.add(parsedName.cluster);
   }
   await inParallel(
-    [...unlistedDirectories].filter((directory) => CLUSTER_NAME.test(directory)),
+    [...unlistedDirectories].filter((directory) => CLUSTER_NAME_PATTERN.test(directory)),
     async (directory) => {
       const { backups } = await listCluster(store, directory);
       if (backups.values().some(({ manifest }) => manifest !== undefined)) clusters.add(directory);

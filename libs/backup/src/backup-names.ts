@@ -13,7 +13,7 @@ export const BACKUP_PARTS = ["data", "lineage", "manifest"] as const;
 export type BackupPart = (typeof BACKUP_PARTS)[number];
 
 /** The possible first characters of a backup id, which begins with the year. Listing these prefixes finds all permanent backups, and skips the directory `pieces` with the continuous-backup segments. */
-export const ID_PREFIXES = ["1", "2"];
+export const BACKUP_ID_PREFIXES = ["1", "2"];
 export const OPEN_MARKERS_DIRECTORY = "open";
 export const SEGMENTS_DIRECTORY = "pieces";
 export const FLOOR_MARKER_PREFIX = "floor-";

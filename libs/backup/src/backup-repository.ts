@@ -4,7 +4,7 @@ import type { BlobStore } from "./blobs/blob-store";
 import { BlobMissingError, BlobStoreError, BlobUnreadableError } from "./blobs/errors";
 import type { BackupKey } from "./backup-key";
 import { listBackups, type ListedBackup, type PartSizes } from "./backup-listing";
-import { ID_PREFIXES, parseBackupName, type BackupPart } from "./backup-names";
+import { BACKUP_ID_PREFIXES, parseBackupName, type BackupPart } from "./backup-names";
 import { decodeData, encodeData } from "./data-file";
 import {
   BackupCorruptError,
@@ -140,7 +140,7 @@ export class BackupRepository {
     onProgress: (progress: RepositoryProgress) => void = () => undefined,
   ): Promise<Manifest> {
     const { id } = head;
-    if (!ID_PREFIXES.includes(id[0]!)) throw new BackupCorruptError(id, "the clock is past the year 2999");
+    if (!BACKUP_ID_PREFIXES.includes(id[0]!)) throw new BackupCorruptError(id, "the clock is past the year 2999");
     if (!(awaitsMerge ?? head.isUrgent))
       return await this.#write({ ...head, path: undefined }, chunks, getFinalFields, onProgress);
     return await this.#segmentDirectories.add(head, (path) =>
@@ -186,7 +186,7 @@ export class BackupRepository {
   }
 
   /** The sizes of the blobs that `write` has stored for a backup. */
-  sizesOf(manifest: Manifest): PartSizes {
+  getBlobSizes(manifest: Manifest): PartSizes {
     return {
       data: manifest.data.bytes,
       manifest: encodeManifest(manifest, keyOfBackup(manifest, this.key)).length,

@@ -1,5 +1,5 @@
 import { findClockJumps, compareByAge } from "./backup-order";
-import { requireChain, chainTo } from "./chain";
+import { requireChain, findChainToTarget } from "./chain";
 import { NoSuchBackupError } from "./errors";
 import type { Manifest } from "./manifest";
 import { sampleManifest, NOON } from "../testing/sample-backups";
@@ -39,8 +39,8 @@ const all = [again, second, full, first].toSorted(compareByAge);
 const ids = (chain: readonly Manifest[]): string[] =>
   chain.map(({ random: _, ...manifest }: Manifest & { random?: string }) => manifest.id);
 
-describe("chainTo", () => {
-  it.each<[string, Parameters<typeof chainTo>[1], readonly Manifest[], number]>([
+describe("findChainToTarget", () => {
+  it.each<[string, Parameters<typeof findChainToTarget>[1], readonly Manifest[], number]>([
     ["the newest", "newest", [full, first, second], 220],
     ["the end of a full backup", { revision: 100 }, [full], 100],
     ["a past revision in a full backup", { revision: 41 }, [full], 41],
@@ -51,7 +51,7 @@ describe("chainTo", () => {
     ["the exact time of a backup", { time: minutes(5) }, [full, first], 150],
     ["a time after all backups", { time: minutes(500) }, [full, first, second], 220],
   ])("finds %s", (_, target, chain, revision) => {
-    const found = chainTo(all, target);
+    const found = findChainToTarget(all, target);
     expect([ids(found.chain), found.revision]).toEqual([ids(chain), revision]);
   });
 
@@ -59,10 +59,10 @@ describe("chainTo", () => {
     const marks = [{ time: minutes(6), revision: 155 }];
     const late = sampleManifest({ revision: 210, compactRevision: 160, createdAt: minutes(9), marks });
     const [backups, time] = [[full, first, late], minutes(7)];
-    expect(() => chainTo(backups, { time })).toThrow("No backup has revision 155");
+    expect(() => findChainToTarget(backups, { time })).toThrow("No backup has revision 155");
   });
 
-  it.each<[string, Parameters<typeof chainTo>[1], RegExp]>([
+  it.each<[string, Parameters<typeof findChainToTarget>[1], RegExp]>([
     [
       "was compacted before the first backup",
       { revision: 40 },
@@ -75,19 +75,19 @@ describe("chainTo", () => {
       /the first one was made at 2026-11-23T12:00:00.000Z/,
     ],
   ])("reports the available revisions if the target %s", (_, target, why) => {
-    expect(() => chainTo(all, target)).toThrow(NoSuchBackupError);
-    expect(() => chainTo(all, target)).toThrow(why);
+    expect(() => findChainToTarget(all, target)).toThrow(NoSuchBackupError);
+    expect(() => findChainToTarget(all, target)).toThrow(why);
   });
 
   it("skips chains with a gap, another parent, or another cluster", () => {
-    expect(() => chainTo([first, second], "newest")).toThrow(/no full backup/);
-    expect(chainTo([full, second], "newest").chain).toEqual([full]);
+    expect(() => findChainToTarget([first, second], "newest")).toThrow(/no full backup/);
+    expect(findChainToTarget([full, second], "newest").chain).toEqual([full]);
     const changed = { ...full, data: { ...full.data, sha256: "f".repeat(64) } };
-    expect(chainTo([changed, first], "newest").chain).toEqual([changed]);
+    expect(findChainToTarget([changed, first], "newest").chain).toEqual([changed]);
     const refounded = { ...first, clusterId: 0xddn };
-    expect(chainTo([full, refounded], "newest").chain).toEqual([full]);
+    expect(findChainToTarget([full, refounded], "newest").chain).toEqual([full]);
     expect(() => requireChain([full, second], second.id)).toThrow(NoSuchBackupError);
-    expect(() => chainTo([], "newest")).toThrow("There are no backups");
+    expect(() => findChainToTarget([], "newest")).toThrow("There are no backups");
   });
 
   describe("with several backups of one revision", () => {
@@ -103,7 +103,7 @@ describe("chainTo", () => {
     const user = at(35, 61, nightly, 120);
     const manifests = [user, nightly, role, keys, sameAsLease, lease, password, base].toSorted(compareByAge);
 
-    it.each<[string, Parameters<typeof chainTo>[1], readonly Manifest[]]>([
+    it.each<[string, Parameters<typeof findChainToTarget>[1], readonly Manifest[]]>([
       ["the last one as the newest", "newest", [nightly, user]],
       ["the last one of a revision", { revision: 110 }, [sameAsLease, keys, role]],
       ["the shorter chain to the same state", { revision: 100 }, [sameAsLease]],
@@ -112,7 +112,7 @@ describe("chainTo", () => {
       ["the one of a time", { time: minutes(5) }, [base, password]],
       ["the one before a time, not a later full one", { time: minutes(24) }, [sameAsLease, keys]],
     ])("takes %s", (_, target, chain) => {
-      expect(ids(chainTo(manifests, target).chain)).toEqual(ids(chain));
+      expect(ids(findChainToTarget(manifests, target).chain)).toEqual(ids(chain));
     });
   });
 
@@ -124,8 +124,8 @@ describe("chainTo", () => {
       createdAt: minutes(6),
       random: "0000000e",
     });
-    expect(chainTo([full, first, fork], { revision: 155 }).chain).toEqual([full, fork]);
-    expect(chainTo([full, first, fork], { revision: 120 }).chain).toEqual([full, first]);
+    expect(findChainToTarget([full, first, fork], { revision: 155 }).chain).toEqual([full, fork]);
+    expect(findChainToTarget([full, first, fork], { revision: 120 }).chain).toEqual([full, first]);
     expect(requireChain([full, first, fork], first.id)).toMatchObject({
       chain: [full, first],
       revision: 150,
@@ -133,7 +133,7 @@ describe("chainTo", () => {
     });
   });
 
-  it.each<[string, number, Partial<ReturnType<typeof chainTo>>]>([
+  it.each<[string, number, Partial<ReturnType<typeof findChainToTarget>>]>([
     [
       "between two marks",
       minutes(7),
@@ -142,22 +142,22 @@ describe("chainTo", () => {
     ["of a mark", minutes(8), { revision: 200, time: minutes(8), next: { time: minutes(8), revision: 200 } }],
     ["after the last backup", minutes(11), { revision: 220, time: minutes(10), next: undefined }],
   ])("returns the marks around a time %s", (_, time, expected) => {
-    expect(chainTo(all, { time })).toMatchObject(expected);
+    expect(findChainToTarget(all, { time })).toMatchObject(expected);
   });
 
   it("returns when a revision had been written", () => {
-    expect(chainTo(all, { revision: 180 }).time).toBe(minutes(8));
-    expect(chainTo(all, { revision: 100 }).time).toBe(minutes(0));
-    expect(chainTo(all, "newest").time).toBe(minutes(10));
+    expect(findChainToTarget(all, { revision: 180 }).time).toBe(minutes(8));
+    expect(findChainToTarget(all, { revision: 100 }).time).toBe(minutes(0));
+    expect(findChainToTarget(all, "newest").time).toBe(minutes(10));
   });
 
   it("uses the highest revision as the newest, even if another clock was ahead", () => {
     const ahead = sampleManifest({ on: full, revision: 110, createdAt: minutes(1440), random: "00000020" });
     const newest = sampleManifest({ on: ahead, revision: 120, createdAt: minutes(10), random: "00000021" });
     const manifests = [newest, ahead, full].toSorted(compareByAge);
-    expect(chainTo(manifests, "newest").revision).toBe(120);
-    expect(chainTo(manifests, { time: minutes(11) }).revision).toBe(120);
-    expect(chainTo(manifests, { time: minutes(5) }).revision).toBe(100);
+    expect(findChainToTarget(manifests, "newest").revision).toBe(120);
+    expect(findChainToTarget(manifests, { time: minutes(11) }).revision).toBe(120);
+    expect(findChainToTarget(manifests, { time: minutes(5) }).revision).toBe(100);
     expect(findClockJumps(manifests)).toEqual([{ before: ahead, after: newest }]);
   });
 
@@ -176,9 +176,9 @@ describe("chainTo", () => {
         sampleManifest({ createdAt, revision, compactRevision, marks, random, ...(on && { on }) }),
       );
     }
-    const found = chainTo(manifests, { time: minutes(5 * 3000) - 5000 });
+    const found = findChainToTarget(manifests, { time: minutes(5 * 3000) - 5000 });
     expect([found.revision, found.chain.length]).toEqual([100 + 60 * 3000 - 1, (3000 % 288) + 1]);
-    expect(() => chainTo(manifests, { revision: 1e6 })).toThrow(/Available: …, .* 345700 to 360040$/);
+    expect(() => findChainToTarget(manifests, { revision: 1e6 })).toThrow(/Available: …, .* 345700 to 360040$/);
   });
 
   it("ends also if parents form a circle", () => {
@@ -188,6 +188,6 @@ describe("chainTo", () => {
       parent: { id: full.id, sha256: full.data.sha256 },
       sinceRevision: 100,
     };
-    expect(() => chainTo([circle], "newest")).toThrow(NoSuchBackupError);
+    expect(() => findChainToTarget([circle], "newest")).toThrow(NoSuchBackupError);
   });
 });

@@ -49,7 +49,7 @@ export interface RestorableEnd<B extends BackupRecord> extends SegmentEnd {
 }
 
 /** The tolerance when a backup id is matched to a merged segment of a continuous backup by its time. A tolerance is needed because the agent's next segment may replace a manual backup, whose id must still select a segment. */
-export const SEGMENT_MATCH_MS = 60_000;
+export const SEGMENT_MATCH_TOLERANCE_MS = 60_000;
 
 /** The maximum number of revision ranges in an error message. The newest ones are shown. */
 const REVISION_RANGES_SHOWN_MAX = 8;
@@ -60,7 +60,7 @@ const REVISION_RANGES_SHOWN_MAX = 8;
  * @param manifests The manifests of one cluster history, oldest first. `planRestore` chooses the history.
  * @throws {NoSuchBackupError} There is no such chain. The message lists the available revisions.
  */
-export function chainTo(manifests: readonly Manifest[], target: RestoreTarget): RestorePoint {
+export function findChainToTarget(manifests: readonly Manifest[], target: RestoreTarget): RestorePoint {
   const links = [...chainLinksById(manifests).values()];
   const newestBackup = links.at(-1)?.backup;
   if (newestBackup === undefined) throw new NoSuchBackupError(noBackupsMessage(manifests));
@@ -121,7 +121,7 @@ function chainToMergedSegment<B extends BackupRecord>(
     links.filter(({ oldestBase }) => oldestBase !== undefined),
     revision,
   )
-    .filter((end) => timeDistanceMs(end) <= SEGMENT_MATCH_MS)
+    .filter((end) => timeDistanceMs(end) <= SEGMENT_MATCH_TOLERANCE_MS)
     .reverse()
     .sort((a, b) => timeDistanceMs(a) - timeDistanceMs(b));
   const segmentEnd = candidates.find((candidate) => idOfEnd({ ...candidate, revision }) === id) ?? candidates[0];

@@ -16,12 +16,12 @@ const nonNegativeInt = z.int().nonnegative();
 const PROCESS_START_SCHEMA = z.object({ incarnation: nonNegativeInt, nonce: nonNegativeInt });
 
 /** A process start, as a member records it in its own list. `index` is the member's last log index at that time. */
-export const LOGGED_START = PROCESS_START_SCHEMA.extend({ index: nonNegativeInt });
-export type LoggedStart = Readonly<z.infer<typeof LOGGED_START>>;
+export const LOGGED_START_SCHEMA = PROCESS_START_SCHEMA.extend({ index: nonNegativeInt });
+export type LoggedStart = Readonly<z.infer<typeof LOGGED_START_SCHEMA>>;
 
 /** The latest process start of a running member. `member` is the member id in hexadecimal. */
-export const MEMBER_START = PROCESS_START_SCHEMA.extend({ member: z.string().max(16) });
-export type MemberStart = Readonly<z.infer<typeof MEMBER_START>>;
+export const MEMBER_START_SCHEMA = PROCESS_START_SCHEMA.extend({ member: z.string().max(16) });
+export type MemberStart = Readonly<z.infer<typeof MEMBER_START_SCHEMA>>;
 
 /** A state of a cluster, with the members that were running when it was read. */
 export interface ObservedState {

@@ -49,7 +49,7 @@ const decompress = promisify(zstdDecompress);
 
 interface Frame {
   readonly kind: number;
-  readonly plain: Buffer;
+  readonly uncompressed: Buffer;
 }
 
 /** A frame that is compressed, but not encrypted. */
@@ -92,28 +92,28 @@ async function* toFrames(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Fram
     bufferedBytes += 4 + chunk.length;
     totalChunkBytes += chunk.length;
     if (bufferedBytes < FRAME_BYTES) continue;
-    yield { kind: FRAME_KIND_ROWS, plain: Buffer.concat(buffered) };
+    yield { kind: FRAME_KIND_ROWS, uncompressed: Buffer.concat(buffered) };
     frameCount += 1;
     buffered = [];
     bufferedBytes = 0;
   }
   if (buffered.length > 0) {
-    yield { kind: FRAME_KIND_ROWS, plain: Buffer.concat(buffered) };
+    yield { kind: FRAME_KIND_ROWS, uncompressed: Buffer.concat(buffered) };
     frameCount += 1;
   }
   const endFramePayload = Buffer.alloc(END_FRAME_BYTES);
   endFramePayload.writeBigUInt64BE(BigInt(frameCount), 0);
   endFramePayload.writeBigUInt64BE(BigInt(totalChunkBytes), 8);
-  yield { kind: FRAME_KIND_END, plain: endFramePayload };
+  yield { kind: FRAME_KIND_END, uncompressed: endFramePayload };
 }
 
-async function compressFrame({ kind, plain }: Frame): Promise<CompressedFrame> {
-  const compressed = await compress(plain, {
+async function compressFrame({ kind, uncompressed }: Frame): Promise<CompressedFrame> {
+  const compressed = await compress(uncompressed, {
     // A large output buffer lets zstd compress the frame in one step. With the default size, each 16 KiB would wait for a pool thread again.
-    chunkSize: compressedBytesMax(plain.length),
+    chunkSize: compressedBytesMax(uncompressed.length),
     params: { [constants.ZSTD_c_compressionLevel]: COMPRESSION_LEVEL },
   });
-  return { kind, plainBytes: plain.length, compressed };
+  return { kind, plainBytes: uncompressed.length, compressed };
 }
 
 async function decompressFrame(
@@ -121,12 +121,12 @@ async function decompressFrame(
   { kind, plainBytes, compressed }: CompressedFrame,
 ): Promise<Frame> {
   try {
-    const plain = await decompress(compressed, {
+    const uncompressed = await decompress(compressed, {
       maxOutputLength: Math.max(1, plainBytes),
       // The output buffer has one spare byte, because zlib allocates another buffer as soon as this one is full.
       chunkSize: Math.max(CHUNK_SIZE_MIN, Math.min(plainBytes + 1, 2 * FRAME_BYTES)),
     });
-    if (plain.length === plainBytes) return { kind, plain };
+    if (uncompressed.length === plainBytes) return { kind, uncompressed };
   } catch (error) {
     throw new BackupCorruptError(id, "a frame of its data cannot be unpacked", error);
   }
@@ -156,27 +156,27 @@ export async function* decodeData(
   let frameCount = 0n;
   let totalChunkBytes = 0n;
   for await (const frame of mapAhead(
-    frameCipher.openAll(id, readExactly),
+    frameCipher.readAllFrames(id, readExactly),
     (compressed) => decompressFrame(id, compressed),
     FRAMES_AHEAD,
   )) {
     if (frame.kind === FRAME_KIND_END) {
-      const { plain } = frame;
+      const { uncompressed } = frame;
       const totalsMatch =
-        plain.length === END_FRAME_BYTES &&
-        plain.readBigUInt64BE(0) === frameCount &&
-        plain.readBigUInt64BE(8) === totalChunkBytes;
+        uncompressed.length === END_FRAME_BYTES &&
+        uncompressed.readBigUInt64BE(0) === frameCount &&
+        uncompressed.readBigUInt64BE(8) === totalChunkBytes;
       if (!totalsMatch) throw new BackupCorruptError(id, "its data do not hold what their end says");
       if ((await reader.take(1)) !== undefined)
         throw new BackupCorruptError(id, "something follows the end of its data");
       return;
     }
     frameCount += 1n;
-    for (let offset = 0; offset < frame.plain.length;) {
-      const chunkEnd = offset + 4 <= frame.plain.length ? offset + 4 + frame.plain.readUInt32BE(offset) : Infinity;
-      if (chunkEnd > frame.plain.length) throw new BackupCorruptError(id, "a frame of its data is invalid");
+    for (let offset = 0; offset < frame.uncompressed.length;) {
+      const chunkEnd = offset + 4 <= frame.uncompressed.length ? offset + 4 + frame.uncompressed.readUInt32BE(offset) : Infinity;
+      if (chunkEnd > frame.uncompressed.length) throw new BackupCorruptError(id, "a frame of its data is invalid");
       totalChunkBytes += BigInt(chunkEnd - offset - 4);
-      yield frame.plain.subarray(offset + 4, chunkEnd);
+      yield frame.uncompressed.subarray(offset + 4, chunkEnd);
       offset = chunkEnd;
     }
   }
@@ -236,7 +236,7 @@ class FrameCipher {
   }
 
   /** Verifies and decrypts all frames, up to and including the end frame. */
-  async *openAll(id: string, readExactly: (bytes: number) => Promise<Buffer>): AsyncGenerator<CompressedFrame> {
+  async *readAllFrames(id: string, readExactly: (bytes: number) => Promise<Buffer>): AsyncGenerator<CompressedFrame> {
     for (let frame: CompressedFrame | undefined; frame?.kind !== FRAME_KIND_END;)
       yield (frame = await this.#readFrame(id, readExactly));
   }

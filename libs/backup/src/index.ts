@@ -8,7 +8,7 @@ export { findClockJumps } from "./backup-order";
 export { BackupRepository, type RepositoryProblem, type RepositoryProgress } from "./backup-repository";
 export {
   requireChain,
-  chainTo,
+  findChainToTarget,
   findChain,
   chainLinksById,
   listedIdOf,
@@ -72,7 +72,7 @@ export * from "./blobs/errors";
 export { loadS3Bucket, locateBlobStore, openBlobStore } from "./blobs/open-blob-store";
 export { s3AddressProblem } from "./blobs/s3-address";
 export type { Failure as S3Failure, S3Bucket } from "./blobs/s3-bucket";
-export { S3_FILES, s3FilesFromEnv, useS3Files, type S3Files } from "./blobs/s3-files";
+export { S3_FILES_SCHEMA, s3FilesFromEnv, useS3Files, type S3Files } from "./blobs/s3-files";
 export { homeProfileFiles, readProfile as readS3Profile, useHomeProfileFiles } from "./blobs/s3-profile";
 export { s3Expiries } from "./blobs/s3-expiries";
 export * from "./continuity";

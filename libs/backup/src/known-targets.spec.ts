@@ -1,11 +1,11 @@
-import { fullsToRemember, hasLostBackups, isSameTarget, type TargetAccess } from "./known-targets";
+import { fullBackupIdsToRemember, hasLostBackups, isSameTarget, type TargetAccess } from "./known-targets";
 import { backupId, type BackupKind } from "./manifest";
 
 const idAt = (second: number, revision = second, kind: BackupKind = "full"): string =>
   backupId(kind, second * 1000, revision, "00000000");
 
 describe("a known target", () => {
-  const known = fullsToRemember([idAt(30), idAt(40, 40, "incremental"), idAt(10), idAt(20)]);
+  const known = fullBackupIdsToRemember([idAt(30), idAt(40, 40, "incremental"), idAt(10), idAt(20)]);
 
   it.each<[string, string[], boolean]>([
     ["nothing", [], true],

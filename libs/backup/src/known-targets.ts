@@ -4,7 +4,7 @@ import { isBackupId, parseBackupId } from "./manifest";
 
 const BOUNDED_STRING = z.string().max(4096);
 
-export const KNOWN_TARGET = z.object({
+export const KNOWN_TARGET_SCHEMA = z.object({
   /** The address of the backup target. */
   target: BOUNDED_STRING,
   /** The name of the backup agent that has seen the target. Missing if a command-line tool saw it. */
@@ -14,7 +14,7 @@ export const KNOWN_TARGET = z.object({
   /** The ids of the target's oldest and newest full backup. Empty if the target is known to have had backups, but their ids are unknown. */
   fulls: z.array(BOUNDED_STRING.refine(isBackupId)).max(2).readonly(),
 });
-export type KnownTarget = Readonly<z.infer<typeof KNOWN_TARGET>>;
+export type KnownTarget = Readonly<z.infer<typeof KNOWN_TARGET_SCHEMA>>;
 
 /** A backup target, together with the process that accesses it. */
 export type TargetAccess = Omit<KnownTarget, "fulls">;
@@ -36,7 +36,7 @@ export function isSameTarget(recordedAccess: TargetAccess, currentAccess: Target
 }
 
 /** Returns the ids of the oldest and the newest full backup, which members remember to detect a target that has lost its backups. */
-export function fullsToRemember(ids: readonly string[]): string[] {
+export function fullBackupIdsToRemember(ids: readonly string[]): string[] {
   const fullIds = ids.filter(isFullBackupId).sort();
   return fullIds.filter((_, index) => index === 0 || index === fullIds.length - 1);
 }

@@ -2,7 +2,7 @@
 import { parseHexId } from "@quorate/base";
 import type { Lineage } from "@quorate/lineage";
 import * as z from "zod";
-import { MEMBER_START, type MemberStart } from "./continuity";
+import { MEMBER_START_SCHEMA, type MemberStart } from "./continuity";
 
 /** The last state that a cluster after a rollback is known to share with its earlier branch (its life before that rollback). */
 export interface ForkPoint {
@@ -76,5 +76,5 @@ export const HISTORY_FIELDS = {
   endDigest: z.string().optional(),
   keyCount: nonNegativeInt.optional(),
   isLeaderless: z.boolean().optional(),
-  starts: z.array(MEMBER_START).optional(),
+  starts: z.array(MEMBER_START_SCHEMA).optional(),
 };

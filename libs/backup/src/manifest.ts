@@ -93,7 +93,7 @@ export type WantsTimestamps = (manifest: Manifest, count: number) => boolean;
  */
 export type BackupRecord = Omit<Manifest, "marks" | "members">;
 
-export const CLUSTER_NAME = /^[A-Za-z0-9_-]{1,64}$/;
+export const CLUSTER_NAME_PATTERN = /^[A-Za-z0-9_-]{1,64}$/;
 /** The size limit of a manifest: far more than a day's timestamps need, at one per second. */
 export const MANIFEST_BYTES_MAX = 8 * 1024 * 1024;
 const MEMBERS_MAX = 1000;
@@ -113,7 +113,7 @@ const manifestSchema = z.strictObject({
   stream: z
     .strictObject({ id: z.string().regex(/^[0-9a-f]{16}$/), sinceIndex: nonNegativeInt, pieces: nonNegativeInt.min(1) })
     .optional(),
-  cluster: z.string().regex(CLUSTER_NAME),
+  cluster: z.string().regex(CLUSTER_NAME_PATTERN),
   clusterId: hexIdSchema,
   ...HISTORY_FIELDS,
   memberId: hexIdSchema,

@@ -1,12 +1,12 @@
 /** The data that a member stores for backup agents: the list of its process starts, and the backup targets that it knows. The member reports this data as JSON with its status. */
 import * as z from "zod";
-import { LOGGED_START } from "./continuity";
-import { KNOWN_TARGET } from "./known-targets";
+import { LOGGED_START_SCHEMA } from "./continuity";
+import { KNOWN_TARGET_SCHEMA } from "./known-targets";
 
-const QUERY_SCHEMA = z.object({ remember: KNOWN_TARGET.optional() });
+const QUERY_SCHEMA = z.object({ remember: KNOWN_TARGET_SCHEMA.optional() });
 const BACKUP_MEMORY_SCHEMA = z.object({
-  starts: z.array(LOGGED_START).readonly(),
-  targets: z.array(KNOWN_TARGET).readonly(),
+  starts: z.array(LOGGED_START_SCHEMA).readonly(),
+  targets: z.array(KNOWN_TARGET_SCHEMA).readonly(),
 });
 
 export type BackupMemoryQuery = Readonly<z.infer<typeof QUERY_SCHEMA>>;

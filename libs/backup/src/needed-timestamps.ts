@@ -4,13 +4,13 @@
  * `coarseTimestamps` keeps give the same plan.
  */
 import { maxOf } from "@quorate/base";
-import { chainLinksById, SEGMENT_MATCH_MS } from "./chain";
+import { chainLinksById, SEGMENT_MATCH_TOLERANCE_MS } from "./chain";
 import { parseBackupId, type Manifest } from "./manifest";
 import { unusableBackupIds, type TargetContents } from "./removal-plan";
 import type { RestorePlan, RestoreRequest } from "./restore-plan";
 
 /** The tolerance around a restore's target time. One second is added, because a backup id gives its time only to the second. */
-const TARGET_TIME_TOLERANCE_MS = SEGMENT_MATCH_MS + 1000;
+const TARGET_TIME_TOLERANCE_MS = SEGMENT_MATCH_TOLERANCE_MS + 1000;
 
 /**
  * Returns a predicate that selects the manifests whose timestamps must all be loaded. The predicate also works on manifests of which only a few timestamps are loaded.

@@ -5,7 +5,7 @@
  */
 import { findAncestor, isSameCluster, type ClusterIdentity, type Origin } from "@quorate/lineage";
 import {
-  chainTo,
+  findChainToTarget,
   chainToEnd,
   restorableEnds,
   findChain,
@@ -149,7 +149,7 @@ function planNewest(
         : `The newest history, ${selectedHistory.id}, has no complete full backup`;
     throw new PointUnavailableError(why, planNewestUsable(contents, candidateHistories, Infinity));
   }
-  const point = chainTo(selectedHistory.backups, "newest");
+  const point = findChainToTarget(selectedHistory.backups, "newest");
   const plan = avoidUnusableBackups(contents, { point, history: historyOfPoint(histories, point) });
   const doubt = findEvidenceOfLaterState(contents, { head: selectedHistory, point, isChosen: isHistoryExplicit }, rememberedBackups);
   if (doubt !== undefined) throw new PointUnavailableError(doubt.why, [plan], doubt);
@@ -278,7 +278,7 @@ function findRestorePointForRevision(
   let firstError: NoSuchBackupError | undefined;
   for (const { backups } of candidateHistories) {
     try {
-      const point = chainTo(backups, target);
+      const point = findChainToTarget(backups, target);
       if (
         firstError === undefined ||
         !mayHaveReusedRevision(selectedHistory, historyOfPoint(contents.histories, point), target.revision)
@@ -321,10 +321,10 @@ function findRestorePointForTime(
   { ownBackups, source }: History<Manifest>,
   target: Extract<RestoreTarget, { time: number }>,
 ): RestorePoint {
-  if (source === undefined || timelineOf(ownBackups).at(target.time) !== undefined) return chainTo(ownBackups, target);
+  if (source === undefined || timelineOf(ownBackups).at(target.time) !== undefined) return findChainToTarget(ownBackups, target);
   const point = findRestorePointForTime(source.history, target);
   if (point.revision <= source.revision) return point;
-  return chainTo(source.history.backups, { revision: source.revision });
+  return findChainToTarget(source.history.backups, { revision: source.revision });
 }
 
 function historyOfPoint(histories: readonly History<Manifest>[], { chain }: RestorePoint): History<Manifest> {
@@ -349,7 +349,7 @@ function avoidUnusableBackups(
   const restorableLinks = chainLinksById(usableBackups);
   const strategies = [
     () => findChain(usableBackups, point.id),
-    () => chainTo(usableBackups, { revision: point.revision }),
+    () => findChainToTarget(usableBackups, { revision: point.revision }),
     () =>
       findChain(
         usableBackups,
@@ -361,7 +361,7 @@ function avoidUnusableBackups(
     const alternativeChain = undefinedIfNoSuchBackup(attempt);
     if (alternativeChain?.index === point.index) return { history, point: { ...point, chain: alternativeChain.chain } };
   }
-  const pointFromLaterBackup = isByRevision && undefinedIfNoSuchBackup(() => chainTo(usableBackups, { revision: point.revision }));
+  const pointFromLaterBackup = isByRevision && undefinedIfNoSuchBackup(() => findChainToTarget(usableBackups, { revision: point.revision }));
   if (pointFromLaterBackup) return { history, point: pointFromLaterBackup };
   const candidateHistories = [history, ...contents.histories.toReversed()];
   throw new PointUnavailableError(

@@ -9,7 +9,7 @@ import { BackupCatalog } from "./backup-catalog";
 import { listClusterNames } from "./backup-listing";
 import { BackupRepository } from "./backup-repository";
 import { DirectoryBlobStore } from "./blobs/directory-blob-store";
-import { chainTo } from "./chain";
+import { findChainToTarget } from "./chain";
 import type { Manifest } from "./manifest";
 import { planMerge } from "./merge-plan";
 import { mergeBackups } from "./segments";
@@ -39,7 +39,7 @@ class Scene {
   async round(): Promise<void> {
     const { repository, catalog, stream } = this;
     await catalog.refresh();
-    for (const backup of catalog.covered) await catalog.remove(backup);
+    for (const backup of catalog.mergedSegments) await catalog.remove(backup);
     await repository.updateMarkers();
     for (let parts = planMerge(catalog.backups); parts.length > 0; parts = planMerge(catalog.backups))
       catalog.add(await mergeBackups(repository, parts, stream.nextIdSuffix()));
@@ -50,7 +50,7 @@ class Scene {
   }
 
   async newest(): Promise<number> {
-    return await this.stream.restore(chainTo((await this.reader.list()).manifests, "newest"));
+    return await this.stream.restore(findChainToTarget((await this.reader.list()).manifests, "newest"));
   }
 }
 

@@ -33,7 +33,7 @@ interface OwnDirectory {
   /** The sequence number that the next backup in this directory gets. */
   nextNumber: number;
   /** The total number of continuous-backup segments in the backups that were stored in this directory. */
-  segments: number;
+  segmentCount: number;
 }
 
 const SEGMENTS_PER_DIRECTORY = 3600;
@@ -67,7 +67,7 @@ export class SegmentDirectories {
    * @throws {BlobStoreError}
    */
   async list(): Promise<ClusterListing> {
-    const directoriesWithSegments = [...this.#writeDirectories.values()].filter(({ segments: segmentCount }) => segmentCount > 0);
+    const directoriesWithSegments = [...this.#writeDirectories.values()].filter(({ segmentCount }) => segmentCount > 0);
     const listing = await listCluster(this.store, this.cluster);
     this.#listedDirectories = new Map(
       listing.directories.map((directory) => [
@@ -100,10 +100,10 @@ export class SegmentDirectories {
       const writeResult = await write(
         `${segmentDirectoryPath(name)}${formatSequenceNumber(directory.nextNumber++)}-${id}`,
       );
-      directory.segments += segments;
+      directory.segmentCount += segments;
       return writeResult;
     } catch (error) {
-      if (directory.segments >= ABANDON_SEGMENTS_MIN) this.#stopWritingTo(name);
+      if (directory.segmentCount >= ABANDON_SEGMENTS_MIN) this.#stopWritingTo(name);
       throw error;
     } finally {
       this.#directoriesBeingWritten.delete(name);
@@ -145,10 +145,10 @@ export class SegmentDirectories {
   /** Returns the directory for a new backup. A directory in which a write is running gets no second write. Listings skip all sequence numbers below a directory's floor, which is safe only if its backups are written one after the other. */
   #chooseWriteDirectory(kind: DirectoryKind, id: string): OwnDirectory {
     const currentDirectory = this.#writeDirectories.get(kind);
-    if (currentDirectory && Math.max(currentDirectory.segments, currentDirectory.nextNumber) < SEGMENTS_PER_DIRECTORY && !this.#directoriesBeingWritten.has(currentDirectory.name))
+    if (currentDirectory && Math.max(currentDirectory.segmentCount, currentDirectory.nextNumber) < SEGMENTS_PER_DIRECTORY && !this.#directoriesBeingWritten.has(currentDirectory.name))
       return currentDirectory;
     const [time, , , randomSuffix] = id.split("-");
-    const directory = { name: `${time}-${kind}-${randomSuffix}`, isOpen: false, nextNumber: 0, segments: 0 };
+    const directory = { name: `${time}-${kind}-${randomSuffix}`, isOpen: false, nextNumber: 0, segmentCount: 0 };
     this.#writeDirectories.set(kind, directory);
     return directory;
   }

@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { MemoryBlobStore } from "../testing/memory-blob-store";
 import { SampleStream, type SampleState } from "../testing/sample-stream";
 import { BackupCatalog } from "./backup-catalog";
-import { requireChain, chainTo } from "./chain";
+import { requireChain, findChainToTarget } from "./chain";
 import { planMerge } from "./merge-plan";
 import { mergeBackups } from "./segments";
 import { planRetention } from "./retention";
@@ -91,7 +91,7 @@ it("loses no restorable point of a stream, wherever its agent is killed", async 
           } else if (action.kind === "begin-full") full = stream.advance(1, 100);
           else if (action.kind === "end-full" && full !== undefined) await stream.write(undefined, full);
           else if (action.kind === "removal")
-            for (const backup of catalog.covered) await catalog.remove(backup);
+            for (const backup of catalog.mergedSegments) await catalog.remove(backup);
           else if (action.kind === "retention")
             for (const backup of planRetention(
               catalog.backups,
@@ -121,7 +121,7 @@ it("loses no restorable point of a stream, wherever its agent is killed", async 
           (_, at) => at === 0 || at % stride === pick % stride,
         ))
           if (
-            [chainTo(manifests, { time }), requireChain(manifests, id)].some(
+            [findChainToTarget(manifests, { time }), requireChain(manifests, id)].some(
               (point) => point.index !== index || point.revision !== revision,
             )
           )
@@ -129,7 +129,7 @@ it("loses no restorable point of a stream, wherever its agent is killed", async 
         for (const { time, index } of kept.length > 0
           ? [kept[0]!, kept[pick % kept.length]!, kept.at(-1)!]
           : [])
-          expect(await stream.restore(chainTo(manifests, { time }))).toBe(index);
+          expect(await stream.restore(findChainToTarget(manifests, { time }))).toBe(index);
       }
     }),
     { numRuns: RUNS },

@@ -3,7 +3,7 @@ import { sampleManifest, NOON } from "../testing/sample-backups";
 import { SampleStream } from "../testing/sample-stream";
 import { BackupCatalog } from "./backup-catalog";
 import { BackupKey } from "./backup-key";
-import { requireChain, chainTo } from "./chain";
+import { requireChain, findChainToTarget } from "./chain";
 import type { Manifest } from "./manifest";
 import { planMerge } from "./merge-plan";
 import { mergeBackups } from "./segments";
@@ -84,7 +84,7 @@ describe("a stream of backups", () => {
       { revision: written[3]!.revision - 1 },
       "newest",
     ] as const;
-    const points = async () => Promise.all(targets.map(async (target) => chainTo(await listed(), target)));
+    const points = async () => Promise.all(targets.map(async (target) => findChainToTarget(await listed(), target)));
     const before = (await points()).map(({ id, index, revision, time }) => ({ id, index, revision, time }));
     await merge();
     expect(await points()).toMatchObject(before);
@@ -108,7 +108,7 @@ describe("a stream of backups", () => {
 
   it("is restored although its pieces are merged and removed meanwhile", async () => {
     const { stream, written, listed, merge } = await build(6);
-    const point = chainTo(await listed(), { revision: written[4]!.revision });
+    const point = findChainToTarget(await listed(), { revision: written[4]!.revision });
     await merge([await merge(written.slice(1, 3)), await merge(written.slice(3))]);
     expect(await stream.restore(point)).toBe(written[4]!.appliedIndex);
   });
@@ -116,12 +116,12 @@ describe("a stream of backups", () => {
   it("fails a restore if a piece is removed without a merge, or if the end of a merged backup is corrupt", async () => {
     const { store, stream, repository, written, listed, merge } = await build(4);
     const [first, newest] = [
-      chainTo(await listed(), { revision: written[0]!.revision }),
-      chainTo(await listed(), "newest"),
+      findChainToTarget(await listed(), { revision: written[0]!.revision }),
+      findChainToTarget(await listed(), "newest"),
     ];
     await repository.remove(written[2]!);
     await expect(stream.restore(newest)).rejects.toThrow(`${written[2]!.id} was removed`);
-    expect(chainTo(await listed(), "newest").revision).toBe(written[1]!.revision);
+    expect(findChainToTarget(await listed(), "newest").revision).toBe(written[1]!.revision);
     const { path } = await merge(written.slice(0, 2));
     store.tamper(`north/${path}/data`, (bytes) => bytes.subarray(0, -1));
     await expect(stream.restore(first)).rejects.toThrow("cut short");
@@ -130,7 +130,7 @@ describe("a stream of backups", () => {
   it("is listed again if a piece vanishes between the listing and the reading", async () => {
     const { store, written, listed, merge } = await build(3);
     afterPiecesAreListed(store, merge);
-    expect(chainTo(await listed(), "newest").revision).toBe(written[2]!.revision);
+    expect(findChainToTarget(await listed(), "newest").revision).toBe(written[2]!.revision);
   });
 
   it("stays whole in a catalog that is refreshed while a piece is added", async () => {
@@ -148,7 +148,7 @@ describe("a stream of backups", () => {
       inStream(10, 40, { marks: ends }),
       inStream(undefined, 25),
     ];
-    const chain = (all: Manifest[], revision: number) => chainTo(all, { revision }).chain;
+    const chain = (all: Manifest[], revision: number) => findChainToTarget(all, { revision }).chain;
     expect(chain([first, second, merged], 20)).toEqual([first, merged]);
     expect(chain([first, second, merged], 27)).toEqual([second, merged]);
     expect(() => chain([second, merged], 20)).toThrow("Available: 25 to 40");
@@ -156,7 +156,7 @@ describe("a stream of backups", () => {
 
   it("never continues another stream of its cluster", () => {
     const other = inStream(10, 20, { stream: { id: "00000000000000bb", sinceIndex: 10, pieces: 1 } });
-    expect(chainTo([inStream(undefined, 10), other], "newest").revision).toBe(10);
+    expect(findChainToTarget([inStream(undefined, 10), other], "newest").revision).toBe(10);
     expect(() => requireChain([inStream(undefined, 10), other], other.id)).toThrow(
       "a backup before it is missing",
     );

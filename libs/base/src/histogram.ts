@@ -4,15 +4,15 @@ import { invariant } from "./invariant";
  * Histogram buckets for request latency: upper bounds in seconds, from fast requests to those that wait for
  * an election.
  */
-export const LATENCY_SECONDS: readonly number[] = [
+export const LATENCY_BUCKETS_SECONDS: readonly number[] = [
   0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
 ];
 
 /** etcd's histogram buckets for disk latency: 1 ms to 8 s. */
-export const DISK_SECONDS: readonly number[] = exponentialBuckets(0.001, 14);
+export const DISK_BUCKETS_SECONDS: readonly number[] = exponentialBuckets(0.001, 14);
 
 /** etcd's histogram buckets for round trips between members: 0.1 ms to 3 s. */
-export const ROUND_TRIP_SECONDS: readonly number[] = exponentialBuckets(0.0001, 16);
+export const ROUND_TRIP_BUCKETS_SECONDS: readonly number[] = exponentialBuckets(0.0001, 16);
 
 /** A histogram with fixed buckets. An observation costs a linear search and two additions. */
 export class Histogram {

@@ -24,7 +24,7 @@ export {
   etcdAuthRows,
   etcdChanges,
   EtcdHistory,
-  etcdLeases,
+  readEtcdLeases,
   etcdMemberIds,
   readSnapshotQuotas,
   readEtcdRevisions,
@@ -34,6 +34,6 @@ export { EtcdSnapshot } from "./snapshot/etcd-snapshot";
 export { SpoolFile } from "./snapshot/spool-file";
 export { snapshotStatus, type SnapshotStatus } from "./snapshot/snapshot-status";
 export { fileHash, type FileHash } from "./snapshot/file-hash";
-export { firstLog } from "./restore/first-log";
+export { buildInitialLog } from "./restore/first-log";
 export { writeRestoredDatabase, type RestoreRequest } from "./restore/restored-database";
 export { createStaleMarker, detectStaleness, type Staleness } from "./restore/stale-marker";

@@ -22,9 +22,9 @@ export function logFiles(
 ): { name: string; bytes: Uint8Array }[] {
   const writer = new LogWriter();
   const encodeFrame = (record: TestRecord): Uint8Array => {
-    if ("commit" in record) return writer.frame("state", encodeFields([1, 1], [3, record.commit]));
-    if ("entry" in record) return writer.frame("entry", encodeEntry(record));
-    return writer.frame("snapshot", encodeFields([1, record.snapshot[1]], [2, record.snapshot[0]]));
+    if ("commit" in record) return writer.encodeFrame("state", encodeFields([1, 1], [3, record.commit]));
+    if ("entry" in record) return writer.encodeFrame("entry", encodeEntry(record));
+    return writer.encodeFrame("snapshot", encodeFields([1, record.snapshot[1]], [2, record.snapshot[0]]));
   };
   return files.map((records, sequence) => {
     const bytes = new Uint8Array(FILE_BYTES);

@@ -11,7 +11,7 @@ const MIB = 1024 * 1024;
 function flood(limit: BatchLimit, batches: number, mibPerSecond: number, fixedMs: () => number) {
   const mean = { ms: 0, cost: 0 };
   for (let response = 0; response < 2000; response += 1) {
-    const cost = limit.costFor(1n, 0);
+    const cost = limit.costLimitFor(1n, 0);
     const ms = fixedMs() + ((batches * cost) / MIB / mibPerSecond) * 1000;
     limit.recordLatency(ms);
     if (response < 1000) continue;
@@ -26,7 +26,7 @@ describe("BatchLimit", () => {
     const limit = new BatchLimit();
     expect(flood(limit, 2, 200, () => 2).cost).toBeCloseTo(BATCH_COST.max);
     limit.recordLatency(5000);
-    expect(limit.costFor(1n, 0)).toBeGreaterThan(BATCH_COST.max * 0.9);
+    expect(limit.costLimitFor(1n, 0)).toBeGreaterThan(BATCH_COST.max * 0.9);
   });
 
   it.each([
@@ -50,7 +50,7 @@ describe("BatchLimit", () => {
   it("gives a client one share for all gateways that it floods, but only while another one waits", () => {
     const limit = new BatchLimit();
     const shares = (now: number) =>
-      [1n, 2n, 3n].map((gateway) => limit.costFor(gateway, now) / BATCH_COST.max);
+      [1n, 2n, 3n].map((gateway) => limit.costLimitFor(gateway, now) / BATCH_COST.max);
     limit.recordBacklog(3n, "other", 0);
     for (const gateway of [1n, 2n]) limit.recordBacklog(gateway, "flood", 900);
     expect(shares(900)).toEqual([0.5, 0.5, 1]);

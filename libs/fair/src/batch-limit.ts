@@ -21,7 +21,7 @@ export class BatchLimit {
   #baselineMs = 0;
   /** Latency samples. Set only while the baseline is measured with the smallest batches. */
   #baselineSamplesMs: number[] | undefined;
-  readonly #backlogsByGateway = new Map<bigint, { readonly client: string; readonly at: Instant }>();
+  readonly #backlogsByGateway = new Map<bigint, { readonly client: string; readonly reportedAt: Instant }>();
 
   /** Records the latency of one batch, and adjusts the limit. */
   recordLatency(latencyMs: number): void {
@@ -42,14 +42,14 @@ export class BatchLimit {
    * @param client The client that sent the waiting requests, or a unique name if several clients sent them.
    */
   recordBacklog(gateway: bigint, client: string, now: Instant): void {
-    this.#backlogsByGateway.set(gateway, { client, at: now });
+    this.#backlogsByGateway.set(gateway, { client, reportedAt: now });
   }
 
   /** Returns the cost limit for a gateway's batches. If one client has a backlog in several gateways while another client has a backlog in a different gateway, the first client's gateways split one limit among them. */
-  costFor(gateway: bigint, now: Instant): number {
+  costLimitFor(gateway: bigint, now: Instant): number {
     const backlogs = this.#backlogsByGateway;
     if (backlogs.size < 2) return this.#costLimit;
-    for (const [gatewayId, { at }] of backlogs) if (now - at > BACKLOG_EXPIRY_MS) backlogs.delete(gatewayId);
+    for (const [gatewayId, { reportedAt }] of backlogs) if (now - reportedAt > BACKLOG_EXPIRY_MS) backlogs.delete(gatewayId);
     const client = backlogs.get(gateway)?.client;
     let sameClientGateways = 0;
     for (const backlog of backlogs.values()) if (backlog.client === client) sameClientGateways += 1;

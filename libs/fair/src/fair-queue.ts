@@ -10,7 +10,7 @@ export interface Ticket<T> {
 }
 
 interface QueueEntry<T> extends Ticket<T> {
-  readonly arrival: number;
+  readonly arrivalNumber: number;
   /** The flow in which the item waits, or `undefined` after the item has left the queue. */
   flow: Flow<T> | undefined;
   previous: QueueEntry<T> | undefined;
@@ -23,9 +23,9 @@ const NEW_FLOWS_MAX = 8192;
 /** A node in the fair queue's tree of flows. A flow represents a client, or a part of a client such as a connection. A flow has either child flows or items, never both. Times are virtual, as in weighted fair queuing: they are measured in units of cost. */
 class Flow<T> implements HeapItem {
   /** The virtual start and finish time of the flow's next item, on its parent's clock. */
-  start = 0;
-  finish = 0;
-  arrival = 0;
+  virtualStart = 0;
+  virtualFinish = 0;
+  arrivalNumber = 0;
   heapIndex = -1;
   /** The total cost of the items queued in this flow. */
   waitingCost = 0;
@@ -39,17 +39,17 @@ class Flow<T> implements HeapItem {
 
   constructor(readonly parent: Flow<T> | undefined) {}
 
-  add(name: string | number): Flow<T> {
+  addChild(name: string | number): Flow<T> {
     const child = new Flow(this);
     (this.children ??= new Map<string | number, Flow<T>>()).set(name, child);
     this.activeChildren ??= new Heap<Flow<T>>(finishesFirst);
     return child;
   }
 
-  forgetIdle(): void {
+  deleteIdleChildren(): void {
     this.children?.forEach((child, name, children) => {
       if (child.first === undefined) children.delete(name);
-      else child.forgetIdle();
+      else child.deleteIdleChildren();
     });
   }
 }
@@ -98,8 +98,8 @@ export class FairQueue<T> {
   push(path: FlowPath, item: T, cost: number): Ticket<T> {
     const flow = this.#getOrCreateFlow(path);
     invariant(flow.children === undefined, "all paths of a fair queue have the same length");
-    const arrival = this.#arrivalCount++;
-    const entry: QueueEntry<T> = { item, cost, arrival, flow, previous: flow.last, next: undefined };
+    const arrivalNumber = this.#arrivalCount++;
+    const entry: QueueEntry<T> = { item, cost, arrivalNumber, flow, previous: flow.last, next: undefined };
     if (flow.last === undefined) flow.first = entry;
     else flow.last.next = entry;
     flow.last = entry;
@@ -148,19 +148,19 @@ export class FairQueue<T> {
       for (let entry = flow.first; entry !== undefined; entry = entry.next) entries.push(entry);
     };
     collectEntries(this.#root);
-    return entries.sort((a, b) => a.arrival - b.arrival);
+    return entries.sort((a, b) => a.arrivalNumber - b.arrivalNumber);
   }
 
   #getOrCreateFlow(path: FlowPath): Flow<T> {
     if (this.#newFlowCount > NEW_FLOWS_MAX + this.#size) {
       this.#newFlowCount = 0;
-      this.#root.forgetIdle();
+      this.#root.deleteIdleChildren();
     }
     let flow = this.#root;
     for (const name of path) {
       const child = flow.children?.get(name);
       if (child === undefined) this.#newFlowCount += 1;
-      flow = child ?? flow.add(name);
+      flow = child ?? flow.addChild(name);
     }
     return flow;
   }
@@ -187,16 +187,16 @@ function propagateCostChange<T>(changedFlow: Flow<T>, waitingDelta: number, char
     const { parent, first } = flow;
     if (parent === undefined) return;
     const activeChildren = parent.activeChildren!;
-    if (flow.heapIndex < 0) flow.start = Math.max(flow.start, parent.virtualTime);
+    if (flow.heapIndex < 0) flow.virtualStart = Math.max(flow.virtualStart, parent.virtualTime);
     else if (waitingDelta < 0 && chargedCost > 0)
       parent.virtualTime = Math.max(
         parent.virtualTime + chargedCost / activeChildren.items.length,
-        flow.start,
+        flow.virtualStart,
       );
-    flow.start += chargedCost;
+    flow.virtualStart += chargedCost;
     if (first !== undefined) {
-      flow.finish = flow.start + first.cost;
-      flow.arrival = first.arrival;
+      flow.virtualFinish = flow.virtualStart + first.cost;
+      flow.arrivalNumber = first.arrivalNumber;
       activeChildren.set(flow);
     } else activeChildren.delete(flow);
     parent.first = activeChildren.items[0]?.first;
@@ -205,5 +205,5 @@ function propagateCostChange<T>(changedFlow: Flow<T>, waitingDelta: number, char
 }
 
 function finishesFirst<T>(a: Flow<T>, b: Flow<T>): boolean {
-  return a.finish < b.finish || (a.finish === b.finish && a.arrival < b.arrival);
+  return a.virtualFinish < b.virtualFinish || (a.virtualFinish === b.virtualFinish && a.arrivalNumber < b.arrivalNumber);
 }

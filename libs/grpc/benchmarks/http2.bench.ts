@@ -16,8 +16,8 @@ import {
   FrameType,
   PREFACE,
   Setting,
-  uint32s,
-  WINDOW_BYTES,
+  encodeUint32s,
+  DEFAULT_WINDOW_BYTES,
   WINDOW_BYTES_MAX,
   writeFrameHead,
 } from "../src/http2/frames";
@@ -129,10 +129,10 @@ class Client {
     );
     this.#socket = connect({ port, host: "127.0.0.1", noDelay: true });
     this.#socket.on("data", (chunk: Buffer) => this.#read(chunk));
-    const window = Buffer.concat([Buffer.of(0, Setting.INITIAL_WINDOW_SIZE), uint32s(WINDOW_BYTES_MAX)]);
+    const window = Buffer.concat([Buffer.of(0, Setting.INITIAL_WINDOW_SIZE), encodeUint32s(WINDOW_BYTES_MAX)]);
     this.#socket.write(PREFACE);
     this.#socket.write(frame(FrameType.SETTINGS, 0, 0, window));
-    this.#socket.write(frame(FrameType.WINDOW_UPDATE, 0, 0, uint32s(WINDOW_BYTES_MAX - WINDOW_BYTES)));
+    this.#socket.write(frame(FrameType.WINDOW_UPDATE, 0, 0, encodeUint32s(WINDOW_BYTES_MAX - DEFAULT_WINDOW_BYTES)));
   }
 
   async run(requests: number): Promise<void> {

@@ -12,7 +12,7 @@ import { VirtualTime } from "@quorate/base";
 import { GrpcConnection } from "./client-connection";
 import { frameMessage } from "./messages";
 import { GrpcCode, type GrpcStatus } from "./status";
-import { Flag, FRAME_HEAD_BYTES, FrameType, uint32s, writeFrameHead } from "./http2/frames";
+import { Flag, FRAME_HEAD_BYTES, FrameType, encodeUint32s, writeFrameHead } from "./http2/frames";
 import { FrameReader } from "./http2/frame-reader";
 import { encodeHeaders } from "./http2/header-encoder";
 
@@ -202,7 +202,7 @@ describe("a connection to a client address", () => {
 
   it("doesn't tell that of a call which a GOAWAY with the same code has let in", async () => {
     const connection = await serveFrames((socket) =>
-      socket.write(frame(FrameType.GOAWAY, 0, 0, uint32s(1, 7))),
+      socket.write(frame(FrameType.GOAWAY, 0, 0, encodeUint32s(1, 7))),
     );
     expect(await call(connection, Buffer.of())).toMatchObject({
       code: GrpcCode.UNAVAILABLE,

@@ -1,7 +1,7 @@
 // Builds the tables of recent activity that the web UI and `quorate top` both show.
 import {
   RANKING_WINDOW_SECONDS,
-  ROWS_MAX,
+  RANKING_ROWS_MAX,
   sortedLoads,
   sumLoads,
   WAITS,
@@ -52,7 +52,7 @@ export function rankingTable(
   const omittedLoads = sorted.slice(rowsMax);
   // A ranking that is at its size limit may have dropped its least busy entries already, so the count is a
   // lower bound.
-  const omittedLabel = `(${sorted.length >= ROWS_MAX ? "at least " : ""}${omittedLoads.length} more)`;
+  const omittedLabel = `(${sorted.length >= RANKING_ROWS_MAX ? "at least " : ""}${omittedLoads.length} more)`;
   const shownLoads: NamedLoad[] = [
     ...sorted.slice(0, rowsMax),
     ...(omittedLoads.length === 0 ? [] : [{ name: omittedLabel, ...sumLoads(omittedLoads) }]),

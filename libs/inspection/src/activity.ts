@@ -11,7 +11,7 @@ export const ACTIVITY_HISTORY_SECONDS = 300;
  * The maximum number of rows that a ranking keeps for each sort order. The same limit applies to the list of
  * slow requests.
  */
-export const ROWS_MAX = 20;
+export const RANKING_ROWS_MAX = 20;
 
 /** The dimensions by which the request load is ranked. */
 export const RANKINGS = ["connections", "services", "hosts", "users", "prefixes", "operations"] as const;
@@ -81,7 +81,7 @@ export interface SlowRequest {
 }
 
 /** A request that waits this long in a gateway's queue counts as delayed. */
-export const DELAYED_MS = 20;
+export const DELAY_THRESHOLD_MS = 20;
 
 /** Throttling counters: how many requests were delayed or refused. */
 export interface Setbacks {
@@ -139,7 +139,7 @@ export function mergeActivity(
       mergeLoads(freshReports.flatMap(({ activity }) => activity.rankings[ranking])),
     ),
     seconds: mergePerSecondStats(mergeByAge(({ seconds }) => seconds)),
-    slow: mergeByAge(({ slow }) => slow).slice(0, ROWS_MAX),
+    slow: mergeByAge(({ slow }) => slow).slice(0, RANKING_ROWS_MAX),
     slowed: mostThrottled(freshReports.flatMap(({ activity }) => activity.slowed)),
   };
 }
@@ -158,7 +158,7 @@ export function mergeLoads(loads: readonly NamedLoad[]): NamedLoad[] {
     name,
     ...sumLoads(group),
   }));
-  return topLoads(sums, ROWS_MAX);
+  return topLoads(sums, RANKING_ROWS_MAX);
 }
 
 /**
@@ -182,7 +182,7 @@ export function mostThrottled(entries: readonly Slowed[]): Slowed[] {
   return [...Map.groupBy(entries, ({ kind, name }) => `${kind} ${name}`).values()]
     .map((group) => ({ ...group[0]!, ...sumThrottling(group) }))
     .sort(compareThrottling)
-    .slice(0, ROWS_MAX);
+    .slice(0, RANKING_ROWS_MAX);
 }
 
 /**

@@ -63,7 +63,7 @@ export interface TimelineResponse {
 export const EVENTS_PER_KIND_MAX = 100;
 /** Frequent events are aggregated into one record for each period of this length. */
 export const AGGREGATION_PERIOD_MS = 10 * 60_000;
-export const EVENT_TEXT_MAX = 300;
+export const EVENT_TEXT_LENGTH_MAX = 300;
 
 const WARNING_KINDS: ReadonlySet<EventKind> = new Set([
   "leader-lost",

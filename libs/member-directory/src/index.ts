@@ -57,7 +57,7 @@ export {
   markRestored,
   RestoreTargetError,
 } from "./node/target-directory";
-export { FLAT_RETIREMENT, retirementOf } from "./migrations/flat-record";
+export { FORMAT_1_RETIREMENT_SCHEMA, retirementOf } from "./migrations/flat-record";
 export { BOOTSTRAP_FILE } from "./migrations/old-record-files";
 export { MEMBER_FILE, readMember, writeMember } from "./record/member-file";
 export {

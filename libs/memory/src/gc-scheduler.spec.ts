@@ -23,7 +23,7 @@ function build(roomMib: number, shrinkAfterMs?: number) {
         heap.young = 0;
         if (collection !== "young") collectAll();
       },
-      hasCollectedAll: () => {
+      hasFullGcRun: () => {
         const has = hasCollectedAll;
         hasCollectedAll = false;
         return has;

@@ -29,7 +29,7 @@ export interface GcSchedulerDependencies {
   readonly measure: () => HeapUsage;
   readonly collect: (gcKind: GcKind) => void;
   /** Returns whether a full garbage collection has run since the last call, including one that V8 started itself. */
-  readonly hasCollectedAll: () => boolean;
+  readonly hasFullGcRun: () => boolean;
   /** Returns how much more the process may allocate before it is under memory pressure. */
   readonly headroomBytes: () => number;
   /** Called after each check of the heap. */
@@ -124,7 +124,7 @@ export class GcScheduler {
     const isRoutineGcDue = this.#hasOldGarbage() && isHeapSmall;
     if (isRoutineGcDue) this.#lastRoutineGcAt = this.dependencies.clock.now();
     if (shouldShrink) this.#collect("shrink");
-    else if (isRoutineGcDue && !this.dependencies.hasCollectedAll()) this.#collect("all");
+    else if (isRoutineGcDue && !this.dependencies.hasFullGcRun()) this.#collect("all");
     else this.#collectGarbage();
     this.dependencies.onChecked?.();
   }
@@ -172,7 +172,7 @@ export class GcScheduler {
     if (gcKind === "young") return;
     this.#lowestBytesSinceFullGc = this.#usedBytes;
     this.#lastRoutineGcAt = startedAt;
-    this.dependencies.hasCollectedAll(); // the next call must not report this collection
+    this.dependencies.hasFullGcRun(); // the next call must not report this collection
     if (gcKind === "shrink") this.#allocatedBytesSinceShrink = 0;
     this.#nextFullGcAt = startedAt + (clock.now() - startedAt) / FULL_GC_TIME_FRACTION_MAX;
   }

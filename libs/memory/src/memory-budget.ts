@@ -53,7 +53,7 @@ export interface MemoryBudget {
   readonly entryCacheBytes: number;
   readonly keyValueCache: CacheBudget;
   /** The pool of buffers that large responses reuse. */
-  readonly keptResponseBytes: number;
+  readonly responsePoolBytes: number;
   /** The window of the newest events, from which lagging watchers catch up. */
   readonly eventWindowBytes: number;
 
@@ -149,7 +149,7 @@ export function memoryBudget(
       bytesMax: clampedShare(2, 4 * MIB, 7168 * MIB),
       freeBytes: Math.floor(pressureBytes / 3),
     },
-    keptResponseBytes: clampedShare(16, 0, 32 * MIB),
+    responsePoolBytes: clampedShare(16, 0, 32 * MIB),
     eventWindowBytes: clampedShare(40, 2 * MIB, 32 * MIB),
 
     uncommittedBytes: clampedShare(16, 8 * MIB, 32 * MIB),

@@ -87,7 +87,7 @@ export class ProcessMemory implements MemoryPressure {
   }
 
   /** True if the process was under memory pressure in the last minute. */
-  get wasShort(): boolean {
+  get wasRecentlyUnderPressure(): boolean {
     return systemClock.now() - this.#lastPressureAt < 60_000;
   }
 
@@ -101,7 +101,7 @@ export class ProcessMemory implements MemoryPressure {
     if (this.#unmeasuredBytes > UNMEASURED_BYTES_MAX) this.#gcScheduler?.check();
   }
 
-  uses(): MemoryBreakdown {
+  usageBreakdown(): MemoryBreakdown {
     const rssBytes = residentBytes();
     const code = readProcStatusBytes("self", "RssFile");
     const heaps = THREADS.reduce((bytes, thread) => bytes + this.#sharedStats.heapBytes(thread), 0);

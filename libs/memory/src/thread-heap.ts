@@ -42,7 +42,7 @@ export function startGcScheduler(thread: ThreadName, onChecked?: () => void): Gc
       return { objectBytes: heap.used_heap_size, bufferBytes: heap.external_memory };
     },
     collect,
-    hasCollectedAll: fullCollectionProbe(),
+    hasFullGcRun: fullCollectionProbe(),
     headroomBytes: () => stats.headroomBytes,
     ...(onChecked !== undefined && { onChecked }),
   });

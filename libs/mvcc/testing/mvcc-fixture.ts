@@ -45,9 +45,9 @@ export class MvccFixture {
   run(commands: readonly Write[]): WriteSession {
     const session = this.session();
     for (const command of commands) {
-      session.begin();
+      session.beginCommand();
       command(session);
-      session.end();
+      session.endCommand();
     }
     return session;
   }

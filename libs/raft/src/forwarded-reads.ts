@@ -1,11 +1,11 @@
-export interface ForwardLimits {
+export interface ForwardedReadLimits {
   readonly pendingMax: number;
   readonly timeoutTicks: number;
 }
 
 /** The read-index requests of a member that isn't the leader. They are forwarded to the leader in batches, one batch at a time. Reads that arrive meanwhile join the next batch, so the leader's load does not grow with the number of reads. */
 export class ForwardedReads {
-  readonly #limits: ForwardLimits;
+  readonly #limits: ForwardedReadLimits;
   readonly #nextBatchId: () => number;
   #queuedReadIds: number[] = [];
   #batchInFlight: { readonly id: number; readonly reads: readonly number[]; ticks: number } | undefined;
@@ -14,12 +14,12 @@ export class ForwardedReads {
    * @param nextId Numbers the forwarded batches. A number must not repeat within a term, even after a
    *   restart: a late response to the earlier batch would give a new read an old index.
    */
-  constructor(limits: ForwardLimits, dependencies: { readonly nextId: () => number }) {
+  constructor(limits: ForwardedReadLimits, dependencies: { readonly nextId: () => number }) {
     this.#limits = limits;
     this.#nextBatchId = dependencies.nextId;
   }
 
-  get pending(): number {
+  get pendingCount(): number {
     return this.#queuedReadIds.length + (this.#batchInFlight?.reads.length ?? 0);
   }
 
@@ -29,13 +29,13 @@ export class ForwardedReads {
    * @returns False if too many reads are pending.
    */
   add(id: number): boolean {
-    if (this.pending >= this.#limits.pendingMax) return false;
+    if (this.pendingCount >= this.#limits.pendingMax) return false;
     this.#queuedReadIds.push(id);
     return true;
   }
 
   /** Returns the id of a batch to forward now, if one is due. */
-  begin(): number | undefined {
+  beginBatch(): number | undefined {
     if (this.#batchInFlight !== undefined || this.#queuedReadIds.length === 0) return undefined;
     const id = this.#nextBatchId();
     this.#batchInFlight = { id, reads: this.#queuedReadIds, ticks: 0 };

@@ -2,7 +2,7 @@
 export interface ApplyReport {
   /** The index of the entry that can't be applied. */
   readonly index: number;
-  /** The reporting member, or {@link OPERATOR} if an operator decides for the members that don't respond. */
+  /** The reporting member, or {@link OPERATOR_MEMBER_ID} if an operator decides for the members that don't respond. */
   readonly memberId: bigint;
   /** A sequence number that rises with each report of a member, even across restarts. It lets a delayed older report be ignored. */
   readonly attempt: number;
@@ -13,7 +13,7 @@ export interface ApplyReport {
 }
 
 /** The member id in an operator's report. No member has this id. */
-export const OPERATOR = 0n;
+export const OPERATOR_MEMBER_ID = 0n;
 
 /**
  * Decides which requests of an unappliable entry are void (skipped by all members), from the members' reports that follow the entry in the log.
@@ -52,7 +52,7 @@ export class ApplyReports {
   /** Adds the next report from the log. The report must be about the entry that this object tracks. */
   add(report: ApplyReport): void {
     const { memberId, attempt, failing } = report;
-    if (memberId === OPERATOR) return this.#voidFailingRequests();
+    if (memberId === OPERATOR_MEMBER_ID) return this.#voidFailingRequests();
     if (!this.members.includes(memberId) || attempt <= this.lastAttempt(memberId)) return;
     this.#lastAttemptByMember.set(memberId, attempt);
     if (failing.length === 0) this.#reports.delete(memberId);

@@ -5,7 +5,7 @@ import {
   changeAuth,
   decodeAuth,
   encodeAuth,
-  NO_AUTH,
+  INITIAL_AUTH_STATE,
   type AuthCommand,
   type AuthError,
   type AuthState,
@@ -81,7 +81,7 @@ export function tryDecodeAuthRow(key: Uint8Array, value: Uint8Array): AuthState 
 
 function loadAuth(view: StateView): AuthState {
   const row = view.get("meta", AUTH_ROW_KEY);
-  return row === undefined ? NO_AUTH : decodeAuthRow(row);
+  return row === undefined ? INITIAL_AUTH_STATE : decodeAuthRow(row);
 }
 
 function decodeAuthRow(row: Uint8Array): AuthState {

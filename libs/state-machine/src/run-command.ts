@@ -80,9 +80,9 @@ function checkAndRunCommand(store: CommandStore, command: Command): CommandOutco
     (store.auth.state.isEnabled ? authorizeCommand(toCallerAccess(store, command), command) : undefined) ??
     checkRevisionExhausted(command, state);
   if (refusal !== undefined) return failedOutcome(refusal);
-  store.session.begin();
+  store.session.beginCommand();
   const outcome = runInSession(store, command);
-  store.session.end();
+  store.session.endCommand();
   if (membership.isUnused === true && outcome.ok && isClientWrite(command)) store.membership.markUsed();
   return outcome;
 }

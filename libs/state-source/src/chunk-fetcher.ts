@@ -33,7 +33,7 @@ export type ChunkOutcome = FetchedChunk | "gone" | "silent" | "malformed";
 
 interface PendingChunk {
   readonly sequence: number;
-  readonly settled: (outcome: ChunkOutcome) => void;
+  readonly onSettled: (outcome: ChunkOutcome) => void;
   /** How many bytes of the chunk, from its start, have been requested so far. */
   requestedBytes: number;
   receivedBytes: number;
@@ -74,12 +74,12 @@ export class ChunkFetcher {
   /**
    * Starts to fetch one chunk. Chunks must be fetched in the order of their sequence numbers.
    *
-   * @param settled Called once with the outcome. Never called if the sequence number is beyond the transfer's last chunk.
+   * @param onSettled Called once with the outcome. Never called if the sequence number is beyond the transfer's last chunk.
    */
-  fetch(sequence: number, settled: PendingChunk["settled"]): void {
+  fetch(sequence: number, onSettled: PendingChunk["onSettled"]): void {
     if (sequence > this.#lastChunkSequence) return;
     if (this.#pendingChunks.size === 0) this.#lastProgressAt = this.dependencies.clock.now();
-    this.#pendingChunks.add({ sequence, settled, requestedBytes: 0, receivedBytes: 0, buffer: undefined });
+    this.#pendingChunks.add({ sequence, onSettled, requestedBytes: 0, receivedBytes: 0, buffer: undefined });
     this.#fillWindow();
   }
 
@@ -87,7 +87,7 @@ export class ChunkFetcher {
   giveUp(): void {
     const pendingChunks = [...this.#pendingChunks];
     for (const chunk of pendingChunks) this.#dropChunk(chunk);
-    for (const { settled } of pendingChunks) settled("silent");
+    for (const { onSettled } of pendingChunks) onSettled("silent");
   }
 
   #fillWindow(): void {
@@ -190,7 +190,7 @@ export class ChunkFetcher {
 
   #settle(chunk: PendingChunk, outcome: ChunkOutcome): void {
     this.#dropChunk(chunk);
-    chunk.settled(outcome);
+    chunk.onSettled(outcome);
   }
 
   #dropChunk(chunk: PendingChunk): void {

@@ -2,7 +2,7 @@ import { createHmac, generateKeyPairSync } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { NO_AUTH } from "@quorate/auth";
+import { INITIAL_AUTH_STATE } from "@quorate/auth";
 import { seededPrng, decodeUtf8, VirtualTime } from "@quorate/base";
 import { MemoryNetwork } from "../../transport/testing/memory-network";
 import { Subjects } from "@quorate/wire";
@@ -14,7 +14,7 @@ import { SimpleTokens } from "./simple-tokens";
 import type { TokenProvider } from "./token-provider";
 import { checkTokenSettings, newTokenProvider } from "./token-settings";
 
-const state = { ...NO_AUTH, isEnabled: true, revision: 7, tokenKey: "0011" };
+const state = { ...INITIAL_AUTH_STATE, isEnabled: true, revision: 7, tokenKey: "0011" };
 const ann = { name: "ann ♥", since: 3 };
 
 const caller = { user: "ann ♥", revision: undefined, since: 3 };
@@ -122,7 +122,7 @@ describe("a simple token", () => {
     for (const other of ["", ".", "a.b.c.d", "a.b.c.d.e", `${token}.`, token.slice(1)])
       expect(tokens.callerOf(state, other)).toBeUndefined();
     expect(tokens.callerOf({ ...state, tokenKey: "0012" }, token)).toBeUndefined();
-    expect(tokens.callerOf(NO_AUTH, token)).toBeUndefined();
+    expect(tokens.callerOf(INITIAL_AUTH_STATE, token)).toBeUndefined();
   });
 });
 

@@ -11,7 +11,7 @@ export class DeliveryScheduler {
 
   constructor(private readonly smallBytesMax = Infinity) {}
 
-  get hasLarge(): boolean {
+  get hasLargeDeliveries(): boolean {
     return this.#largeDeliveries.size > 0;
   }
 
@@ -38,7 +38,7 @@ export class DeliveryScheduler {
   take(largeBytesBudget: number): HubStream[] {
     const streams = [...this.#smallDeliveries];
     this.#smallDeliveries.clear();
-    for (const takenBytesLimit = this.takenBytes + largeBytesBudget; this.hasLarge && this.takenBytes < takenBytesLimit;) {
+    for (const takenBytesLimit = this.takenBytes + largeBytesBudget; this.hasLargeDeliveries && this.takenBytes < takenBytesLimit;) {
       const { item: stream, cost } = this.#largeDeliveries.next!;
       this.#largeDeliveries.shift();
       // Charges the client for the items that were added while the stream waited in the fair queue.

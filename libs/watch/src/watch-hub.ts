@@ -169,7 +169,7 @@ export class WatchHub {
     return this.#streamsToReplay.size > 0;
   }
 
-  get deliveryScheduler(): Readonly<Pick<DeliveryScheduler, "hasLarge" | "takenBytes">> {
+  get deliveryScheduler(): Readonly<Pick<DeliveryScheduler, "hasLargeDeliveries" | "takenBytes">> {
     return this.#deliveryScheduler;
   }
 

@@ -119,7 +119,7 @@ class S3Store implements WitnessStore {
 
   async delete(name: string, signal: AbortSignal): Promise<void> {
     for (const key of [markerKey(name), objectKey(name)]) await this.#delete(key, signal);
-    const { Bucket, Key: Prefix } = this.bucket.object(noteKeyPrefix(name));
+    const { Bucket, Key: Prefix } = this.bucket.objectParams(noteKeyPrefix(name));
     const listCommand = new ListObjectsV2Command({ Bucket, Prefix });
     const { Contents = [] } = await retryWhileThrottled(
       () => this.bucket.send(listCommand, REQUEST_ATTEMPTS, signal),
@@ -158,7 +158,7 @@ class S3Store implements WitnessStore {
     signal: AbortSignal,
   ): Promise<"written" | number> {
     const { bucket } = this;
-    const input = { ...bucket.object(key), ...this.bodyOf(Buffer.from(text)), ...condition };
+    const input = { ...bucket.objectParams(key), ...this.bodyOf(Buffer.from(text)), ...condition };
     try {
       await bucket.send(new PutObjectCommand(input), REQUEST_ATTEMPTS, signal);
       return "written";
@@ -181,10 +181,10 @@ class S3Store implements WitnessStore {
   ): Promise<(GetObjectCommandOutput & { readonly text?: string }) | undefined> {
     const { bucket } = this;
     const response = await retryWhileThrottled(
-      () => bucket.send(new GetObjectCommand(bucket.object(key)), REQUEST_ATTEMPTS, signal),
+      () => bucket.send(new GetObjectCommand(bucket.objectParams(key)), REQUEST_ATTEMPTS, signal),
       signal,
     ).catch(async (error: unknown) => {
-      if (await bucket.meansMissing(error, key, REQUEST_ATTEMPTS)) return undefined;
+      if (await bucket.isMissingObjectError(error, key, REQUEST_ATTEMPTS)) return undefined;
       throw error;
     });
     if (response === undefined) return undefined;
@@ -199,7 +199,7 @@ class S3Store implements WitnessStore {
   async #delete(key: string, signal: AbortSignal): Promise<void> {
     const { bucket } = this;
     await retryWhileThrottled(
-      () => bucket.send(new DeleteObjectCommand(bucket.object(key)), REQUEST_ATTEMPTS, signal),
+      () => bucket.send(new DeleteObjectCommand(bucket.objectParams(key)), REQUEST_ATTEMPTS, signal),
       signal,
     );
   }

@@ -392,7 +392,7 @@ export class BackupAgent {
   #status(): AgentStatus {
     const { last, running } = this.#scheduler;
     const { lateness, successAt, failure, verification } = this.#health;
-    const { ownHistory, running: runningCluster, problems } = this.#catalog;
+    const { ownHistory, runningCluster, problems } = this.#catalog;
     // Backups that are encrypted with a former key don't count as unusable, because they are intact and are meant to be kept.
     const unusable = problems.filter(({ error }) => error.code !== "backup-key");
     return {

@@ -1,5 +1,5 @@
 import { pause, utf8 } from "@quorate/base";
-import { BackupKey, BackupRepository, BlobStoreError, chainTo, type BlobStore } from "@quorate/backup";
+import { BackupKey, BackupRepository, BlobStoreError, findChainToTarget, type BlobStore } from "@quorate/backup";
 import type { TimelineQuery } from "@quorate/inspection";
 import type { MemberId } from "@quorate/raft";
 import { decodeNodeQuery } from "@quorate/wire";
@@ -54,7 +54,7 @@ class ContinuousBed extends TestBed {
   }
 
   async restorable(): Promise<number> {
-    return chainTo(await this.manifests(), "newest").revision;
+    return findChainToTarget(await this.manifests(), "newest").revision;
   }
 
   /** The revisions of the full backups. */
@@ -143,7 +143,7 @@ describe("a continuous backup", () => {
       expect([compact(), await bed.restorable()][1]).toBeGreaterThanOrEqual(bed.cluster.revision - 1),
     );
     const manifests = await bed.manifests();
-    expect(chainTo(manifests, "newest").chain[0]).toBe(manifests.filter(({ kind }) => kind === "full")[1]);
+    expect(findChainToTarget(manifests, "newest").chain[0]).toBe(manifests.filter(({ kind }) => kind === "full")[1]);
     expect(bed.metric('runs_total{outcome="failed"}')).toBe(0);
   });
 
@@ -163,7 +163,7 @@ describe("a continuous backup", () => {
     dead.mockRestore();
     await bed.pass(2 * SECOND);
     expect([bed.metric("lag_seconds"), bed.metric("target_failing"), await bed.fulls()]).toEqual([0, 0, [5]]);
-    expect(revision - chainTo(await bed.manifests(), { time }).revision).toBeLessThanOrEqual(1);
+    expect(revision - findChainToTarget(await bed.manifests(), { time }).revision).toBeLessThanOrEqual(1);
   });
 
   it("reports a gap if compaction has passed it, and begins a new chain", async () => {
@@ -236,7 +236,7 @@ describe("a continuous backup", () => {
     second.useKey(key);
     await bed.write(8);
     const { manifests } = await new BackupRepository({ cluster: CLUSTER, key }, bed).list();
-    expect(chainTo(manifests, "newest").revision).toBeGreaterThanOrEqual(19);
+    expect(findChainToTarget(manifests, "newest").revision).toBeGreaterThanOrEqual(19);
   });
 
   it.each<[string, (bed: ContinuousBed, path: string) => unknown]>([
@@ -248,7 +248,7 @@ describe("a continuous backup", () => {
     await bed.write(10);
     await harm(bed, (await bed.manifests())[4]!.path!);
     await bed.write(130);
-    expect(chainTo(await bed.manifests(), "newest").chain[0]!.revision).toBeGreaterThanOrEqual(60);
+    expect(findChainToTarget(await bed.manifests(), "newest").chain[0]!.revision).toBeGreaterThanOrEqual(60);
     expect((await bed.fulls()).length).toBe(2);
     expect(bed.timeline.filter((text) => text.includes("has a gap"))).toHaveLength(1);
   });
@@ -348,7 +348,7 @@ describe("a continuous backup", () => {
       deletions += 1;
       const manifests = await bed.manifests();
       for (const [revision, time] of storedAt)
-        if (time > bed.wall.wallNow() - 59 * MINUTE && chainTo(manifests, { time }).revision !== revision)
+        if (time > bed.wall.wallNow() - 59 * MINUTE && findChainToTarget(manifests, { time }).revision !== revision)
           lost.push(name);
     };
     await bed.begin({ retention, schedules: schedules("*/20 * * * *") });

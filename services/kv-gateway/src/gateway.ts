@@ -280,8 +280,8 @@ export class Gateway {
       proposer,
       tracker,
       leaseReader,
-      leaseKeys: routing.leaseKeys,
-      leaderState: routing.leaderState,
+      leaseKeysReader: routing.leaseKeys,
+      leaderStateReader: routing.leaderState,
       serializable: routing.leaseLister,
       linearizable: authReaders.linearizable,
       randomLeaseId,
@@ -406,7 +406,7 @@ function createCallListener(
       activity.ended(call, outcome);
     },
     valuesRewritten: (call, values) => {
-      historyGuard.valuesRewritten(call);
+      historyGuard.recordRewrittenValues(call);
       getQuotaGuard().rates.charge(values, call.caller);
     },
   };

@@ -1,4 +1,4 @@
-import { encodeAuth, NO_AUTH } from "@quorate/auth";
+import { encodeAuth, INITIAL_AUTH_STATE } from "@quorate/auth";
 import { etcdserverpb, quorate } from "@quorate/protocol";
 import type { Headers, Transport } from "@quorate/transport";
 import {
@@ -63,7 +63,7 @@ export interface ScriptedNodeOptions {
   readonly members?: readonly MemberId[];
 }
 
-const NO_USERS = quorate.internal.v1.AuthState.encode({ header: {}, state: encodeAuth(NO_AUTH) }).finish();
+const NO_USERS = quorate.internal.v1.AuthState.encode({ header: {}, state: encodeAuth(INITIAL_AUTH_STATE) }).finish();
 
 /**
  * A raft-node for specs of gateways. It responds on a node's subjects as its scripts say, and records the

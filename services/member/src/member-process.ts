@@ -168,7 +168,7 @@ export class MemberProcess {
     stack.use(
       new Redialler({
         members: () => node.status().members,
-        unreached: () => node.unreachableIds(),
+        unreachableIds: () => node.unreachableIds(),
         probe: (member, settled) => node.probe(member, settled),
         redial: (urls) => this.#host.broker?.redial(urls),
         clock: systemClock,

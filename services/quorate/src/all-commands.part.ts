@@ -15,7 +15,7 @@ export function runEtcdTool(name: EtcdTool): void {
   const program = toolProgram(name, process.argv.slice(2));
   runProgram(() => program, {
     normalizeArgs: (args) => normalizeToolArgs(args, program),
-    exitCodeAfter: toolExitCode,
+    exitCodeForError: toolExitCode,
     printsStatusCode: false,
   });
 }

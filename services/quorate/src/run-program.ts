@@ -22,7 +22,7 @@ type ProgramMaker = () => Command;
 interface CliConventions {
   /** Rearranges the arguments into the order that the commands need. */
   readonly normalizeArgs: (args: readonly string[]) => readonly string[];
-  readonly exitCodeAfter: (error: Error, command: Command | undefined) => number;
+  readonly exitCodeForError: (error: Error, command: Command | undefined) => number;
   /** Whether the message for a cluster error begins with its gRPC status, such as NOT_FOUND. */
   readonly printsStatusCode: boolean;
   /** What the command `version` prints. Default: the same as `--version`. */
@@ -31,7 +31,7 @@ interface CliConventions {
 
 const QUORATE_CONVENTIONS: CliConventions = {
   normalizeArgs: (args) => normalizeEtcdctlArgs(toQuorateArgs(args, invokedName())),
-  exitCodeAfter: (error) => (error instanceof CommandError ? error.exitCode : 1),
+  exitCodeForError: (error) => (error instanceof CommandError ? error.exitCode : 1),
   printsStatusCode: true,
   // `quorate version` prints the build, while `--version` prints the bare version number, which scripts compare.
   versionText: QUORATE_BUILD,
@@ -87,11 +87,11 @@ function exitOnOutputError(error: NodeJS.ErrnoException): void {
 
 export async function reportFailure(
   thrown: unknown,
-  { exitCodeAfter, printsStatusCode }: CliConventions = QUORATE_CONVENTIONS,
+  { exitCodeForError, printsStatusCode }: CliConventions = QUORATE_CONVENTIONS,
 ): Promise<void> {
   const error = asError(thrown);
   console.error(await formatError(error, printsStatusCode));
-  process.exitCode = exitCodeAfter(error, runningCommand);
+  process.exitCode = exitCodeForError(error, runningCommand);
 }
 
 async function formatError(error: Error, printsStatusCode: boolean): Promise<string> {

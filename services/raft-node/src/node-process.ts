@@ -196,7 +196,7 @@ export class NodeProcess {
       files: () => readdir(memberFiles),
       replicas:
         account === undefined ? undefined : () => readReplicas(parsePodName(name).set, account, process.env),
-      remove: (request) => node.requestFromLeader({ kind: "leave", ...request }, 0),
+      requestRemoval: (request) => node.requestFromLeader({ kind: "leave", ...request }, 0),
       clock: systemClock,
       logger: this.dependencies.logger,
     });

@@ -85,7 +85,7 @@ export interface RaftNodeDependencies
   extends
     Omit<
       ConsensusDependencies,
-      | "ticked"
+      | "onTick"
       | "leaderChanged"
       | "lessor"
       | "quota"
@@ -312,7 +312,7 @@ export class RaftNode {
         placement: options.placement,
         // After a recovery, the former members rejoin automatically, so they must be admitted even without
         // `--auto-heal`. After a failover that is unnecessary, because they are still in the member list.
-        admitsNoOthers:
+        admitsOnlyReplacements:
           !options.autoHeal && !options.lineage?.ancestors.some(({ isFailover }) => isFailover !== true),
         memberId,
         clusterIdentity: { clusterId, mark: options.lineage?.mark },
@@ -326,7 +326,7 @@ export class RaftNode {
         view,
         isServing: () => this.isServing,
         lacks: (entry) => this.lacks(entry),
-        isHeld: () => this.#applyFailureHandler.heldIndex > 0,
+        isStoppedAtFailedEntry: () => this.#applyFailureHandler.heldIndex > 0,
         agrees: (member) => this.#corruptionMonitor.agrees(member),
       },
     );
@@ -352,7 +352,7 @@ export class RaftNode {
       { ...dependencies, raft, status: () => view().raft, lacks: (entry) => this.lacks(entry) },
     );
     if (options.autoHeal) {
-      const receivedBytesOf = (member: MemberId): number => peers.traffic.of(member).receivedBytes;
+      const receivedBytesOf = (member: MemberId): number => peers.traffic.countsFor(member).receivedBytes;
       this.#removalCheck = new RemovalCheck(
         { memberId, clusterId },
         {
@@ -577,7 +577,7 @@ export class RaftNode {
       integrity: {
         stateScrubs: this.#completedScrubs.state,
         logScrubs: this.#completedScrubs.log,
-        hashChecks: this.#hashCheck.rounds,
+        hashChecks: this.#hashCheck.completedChecks,
       },
       repairing: raft.repairUntil !== undefined,
       heldIndex: this.#applyFailureHandler.heldIndex,
@@ -586,7 +586,7 @@ export class RaftNode {
       // Keep the spreads last: V8 adds each property that follows a spread with a slow call, and the
       // simulation tests request the status at every step.
       ...(raft.configuration.outgoing.length > 0 && { joint: raft.configuration }),
-      ...(condition.alarms.length > 0 && { removedWithAlarm: this.#corruptionMonitor.removedWithAlarm() }),
+      ...(condition.alarms.length > 0 && { removedWithAlarm: this.#corruptionMonitor.removedMembersWithAlarm() }),
       ...(witness !== undefined && { witness: witness.state }),
       ...(witnessObjects.length > 0 && { witnessObjects }),
       ...(this.#healer.status !== undefined && { healing: this.#healer.status }),
@@ -769,7 +769,7 @@ export class RaftNode {
     return new Consensus(this.options, {
       ...this.dependencies,
       applier: this.#spaceMonitor.withKeySampling(this.#applier),
-      ticked: () => {
+      onTick: () => {
         this.#slowTicker.nudge();
         // These two run on every Raft tick, because they are urgent. Until the cluster version is raised, a
         // new cluster can't have users and stores large values twice. Until this member's attributes are in
@@ -864,7 +864,7 @@ export class RaftNode {
         expiredLeases: this.#expiredLeases,
         clusterVersion: () => this.#membership.clusterVersion,
         isRevisionJumpPending: () => hasPendingRevisionJump(this.#membership),
-        responsePart: (request, send) => this.#largeResponses.requestPart(request, send),
+        responsePart: (request, send) => this.#largeResponses.handlePartRequest(request, send),
         partsTransport: feedTransport,
       },
     );

@@ -264,7 +264,7 @@ export async function startNode(
   const isFirstStartAfterRecovery = precedesRecovery(lineage, openedData.membership);
   if (!isNewMember && !isFirstStartAfterRecovery) await rivalMonitor.checkVoters();
   const isRecentRecovery = isFirstStartAfterRecovery && Date.now() - recoveryConfirmedAt(lineage) < RECENT_RECOVERY_MS;
-  if (!isNewMember && !isRecentRecovery && openedData.repairUntil === undefined) await rivalMonitor.awaitPredecessor();
+  if (!isNewMember && !isRecentRecovery && openedData.repairUntil === undefined) await rivalMonitor.fenceWhileOldClusterRuns();
   await openedData.begin();
 
   const peerProber = stack.use(
@@ -341,7 +341,7 @@ export async function startNode(
       awaitedMembers: listUnstartedRestoredMembers(),
       silentMs: timeline.unresponsiveMs,
       unreached: peerProber.unreachableIds,
-      roundTripsMs: peerProber.timesMs,
+      roundTripsMs: peerProber.roundTripMsByPeer,
       expectedVoters: expectedVoters.unmetVoterCount,
       ...(quarantinedDirectories.writes.length > 0 && { keptWrites: quarantinedDirectories.writes }),
     }),
@@ -502,7 +502,7 @@ function createRunningNode(
     isBusy: () => threads.isBusy,
     status: () => node.status(),
     metrics: () => metrics.text(),
-    leaders: () => node.counts.leaderChanges,
+    leaderChanges: () => node.counts.leaderChanges,
     stop,
     requestFromLeader: (request, withinMs) =>
       awaitVerdict(request, { transport, subjects, clock: systemClock, logger, clusterIdentity }, withinMs),
@@ -589,7 +589,7 @@ function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptio
     tickMs,
     applyBacklogMax: options.applyBacklogMax,
     readsMax: options.readsMax,
-    leases: { advised: budget.leases, max: hardLimitBudget().leases },
+    leases: { advisedLeasesMax: budget.leases, max: hardLimitBudget().leases },
     quota: { quotaBytes: options.quotaBytes, alarmClearing: options.alarmClear },
     integrity: {
       corruptCheckMs: options.corruptCheckMs,

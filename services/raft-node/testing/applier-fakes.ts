@@ -3,7 +3,7 @@ import type { HoldMarker, HoldMarkerStore } from "../src/apply/hold-marker";
 
 export const NO_CRASHES: ApplyCrashDetector = {
   isSingleStepping: false,
-  crashesProcess: () => false,
+  recordAttemptAndCheckCrashLoop: () => false,
   recordSurvival: () => undefined,
 };
 

@@ -203,7 +203,7 @@ export class Fanout {
           this.#publishUnsplit(inbox, payload, { "Content-Type": encoding }),
         sendHeartbeat: (heartbeat) => this.#sendHeartbeat(heartbeat),
         tell: (message) => this.#mailbox.tell(message),
-        turnDone: () => {
+        onTurnEnded: () => {
           this.#feedFollower.setDemand(this.#actor.hasWatchers, this.#actor.wantsPrevious);
           this.#keepHistoryFrom(this.#actor.retainFromRevision());
           this.#historyReader.readNext();
@@ -256,7 +256,7 @@ export class Fanout {
     this.#jsonRequests = new JsonRequests(transport, this.#enqueueFairly, () => ({
       subjects,
       published: this.#actor.eventsPublished,
-      areForbidden: this.#actor.areEventsForbidden,
+      isPublishingForbidden: this.#actor.areEventsForbidden,
       prefixes: options.eventPrefixes,
     }));
     this.#publisherCandidate = options.eventSubjects ? this.#createPublisherCandidate() : undefined;

@@ -2,7 +2,7 @@ import {
   AccessControl,
   authVersionOf,
   decodeAuth,
-  NO_AUTH,
+  INITIAL_AUTH_STATE,
   WatchRights,
   type AccessErrorCode,
 } from "@quorate/auth";
@@ -61,7 +61,7 @@ const USERS_UNKNOWN_REFUSAL: Refusal = {
 export class WatchPermissions {
   readonly #rightsByApplication = new WeakMap<Application, WatchRights>();
   #encodedAuthState: Uint8Array | undefined;
-  #access = new AccessControl(NO_AUTH);
+  #access = new AccessControl(INITIAL_AUTH_STATE);
   #isAuthEnabledAtNode = false;
   /** The version of the users and roles in the latest message from the raft-node that sends the events. */
   #authVersionAtNode = 0;

@@ -28,7 +28,7 @@ const PASSED = [
 const SERVICES = ["raft-node", "kv-gateway", "watch-fanout"].map((name) => `services/${name}/src`);
 
 const NOT_THE_PRODUCT = /\.(spec|bench|contract|d)\.ts$|(^|\/)testing\//;
-/** A name and its number: `ROWS_MAX = 10_000;` or `bytesMax: 2 * 1024 * 1024,`. */
+/** A name and its number: `RANKING_ROWS_MAX = 10_000;` or `bytesMax: 2 * 1024 * 1024,`. */
 const NUMBER_WITH_NAME = /\b([A-Za-z_]\w*)\s*[:=]\s*((?=[\d(])[\d_.()\s*+<-]+?)\s*[,;}]/g;
 const IS_TIME = /(_MS|Ms|MS_|Seconds|SECONDS|PERIOD|RETRY|ATTEMPTS|VERSION|FORMAT)/;
 const IS_SIZE = /bytes|payload|window_size/i;

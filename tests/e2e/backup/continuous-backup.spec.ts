@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { BackupRepository, chainTo, chainLinksById, openBlobStore, type Manifest } from "@quorate/backup";
+import { BackupRepository, findChainToTarget, chainLinksById, openBlobStore, type Manifest } from "@quorate/backup";
 import { prefix, QuorateClient } from "@quorate/client";
 
 import { run } from "../../harness/child-process";
@@ -56,7 +56,7 @@ describe("a continuous backup", () => {
     await eventually(
       `a backup of ${revision}`,
       WAIT,
-      async () => chainTo(await listed(target), "newest").revision >= revision,
+      async () => findChainToTarget(await listed(target), "newest").revision >= revision,
     );
     return new Date().toISOString();
   }

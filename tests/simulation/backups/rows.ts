@@ -2,7 +2,7 @@
  * Turns a true state into the rows that a member sends, and the rows of a chain back into the data with which
  * a restore ends.
  */
-import { encodeAuth, NO_AUTH } from "@quorate/auth";
+import { encodeAuth, INITIAL_AUTH_STATE } from "@quorate/auth";
 import { readUint32, readUint64, utf8, writeUint32, writeUint64 } from "@quorate/base";
 import type { StateRestoreRequest } from "@quorate/restore";
 import { NO_AUTH_OR_QUOTAS, withAccessRows, type AuthAndQuotas } from "@quorate/state-machine";
@@ -37,13 +37,13 @@ export function toSnapshotRows(state: State, since: number): ColumnRows[] {
 
 function toMetaRows({ last, index, compactRevision, access: { users, quota } }: State): ColumnRows {
   const rows = new Map([["applied", encodeRow(APPLIED_BYTES, index, 1, last.revision, compactRevision + 1)]]);
-  if (users > 0) rows.set("auth", encodeAuth({ ...NO_AUTH, revision: NO_AUTH.revision + users }));
+  if (users > 0) rows.set("auth", encodeAuth({ ...INITIAL_AUTH_STATE, revision: INITIAL_AUTH_STATE.revision + users }));
   if (quota > 0) rows.set("quotapk", encodeRow(QUOTA_BYTES, quota));
   return { column: "meta", keys: [...rows.keys()].map((key) => utf8(key)), values: [...rows.values()] };
 }
 
 export function toTrueAccess({ auth, quotas }: AuthAndQuotas): TrueAccess {
-  return { users: auth.revision - NO_AUTH.revision, quota: quotas[0]?.limits.bytes ?? 0 };
+  return { users: auth.revision - INITIAL_AUTH_STATE.revision, quota: quotas[0]?.limits.bytes ?? 0 };
 }
 
 function encodeRow(bytes: number, ...numbers: number[]): Uint8Array {

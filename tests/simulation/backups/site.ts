@@ -4,7 +4,7 @@ import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
 import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import { ScriptedMemory } from "../../../services/backup-agent/testing/scripted-memory";
-import { withReport, type KnownBackups } from "../../../services/raft-node/src/disaster/known-sources";
+import { withAgentReport, type KnownBackups } from "../../../services/raft-node/src/disaster/known-sources";
 import { AgentProcess } from "./agent-process";
 import { CLUSTER, serveMember, SUBJECTS, type MemberViews } from "./members";
 import type { AgentSettings, SiteView } from "./participants";
@@ -134,7 +134,7 @@ export class Site implements MemberViews, SiteView {
 
   onStatusReport(json: string): void {
     const status = JSON.parse(json) as AgentStatus;
-    this.knownBackups = withReport(this.knownBackups, CLUSTER, status);
+    this.knownBackups = withAgentReport(this.knownBackups, CLUSTER, status);
     this.reportedBackup = status.last?.id;
   }
 

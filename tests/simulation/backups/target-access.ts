@@ -1,6 +1,6 @@
 import { BlobStoreError, type BlobInfo, type BlobStore } from "@quorate/backup";
 import { pause, type Clock } from "@quorate/base";
-import { ID_PREFIXES } from "../../../libs/backup/src/backup-names";
+import { BACKUP_ID_PREFIXES } from "../../../libs/backup/src/backup-names";
 import { CLUSTER } from "./members";
 import { concatChunks, type Target } from "./target";
 
@@ -67,7 +67,7 @@ export class TargetAccess implements BlobStore {
     const { target, clock } = this.dependencies;
     const at = await this.#request(() => clock.now());
     if (prefix === OPEN_PREFIX)
-      this.#listing = { at, waiting: new Set(ID_PREFIXES.map((idPrefix) => `${CLUSTER}/${idPrefix}`)) };
+      this.#listing = { at, waiting: new Set(BACKUP_ID_PREFIXES.map((idPrefix) => `${CLUSTER}/${idPrefix}`)) };
     const listing = this.#listing;
     let count = 0;
     for (const blob of target().listNow(prefix, skipped, hints)) {

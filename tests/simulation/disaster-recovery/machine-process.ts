@@ -110,7 +110,7 @@ export class MachineProcess extends NodeHost {
     if (!isNew && !isFirstStart) await monitor.checkVoters();
     const isFresh = isFirstStart && world.now - recoveryConfirmedAt(lineage) < 60_000;
     const awaitsRecovery = missingRecoveryEntry(lineage, volume.member!.disks.log.end) !== undefined;
-    if (!isNew && !isFresh && !awaitsRecovery) await monitor.awaitPredecessor();
+    if (!isNew && !isFresh && !awaitsRecovery) await monitor.fenceWhileOldClusterRuns();
     if (machine.process !== this) return;
     world.trace(`${name} runs`, lineage);
     volume.member!.start();

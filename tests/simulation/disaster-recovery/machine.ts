@@ -158,7 +158,7 @@ export class Machine {
           snapshotChunkBytes: 100_000,
         },
         quota: { quotaBytes: Infinity, alarmClearing: "auto" },
-        background: { stepWork: 10_000, stepPauseMs: 10 },
+        background: { rowsPerStep: 10_000, stepPauseMs: 10 },
         placement: { site, isStandby, leaderPriority: 1 },
         ...(autoHeal && { healing: { spareAfterMs: 600_000, replacementsPerHourMax: 100 } }),
         directLink: () => withinCluster({ clusterIdentity: this.process!.lineage }, true),

@@ -4,7 +4,7 @@ import { etcdserverpb } from "@quorate/protocol";
 import { isStandby, roleIn } from "@quorate/quorum";
 import type { NodeStatus } from "@quorate/wire";
 import { sampleState } from "../../../libs/inspection/testing/sample-machine";
-import { refusingProbeAtLearner } from "../../../services/kv-gateway/src/api/kv/learner-probe";
+import { withLearnerHealthCheck } from "../../../services/kv-gateway/src/api/kv/learner-probe";
 import type { NodeQueries } from "../../../services/kv-gateway/src/routing/node-queries";
 import type { Node } from "./node";
 import { check } from "./violation";
@@ -77,7 +77,7 @@ function isEndpointHealthy({ id, leader, isStalled, membership }: Node): boolean
   };
   let isServed = false;
   const range = (): undefined => void (isServed = leader !== undefined && !isStalled);
-  const probe = refusingProbeAtLearner(range, {
+  const probe = withLearnerHealthCheck(range, {
     queries,
     directory: { homeMember: id, isLearner: () => false },
   });

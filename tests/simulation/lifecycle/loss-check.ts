@@ -47,7 +47,7 @@ function checkLoss(
     const from = loss !== undefined && "fromRevision" in loss ? (loss.fromRevision ?? 0) : 0;
     check(isNamed && from <= lost, () => `${describeReport()}, and loses the acknowledged revision ${lost}`);
   }
-  if (loss?.kind === "unacknowledged" || (loss?.kind === "acknowledged" && loss.isExact)) {
+  if (loss?.kind === "unacknowledged" || (loss?.kind === "acknowledged" && loss.isFromRevisionExact)) {
     const first = lacking[0]?.revision ?? lastEntry(data).revision + 1;
     const isTrue = loss.kind === "acknowledged" ? loss.fromRevision === first : loss.fromRevision >= first;
     check(isTrue, () => `${describeReport()}, but it lacks the revisions from ${first} on`);
@@ -76,7 +76,7 @@ export function checkChoice(
     const loses = (): string => `recover from ${chosen.name} loses a write that ${name} has`;
     check(!isDefault || !origin.hasRaftGuarantees || origin !== data.origin, loses);
     // After a disk has gone back in time, a doubt may be all that can be known.
-    const isDoubted = !origin.hasRaftGuarantees && [...report.unseen, ...report.uncompared].includes(name);
+    const isDoubted = !origin.hasRaftGuarantees && [...report.unqueriedMembers, ...report.uncomparedCopies].includes(name);
     const isReported = report.lost.some(
       ({ copy, loss }) =>
         copy === description && (loss.kind !== "unacknowledged" || !origin.hasRaftGuarantees),

@@ -71,12 +71,12 @@ export class MemberWitness {
   get report(): WitnessFacts | undefined {
     const { address, configuration, member } = this;
     if (address === "" || !isVoter(configuration, member.id)) return undefined;
-    const leading = member.leader === member ? this.#status : undefined;
+    const leaderWitnessStatus = member.leader === member ? this.#status : undefined;
     return computeWitnessStatus({
       address,
       configuration,
       hasLeader: member.leader !== undefined,
-      leading,
+      leaderWitnessStatus,
       changeFailure: undefined,
       observationOf: (object) => this.#lastReadings.get(object),
     });
@@ -176,7 +176,7 @@ export class MemberWitness {
     if (
       plan === undefined ||
       !reachingStore.includes(this.member) ||
-      (plan.needsTest && reachingStore.length < up.length)
+      (plan.needsStoreTest && reachingStore.length < up.length)
     )
       return undefined;
     if (

@@ -8,12 +8,12 @@ export class DeferredBlobStore implements BlobStore {
   #store: BlobStore | undefined;
   #isClosed = false;
 
-  constructor(private readonly unopened: Omit<UnopenedBlobStore, "address">) {
-    this.location = unopened.location;
+  constructor(private readonly unopenedStore: Omit<UnopenedBlobStore, "address">) {
+    this.location = unopenedStore.location;
   }
 
   get retryReason(): string | undefined {
-    return (this.#store ?? this.unopened).retryReason;
+    return (this.#store ?? this.unopenedStore).retryReason;
   }
 
   get hasNoDeleteMarkers(): boolean | undefined {
@@ -23,7 +23,7 @@ export class DeferredBlobStore implements BlobStore {
   /** @throws {BlobStoreError} */
   open(): Promise<BlobStore> {
     if (this.#isClosed) return Promise.reject(new BlobStoreError(this.location, "the store was closed"));
-    return (this.#openPromise ??= this.unopened.open().then(
+    return (this.#openPromise ??= this.unopenedStore.open().then(
       (store) => (this.#store = store),
       (error: unknown) => {
         this.#openPromise = undefined;

@@ -9,7 +9,7 @@ import type { BlobStore } from "./blob-store";
 import { BlobMissingError, BlobStoreError } from "./errors";
 import { useAwsEnvironment } from "../../testing/aws-environment";
 import { openBlobStore } from "./open-blob-store";
-import { PART_BYTES, S3BlobStore } from "./s3-blob-store";
+import { UPLOAD_PART_BYTES, S3BlobStore } from "./s3-blob-store";
 import type { S3Limits } from "./s3-bucket";
 import { startFaultyProxy, PROXY_FAULTS, type FaultyProxy } from "../../testing/faulty-proxy";
 
@@ -46,7 +46,7 @@ describeBlobStore("S3BlobStore", () => open());
 describe("S3BlobStore", () => {
   it("stores blobs larger than one part", async () => {
     await using store = await open();
-    const part = Buffer.alloc(PART_BYTES / 2 + 7, "abcdefghijk");
+    const part = Buffer.alloc(UPLOAD_PART_BYTES / 2 + 7, "abcdefghijk");
     const { bytes } = await store.write("large", streamOfChunks(part, part, part));
     expect(bytes).toBe(3 * part.length);
     expect((await contentOf(store, "large")).equals(Buffer.concat([part, part, part]))).toBe(true);
@@ -100,7 +100,7 @@ describe("a server in trouble", () => {
   it("keeps whole blobs all the same, and returns them", async () => {
     const address = new URL(`s3://backups/trouble?endpoint=${proxy.url}`);
     await using store = await S3BlobStore.open(address, QUICK);
-    const large = Buffer.alloc(PART_BYTES + 7, "abcdefghijk");
+    const large = Buffer.alloc(UPLOAD_PART_BYTES + 7, "abcdefghijk");
     for (const [name, content] of Object.entries({
       "a/1": large,
       "a/2": Buffer.from("2"),
@@ -275,7 +275,7 @@ describe("a server that refuses", () => {
   it("is told to abort an upload that failed", async () => {
     reply = [403, ""];
     await using store = await openBucket();
-    await expect(store.write("a", streamOfChunks(Buffer.alloc(PART_BYTES + 1)))).rejects.toThrow(
+    await expect(store.write("a", streamOfChunks(Buffer.alloc(UPLOAD_PART_BYTES + 1)))).rejects.toThrow(
       BlobStoreError,
     );
     expect(requests.at(-1)).toMatch(/^DELETE \/backups\/a\?.*uploadId=u1/);

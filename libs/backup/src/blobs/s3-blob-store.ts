@@ -26,10 +26,10 @@ import {
 import { BlobExistsError, BlobMissingError, BlobStoreError, BlobUnreadableError } from "./errors";
 import { hasObjects, bodyWithMd5, hasCode, S3Bucket, type Failure, type S3Limits } from "./s3-bucket";
 import { openWhereBackupsAre } from "../migrations/s3-escaped-prefix";
-import { refusesOneObject } from "./s3-refusals";
+import { isObjectSpecificError } from "./s3-refusals";
 
 /** The size of one part of a multipart upload. A part is held in memory. S3 allows 10,000 parts, so a blob has at most 156 GiB. */
-export const PART_BYTES = 16 * 1024 * 1024;
+export const UPLOAD_PART_BYTES = 16 * 1024 * 1024;
 const UPLOAD_PARTS_MAX = 10_000;
 /** The error codes of servers that can't list unfinished uploads. */
 const UNSUPPORTED_CODES = ["NotImplemented", "MethodNotAllowed"];
@@ -88,7 +88,7 @@ export class S3BlobStore implements BlobStore {
     const firstPartBytes = firstPart.done === true ? Buffer.alloc(0) : firstPart.value;
     const secondPart = await parts.next();
     if (secondPart.done === true) {
-      const putCommand = new PutObjectCommand({ ...this.bucket.object(name), ...bodyWithMd5(firstPartBytes) });
+      const putCommand = new PutObjectCommand({ ...this.bucket.objectParams(name), ...bodyWithMd5(firstPartBytes) });
       if (isUrgent) {
         await this.bucket.sendHedged(putCommand, firstPartBytes.length);
         return { name, bytes: firstPartBytes.length, modifiedAt: Date.now() };
@@ -109,7 +109,7 @@ export class S3BlobStore implements BlobStore {
     using retryStatus = this.bucket.retryTracker.trackRequest();
     while (offset < size) {
       const command = new GetObjectCommand({
-        ...this.bucket.object(name),
+        ...this.bucket.objectParams(name),
         ...(offset > 0 && { Range: `bytes=${offset}-` }),
       });
       const { Body, ContentLength, $metadata } = await this.bucket
@@ -143,9 +143,9 @@ export class S3BlobStore implements BlobStore {
     { startAfter, onDirectory }: ListHints = {},
   ): AsyncGenerator<BlobInfo> {
     checkBlobPrefix(prefix);
-    const { Bucket, Key: Prefix } = this.bucket.object(prefix);
+    const { Bucket, Key: Prefix } = this.bucket.objectParams(prefix);
     const listOptions = {
-      ...(startAfter !== undefined && { StartAfter: this.bucket.object(startAfter).Key }),
+      ...(startAfter !== undefined && { StartAfter: this.bucket.objectParams(startAfter).Key }),
       ...(onDirectory && { Delimiter: "/" }),
     };
     const usedTokens = new Set<string>();
@@ -176,13 +176,13 @@ export class S3BlobStore implements BlobStore {
 
   async delete(name: string): Promise<void> {
     checkBlobName(name);
-    await this.bucket.send(new DeleteObjectCommand(this.bucket.object(name))).catch((error: unknown) => {
+    await this.bucket.send(new DeleteObjectCommand(this.bucket.objectParams(name))).catch((error: unknown) => {
       if (!hasCode(error, NO_SUCH_OBJECT_CODES)) throw error;
     });
   }
 
   async sweep(ageMs: number, directory: string, isOwn: (name: string) => boolean): Promise<number> {
-    const { Bucket, Key: Prefix } = this.bucket.object(`${directory}/`);
+    const { Bucket, Key: Prefix } = this.bucket.objectParams(`${directory}/`);
     let abortedUploadCount = 0;
     let KeyMarker: string | undefined, UploadIdMarker: string | undefined;
     try {
@@ -217,12 +217,12 @@ export class S3BlobStore implements BlobStore {
   }
 
   #keyToBlobName(key: string): string {
-    return key.slice(this.bucket.object("").Key.length);
+    return key.slice(this.bucket.objectParams("").Key.length);
   }
 
   async #toReadError(name: string, error: BlobStoreError): Promise<Error> {
-    if (await this.bucket.meansMissing(error, name)) return new BlobMissingError(name);
-    if (!refusesOneObject(error)) return error;
+    if (await this.bucket.isMissingObjectError(error, name)) return new BlobMissingError(name);
+    if (!isObjectSpecificError(error)) return error;
     return new BlobUnreadableError(this.location, name, this.bucket.describeError(error), error.cause);
   }
 
@@ -231,8 +231,8 @@ export class S3BlobStore implements BlobStore {
     firstParts: readonly Buffer[],
     remainingParts: AsyncIterable<Buffer>,
   ): Promise<void> {
-    const { UploadId } = await this.bucket.send(new CreateMultipartUploadCommand(this.bucket.object(name)));
-    const upload = { ...this.bucket.object(name), UploadId };
+    const { UploadId } = await this.bucket.send(new CreateMultipartUploadCommand(this.bucket.objectParams(name)));
+    const upload = { ...this.bucket.objectParams(name), UploadId };
     const Parts: CompletedPart[] = [];
     let bytes = 0;
     const uploadPart = async (part: Buffer): Promise<void> => {
@@ -264,11 +264,11 @@ export class S3BlobStore implements BlobStore {
   async #stat(name: string): Promise<BlobInfo | undefined> {
     try {
       const { ContentLength = 0, LastModified } = await this.bucket.send(
-        new HeadObjectCommand(this.bucket.object(name)),
+        new HeadObjectCommand(this.bucket.objectParams(name)),
       );
       return { name, bytes: ContentLength, modifiedAt: LastModified?.getTime() ?? Date.now() };
     } catch (error) {
-      if (await this.bucket.meansMissing(error, name)) return undefined;
+      if (await this.bucket.isMissingObjectError(error, name)) return undefined;
       throw error;
     }
   }
@@ -280,11 +280,11 @@ async function* splitIntoParts(content: AsyncIterable<Uint8Array>): AsyncGenerat
   let bytes = 0;
   for await (const chunk of content) {
     for (let offset = 0; offset < chunk.length;) {
-      const slice = chunk.subarray(offset, offset + PART_BYTES - bytes);
+      const slice = chunk.subarray(offset, offset + UPLOAD_PART_BYTES - bytes);
       slicesOfPart.push(slice);
       bytes += slice.length;
       offset += slice.length;
-      if (bytes < PART_BYTES) continue;
+      if (bytes < UPLOAD_PART_BYTES) continue;
       yield Buffer.concat(slicesOfPart, bytes);
       slicesOfPart = [];
       bytes = 0;

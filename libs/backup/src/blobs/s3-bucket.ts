@@ -164,7 +164,7 @@ export class S3Bucket implements AsyncDisposable {
 
   /** Checks that the bucket exists and is accessible. `HeadBucket` needs the permission to list the whole bucket. A user may have that permission only for the prefix, so after a 403 the prefix is listed instead. */
   async #checkBucket(): Promise<void> {
-    const { Bucket, Key: Prefix } = this.object("");
+    const { Bucket, Key: Prefix } = this.objectParams("");
     try {
       await this.send(new HeadBucketCommand({ Bucket }), OPEN_ATTEMPTS_MAX);
     } catch (error) {
@@ -185,9 +185,9 @@ export class S3Bucket implements AsyncDisposable {
    * Whether an error means that the object doesn't exist. If the user may not list the whole bucket, S3
    * responds to a missing object with 403, not 404. Listing the object's name then tells the two cases apart.
    */
-  async meansMissing(error: unknown, name: string, attemptsMax?: number): Promise<boolean> {
+  async isMissingObjectError(error: unknown, name: string, attemptsMax?: number): Promise<boolean> {
     if (!isForbidden(error)) return hasCode(error, NOT_FOUND_CODES);
-    const { Bucket, Key } = this.object(name);
+    const { Bucket, Key } = this.objectParams(name);
     const { Contents } = await this.send(
       new ListObjectsV2Command({ Bucket, Prefix: Key, MaxKeys: 1 }),
       attemptsMax,
@@ -196,7 +196,7 @@ export class S3Bucket implements AsyncDisposable {
   }
 
   /** Returns the bucket name and object key of a blob, in the form that the SDK's commands take. */
-  object(name: string): { Bucket: string; Key: string } {
+  objectParams(name: string): { Bucket: string; Key: string } {
     return { Bucket: this.#bucketName, Key: `${this.#prefix}${name}` };
   }
 
@@ -304,7 +304,7 @@ export class S3Bucket implements AsyncDisposable {
     command: Command<In, Out>,
     abortSignal: AbortSignal,
   ): Promise<Out> {
-    return this.#accessKeys.use((keys) => clients.with(keys).send(command, { abortSignal }));
+    return this.#accessKeys.use((keys) => clients.clientFor(keys).send(command, { abortSignal }));
   }
 }
 
@@ -370,7 +370,7 @@ class S3ClientPool {
     this.#clientsByProvider.set(config.credentials, this.#firstClient);
   }
 
-  with(credentials: KeyProvider): S3Client {
+  clientFor(credentials: KeyProvider): S3Client {
     const client =
       this.#clientsByProvider.get(credentials) ??
       createClient({ ...this.config, credentials }, this.idleMs, this.connectMs, this.#firstClient);
@@ -451,7 +451,7 @@ function describeFailure({ name, code, message, $response, $fault }: Failure, id
 export async function hasObjects(open: () => Promise<S3Bucket>): Promise<boolean> {
   try {
     await using bucket = await open();
-    const { Bucket, Key: Prefix } = bucket.object("");
+    const { Bucket, Key: Prefix } = bucket.objectParams("");
     const {
       Contents = [],
       CommonPrefixes = [],

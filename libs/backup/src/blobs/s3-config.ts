@@ -23,9 +23,9 @@ export interface KeySource {
   /** How to pick up rotated keys. Missing for keys from environment variables, which can't change. */
   readonly renewal?: {
     /** Returns a fingerprint text that changes whenever the credential files change. */
-    readonly readFiles: () => Promise<string>;
+    readonly readCredentialFiles: () => Promise<string>;
     /** The content of the credential files before `credentials` was first used. */
-    readonly firstFiles: string;
+    readonly initialFileContent: string;
     readonly newProvider: () => KeyProvider;
   };
 }
@@ -151,16 +151,16 @@ async function createKeySource(region: string, connections: ConnectionSettings):
     const newProvider = (): KeyProvider =>
       fromTokenFile({ roleSessionName: env["AWS_ROLE_SESSION_NAME"] || "quorate", clientConfig });
     await refuseLargeFiles([tokenFile]);
-    const readFiles = (): Promise<string> => readSmallFileAsync(tokenFile).then(String, () => "");
-    return { credentials: newProvider(), renewal: { readFiles, firstFiles: await readFiles(), newProvider } };
+    const readCredentialFiles = (): Promise<string> => readSmallFileAsync(tokenFile).then(String, () => "");
+    return { credentials: newProvider(), renewal: { readCredentialFiles, initialFileContent: await readCredentialFiles(), newProvider } };
   }
   // Turn off the EC2 instance role by default, so that forgotten credentials don't cause backups to be sent under the machine's role. This environment variable is the SDK's only switch for that.
   if (!env["AWS_EC2_METADATA_SERVICE_ENDPOINT"]) env["AWS_EC2_METADATA_DISABLED"] ||= "true";
   const settings = { ...profileFiles(), ignoreCache: true, clientConfig };
-  const readFiles = async (): Promise<string> => JSON.stringify(await loadSharedConfigFiles(settings));
+  const readCredentialFiles = async (): Promise<string> => JSON.stringify(await loadSharedConfigFiles(settings));
   return {
     credentials: defaultProvider(settings),
     // Renewal reads only the profile files. The SDK's full provider chain would fall back to the identity of the container or the machine while a file is missing.
-    renewal: { readFiles, firstFiles: await readFiles(), newProvider: () => fromIni(settings) },
+    renewal: { readCredentialFiles, initialFileContent: await readCredentialFiles(), newProvider: () => fromIni(settings) },
   };
 }

@@ -9,7 +9,7 @@ import * as z from "zod";
 import { readProfile, type Profile } from "./s3-profile";
 
 /** The schema of a service's S3 settings. They are paths and names, never secrets. Backup agents report these settings, and members store them. */
-export const S3_FILES = z.object({
+export const S3_FILES_SCHEMA = z.object({
   credentialsFile: z.string().optional(),
   configFile: z.string().optional(),
   profile: z.string().optional(),
@@ -20,7 +20,7 @@ export const S3_FILES = z.object({
 
 type EnvironmentVariables = Readonly<Record<string, string | undefined>>;
 
-export interface S3Files extends Readonly<z.infer<typeof S3_FILES>> {
+export interface S3Files extends Readonly<z.infer<typeof S3_FILES_SCHEMA>> {
   /** All environment variables of a service on this machine, read from the service's settings. They supply its proxies and access keys, which may be secret. */
   readonly variables?: EnvironmentVariables | undefined;
 }

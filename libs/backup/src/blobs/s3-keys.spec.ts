@@ -86,8 +86,8 @@ describe("the keys of a bucket", () => {
     const clock = new VirtualTime();
     const providerOf = (accessKeyId: string) => () => Promise.resolve({ accessKeyId, secretAccessKey: "s" });
     const renewal = {
-      firstFiles: "old",
-      readFiles: () => Promise.resolve("new"),
+      initialFileContent: "old",
+      readCredentialFiles: () => Promise.resolve("new"),
       newProvider: () => providerOf("new"),
     };
     const keys = new S3Keys({ credentials: providerOf("old"), renewal }, clock);

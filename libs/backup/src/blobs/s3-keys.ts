@@ -90,8 +90,8 @@ export class S3Keys {
   async #loadRotatedKeys(wasRefused: boolean): Promise<void> {
     const { renewal } = this.source;
     if (renewal === undefined) return;
-    const fileContent = await renewal.readFiles();
-    if (fileContent === (this.#lastFileContent ?? renewal.firstFiles)) {
+    const fileContent = await renewal.readCredentialFiles();
+    if (fileContent === (this.#lastFileContent ?? renewal.initialFileContent)) {
       if (!wasRefused || this.clock.now() - this.#renewedAfterRefusalAt < PROVIDER_POLL_MS) return;
       this.#renewedAfterRefusalAt = this.clock.now();
     }

@@ -15,7 +15,7 @@ const TRANSIENT_KMS_ERROR_CODE = /throttl|limit|timeout|unavailable|internal/i;
  *
  * @param error The error of a GET for an object that is known to exist. After a 403, the caller must confirm the existence by a listing, which also proves that the credentials work.
  */
-export function refusesOneObject(error: unknown): boolean {
+export function isObjectSpecificError(error: unknown): boolean {
   const { name = "", $response } = ((error as Error).cause ?? {}) as Partial<Failure>;
   if (KMS_ERROR_CODE.test(name))
     return !TRANSIENT_KMS_ERROR_CODE.test(name) && ($response?.statusCode ?? 500) < 500;

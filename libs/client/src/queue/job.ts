@@ -514,7 +514,7 @@ export class Job extends StoredJob implements AsyncDisposable {
       const mayHaveCausedClose = this.#isHandedOut && this.#mayHaveCausedClose;
       const isJobToBlame =
         (mayHaveCausedClose && this.#excusedRecord.wasClosed === true) || (this.#isHandedOut && this.#lease.hasFrozen);
-      const excusedOutcome = { kind: "excused", delayMs: 0, isSuspect: this.#isCrashSuspect, isClose: mayHaveCausedClose } as const;
+      const excusedOutcome = { kind: "excused", delayMs: 0, isSuspect: this.#isCrashSuspect, isClientClose: mayHaveCausedClose } as const;
       if (this.#failure !== undefined || !isJobToBlame) void this.#writeOutcome(this.#failure ?? excusedOutcome);
       this.#lostController.abort(error);
     }

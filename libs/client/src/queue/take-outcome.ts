@@ -29,7 +29,7 @@ export type TakeOutcome =
       readonly kind: "excused";
       readonly delayMs: number;
       readonly isSuspect: boolean;
-      readonly isClose?: boolean;
+      readonly isClientClose?: boolean;
     };
 
 /** One worker's hold on a job, identified by the revision at which the worker took the job. */
@@ -76,7 +76,7 @@ export function planTakeOutcome(
   const { jobs: job, ready, taken } = jobKeys;
   const { keys, attemptsMax, now, isQuotaFull } = input;
   if (job === undefined)
-    return outcome.kind === "excused" ? planRevival(take, outcome.isClose, jobKeys, input) : undefined;
+    return outcome.kind === "excused" ? planRevival(take, outcome.isClientClose, jobKeys, input) : undefined;
   const excusedRecord = parseExcused(job, jobKeys.excused);
   const isLatestTake = job.modRevision === take.revision;
   const isAbandoned = isLatestTake && ready === undefined && taken === undefined;
@@ -94,7 +94,7 @@ export function planTakeOutcome(
   };
 
   if (outcome.kind === "excused") {
-    const updatedExcusedRecord = withExcuse(excusedRecord, take, outcome.isClose);
+    const updatedExcusedRecord = withExcuse(excusedRecord, take, outcome.isClientClose);
     // After the store was restored from a backup, it may have no record that the job was taken.
     if (updatedExcusedRecord === undefined || job.modRevision < take.revision || updatedExcusedRecord.takes >= job.version)
       return undefined;

@@ -154,7 +154,7 @@ function connect(ports: WatchPorts, listener: WatchListener): WatchStream {
       return connection.hasUnsentCommands;
     },
     create: (spec, startRevision, headers) => {
-      restoreCheck?.watchesFrom(startRevision);
+      restoreCheck?.recordStartRevision(startRevision);
       return connection.create(spec, startRevision, headers);
     },
     progress: (watchers) => connection.progress(watchers),

@@ -55,7 +55,7 @@ export class RestoreCheck {
   ) {}
 
   /** Records the start revision of a new watcher as a revision that the store has reached. The caller may have passed a future revision by mistake, so the value is clamped to the last revision that this client has seen. */
-  watchesFrom(startRevision: number): void {
+  recordStartRevision(startRevision: number): void {
     const { last } = this.store;
     if (startRevision === 0 || last === undefined) return;
     this.#knownStoreIdentity ??= { clusterId: last.clusterId };

@@ -103,7 +103,7 @@ interface EventBatch {
   readonly isComplete: boolean;
   /** The index of the next event to return. */
   next: number;
-  /** The event at `nextEventIndex`, if that event is decoded already. */
+  /** The event at `next`, if that event is decoded already. */
   lookahead?: WatchEvent | undefined;
 }
 

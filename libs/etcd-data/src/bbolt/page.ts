@@ -26,7 +26,7 @@ export class Page {
    */
   constructor(
     private readonly bytes: Uint8Array,
-    private readonly where: string,
+    private readonly location: string,
   ) {
     if (bytes.length < PAGE_HEADER_BYTES) throw this.#corruptionError("it is too small for a page");
     this.#view = toDataView(bytes);
@@ -64,6 +64,6 @@ export class Page {
   }
 
   #corruptionError(problem: string): CorruptDatabaseError {
-    return new CorruptDatabaseError(this.where, problem);
+    return new CorruptDatabaseError(this.location, problem);
   }
 }

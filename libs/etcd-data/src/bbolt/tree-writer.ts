@@ -25,7 +25,7 @@ interface PageElement {
 interface TreeLevel {
   elements: PageElement[];
   bytes: number;
-  pages: number;
+  writtenPageCount: number;
 }
 
 /**
@@ -63,13 +63,13 @@ export class TreeWriter {
       const level = this.#levels[height];
       if (level === undefined) return undefined;
       const { child, key } = this.#writePage(height, level.elements);
-      if (level.pages === 1) return child;
+      if (level.writtenPageCount === 1) return child;
       this.#add(height + 1, { flags: 0, key, value: EMPTY_BYTES, child });
     }
   }
 
   #add(height: number, element: PageElement): void {
-    const level = (this.#levels[height] ??= { elements: [], bytes: PAGE_HEADER_BYTES, pages: 0 });
+    const level = (this.#levels[height] ??= { elements: [], bytes: PAGE_HEADER_BYTES, writtenPageCount: 0 });
     const elementBytes = elementSize(element);
     const { pageBytes } = this.dependencies.sink;
     const freeBytes = Math.ceil(level.bytes / pageBytes) * pageBytes - level.bytes;
@@ -96,7 +96,7 @@ export class TreeWriter {
   #writePage(height: number, elements: readonly PageElement[]): { readonly child: number; readonly key: Uint8Array } {
     const { sink } = this.dependencies;
     const level = this.#levels[height]!;
-    level.pages += 1;
+    level.writtenPageCount += 1;
     const child = sink.append(encodePage(elements, height === 0, sink.pageBytes));
     return { child, key: copyBytes(elements[0]!.key) };
   }

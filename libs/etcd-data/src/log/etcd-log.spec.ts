@@ -13,7 +13,7 @@ function read(...files: readonly (readonly TestRecord[])[]): EtcdLog {
 
 function ids(log: EtcdLog, after = 0): string {
   return log
-    .after(after)
+    .entriesAfter(after)
     .map(({ term, index }) => `${term}/${index}`)
     .join(" ");
 }
@@ -22,7 +22,7 @@ describe("the log of an etcd member", () => {
   it("is read over several files, with the requests of its entries", () => {
     const log = read(entries(1, 1, 3), [...entries(1, 4, 5), { commit: 4 }]);
     expect(log).toMatchObject({ ...TEST_IDS, commit: 4, last: { term: 1, index: 5 } });
-    const changes = [...log.changes(log.after(3))].map(({ index, data }) => {
+    const changes = [...log.changes(log.entriesAfter(3))].map(({ index, data }) => {
       const request = decodeLoggedRequest(data);
       return [
         index,
@@ -50,7 +50,7 @@ describe("the log of an etcd member", () => {
     ],
   ])("leaves out %s", (_what, records, expected) => {
     const log = read(records);
-    expect(ids(log, log.after(4)[0]?.term === 3 ? 4 : 0)).toBe(expected);
+    expect(ids(log, log.entriesAfter(4)[0]?.term === 3 ? 4 : 0)).toBe(expected);
   });
 
   it("ends before a record that a crash has torn", () => {
@@ -99,7 +99,7 @@ describe("the log of an etcd member", () => {
   it("is refused if entries are missing behind the state", () => {
     const log = read([{ snapshot: [1, 4] }, ...entries(1, 5, 6)]);
     expect(ids(log, 4)).toBe("1/5 1/6");
-    expect(() => log.after(3)).toThrow(/entries 4 to 4 are missing/);
+    expect(() => log.entriesAfter(3)).toThrow(/entries 4 to 4 are missing/);
     expect(() => read([...entries(1, 1, 2), ...entries(1, 4, 4)])).toThrow(/entry 4 does not follow/);
   });
 });
@@ -108,7 +108,7 @@ describe("a bookmark in a log", () => {
   const first = entries(1, 1, 3);
   const second = [...entries(1, 4, 8), { commit: 6 }];
   const request = { index: 8, margin: { entries: 1, bytes: 100 }, outlineAfter: 0 };
-  const bookmark = JSON.parse(JSON.stringify(read(first, second).bookmark(request))) as LogBookmark;
+  const bookmark = JSON.parse(JSON.stringify(read(first, second).createBookmark(request))) as LogBookmark;
 
   it("lies before the commit, and lets reading go on without the files before it", () => {
     const files = logFiles(first, [...second, ...entries(2, 7, 9)], entries(2, 10, 10));
@@ -118,7 +118,7 @@ describe("a bookmark in a log", () => {
     expect(ids(log, 4)).toBe("1/5 1/6 2/7 2/8 2/9 2/10");
     expect([log.covers(4, 10), log.covers(3, 10), log.covers(4, 11)]).toEqual([true, false, false]);
     const whole = read(first, [...second, ...entries(2, 7, 9)], entries(2, 10, 10));
-    expect([...log.changes(log.after(4))]).toEqual([...whole.changes(whole.after(4))]);
+    expect([...log.changes(log.entriesAfter(4))]).toEqual([...whole.changes(whole.entriesAfter(4))]);
   });
 
   it.each<[string, TestRecord[][]]>([

@@ -1,7 +1,7 @@
 import { copyBytes, EMPTY_BYTES, hexId, parseHexId } from "@quorate/base";
 import { DecodeError } from "@quorate/protocol";
 import { CorruptLogError } from "../file/errors";
-import { logRecords, type LogRecord } from "./log-file";
+import { readLogRecords, type LogRecord } from "./log-file";
 import { decodeLoggedRequest, type LoggedRequest } from "./logged-request";
 import {
   decodeCommit,
@@ -58,7 +58,7 @@ export interface LogBookmark {
   readonly outlineAfter: number;
 }
 
-/** Specifies where `EtcdLog.bookmark` places a resume point in etcd's WAL. */
+/** Specifies where `EtcdLog.createBookmark` places a resume point in etcd's WAL. */
 export interface BookmarkRequest {
   /** The resume point is placed at or before the entry with this index. If the WAL begins later, its first entry is used. */
   readonly index: number;
@@ -105,12 +105,12 @@ export class EtcdLog {
    */
   constructor(
     private readonly files: readonly EtcdLogFile[],
-    private readonly from?: LogBookmark,
+    private readonly resumePoint?: LogBookmark,
   ) {
     this.files = files
-      .filter(({ name }) => from === undefined || name >= from.file)
+      .filter(({ name }) => resumePoint === undefined || name >= resumePoint.file)
       .sort((a, b) => (a.name < b.name ? -1 : 1));
-    const contents = readWalFiles(this.files, from);
+    const contents = readWalFiles(this.files, resumePoint);
     if (contents.ids === undefined)
       throw new CorruptLogError("member/wal, or --wal-dir", "there is no log in it");
     this.memberId = contents.ids.memberId;
@@ -118,8 +118,8 @@ export class EtcdLog {
     this.commit = contents.commit;
     this.snapshots = contents.snapshots;
     this.#entries = contents.entries;
-    if (from !== undefined && this.#entryAt(from.witness.index)?.checksum !== from.witness.checksum)
-      throw new CorruptLogError(from.file, "the log does not go on from the bookmark");
+    if (resumePoint !== undefined && this.#entryAt(resumePoint.witness.index)?.checksum !== resumePoint.witness.checksum)
+      throw new CorruptLogError(resumePoint.file, "the log does not go on from the bookmark");
   }
 
   /** The term and index of the last entry, or `undefined` if the log is empty or ends with a snapshot. */
@@ -137,7 +137,7 @@ export class EtcdLog {
    *
    * @throws {CorruptLogError} Entries are missing between `index` and the first entry of the log.
    */
-  after(index: number): readonly LoggedEntry[] {
+  entriesAfter(index: number): readonly LoggedEntry[] {
     const first = this.#entries[0];
     if (first === undefined || this.#entries.at(-1)!.index <= index) return [];
     if (first.index > index + 1)
@@ -163,7 +163,7 @@ export class EtcdLog {
    * @returns `undefined` if the log has no committed entry.
    * @throws {CorruptLogError} Entries are missing.
    */
-  bookmark({ index, margin, outlineAfter }: BookmarkRequest): LogBookmark | undefined {
+  createBookmark({ index, margin, outlineAfter }: BookmarkRequest): LogBookmark | undefined {
     const lastCommitted = this.#entryAt(Math.min(this.commit, this.last?.index ?? 0));
     if (lastCommitted === undefined) return undefined;
     let entry = this.#entryAt(Math.min(index, lastCommitted.index)) ?? this.#entries[0]!;
@@ -219,7 +219,7 @@ export class EtcdLog {
   }
 
   #outlineEntriesAfter(index: number): readonly LocatedEntry[] {
-    const { from: resumePoint } = this;
+    const { resumePoint } = this;
     const startsBeforeBookmark = resumePoint !== undefined && index < resumePoint.index;
     if (startsBeforeBookmark && index < resumePoint.outlineAfter)
       throw new CorruptLogError(resumePoint.file, `the bookmark lacks the entries behind ${index}`);
@@ -229,7 +229,7 @@ export class EtcdLog {
         0,
       ),
     );
-    const entriesFromWal = this.after(startsBeforeBookmark ? resumePoint.index - 1 : index) as readonly LocatedEntry[];
+    const entriesFromWal = this.entriesAfter(startsBeforeBookmark ? resumePoint.index - 1 : index) as readonly LocatedEntry[];
     return [...entriesFromBookmark, ...entriesFromWal].filter((entry) => entry.index > index && entry.record !== undefined);
   }
 
@@ -262,7 +262,7 @@ function readWalFiles(files: readonly EtcdLogFile[], resumePoint: LogBookmark | 
       throw new CorruptLogError(name, "the file before it is missing");
     const isLastFile = fileIndex === files.length - 1;
     const startOffset = fileIndex === 0 ? (resumePoint?.frame ?? 0) : 0;
-    const records = logRecords(read(startOffset), { name, isLast: isLastFile, checksum, start: startOffset });
+    const records = readLogRecords(read(startOffset), { name, isLast: isLastFile, checksum, start: startOffset });
     let nextRecord = records.next();
     for (; !nextRecord.done; nextRecord = records.next()) addRecord(contents, nextRecord.value, { name, number: fileIndex });
     checksum = nextRecord.value;

@@ -36,7 +36,7 @@ export const LOG_RECORD_KINDS: readonly (LogRecordKind | undefined)[] = [
   "checksum",
   "snapshot",
 ];
-export const LENGTH_BYTES = 8;
+export const FRAME_LENGTH_BYTES = 8;
 const SECTOR_BYTES = 512;
 
 export interface LogFileOptions {
@@ -56,7 +56,7 @@ export interface LogFileOptions {
  * @returns The checksum at the end of the file.
  * @throws {CorruptLogError}
  */
-export function* logRecords(
+export function* readLogRecords(
   file: Uint8Array,
   { name, isLast, checksum, start = 0 }: LogFileOptions,
 ): Generator<LogRecord, number, undefined> {
@@ -65,11 +65,11 @@ export function* logRecords(
     new CorruptLogError(`${name}, byte ${start + position}`, problem);
   let runningChecksum = checksum ?? 0;
   let position = 0;
-  while (position + LENGTH_BYTES <= file.length) {
+  while (position + FRAME_LENGTH_BYTES <= file.length) {
     const frameEndOffset = frameEnd(view, position);
     if (frameEndOffset === undefined) return runningChecksum;
     const length = recordLength(view, position);
-    const recordOffset = position + LENGTH_BYTES;
+    const recordOffset = position + FRAME_LENGTH_BYTES;
     if (frameEndOffset > file.length) {
       if (isLast) return runningChecksum;
       throw corruptionError(position, "the file ends in a record");
@@ -106,7 +106,7 @@ export function frameEnd(view: DataView, offset: number): number | undefined {
   const highWord = view.getUint32(offset + 4, true);
   if (highWord === 0 && view.getUint32(offset, true) === 0) return undefined;
   const padding = highWord >>> 31 === 1 ? (highWord >>> 24) & 0x7 : 0;
-  return offset + LENGTH_BYTES + recordLength(view, offset) + padding;
+  return offset + FRAME_LENGTH_BYTES + recordLength(view, offset) + padding;
 }
 
 function recordLength(view: DataView, offset: number): number {

@@ -1,5 +1,5 @@
 import { crc32c, EMPTY_BYTES } from "@quorate/base";
-import { LENGTH_BYTES, LOG_RECORD_KINDS, type LogRecordKind } from "./log-file";
+import { FRAME_LENGTH_BYTES, LOG_RECORD_KINDS, type LogRecordKind } from "./log-file";
 
 /** A protobuf field: its number and its value. A numeric value is written as a varint. */
 export type MessageField = readonly [number: number, value: number | bigint | Uint8Array];
@@ -22,20 +22,20 @@ export class LogWriter {
   /** Returns the two frames with which each WAL file begins: the checksum record and the metadata record. */
   headerFrames(ids: { readonly memberId: bigint; readonly clusterId: bigint }): Uint8Array[] {
     return [
-      this.frame("checksum", EMPTY_BYTES),
-      this.frame("metadata", encodeFields([1, ids.memberId], [2, ids.clusterId])),
+      this.encodeFrame("checksum", EMPTY_BYTES),
+      this.encodeFrame("metadata", encodeFields([1, ids.memberId], [2, ids.clusterId])),
     ];
   }
 
-  frame(kind: LogRecordKind, data: Uint8Array): Uint8Array {
+  encodeFrame(kind: LogRecordKind, data: Uint8Array): Uint8Array {
     this.#checksum = crc32c(data, this.#checksum);
     const dataFields: MessageField[] = data.length > 0 ? [[3, data]] : [];
     const record = encodeFields([1, LOG_RECORD_KINDS.indexOf(kind)], [2, this.#checksum], ...dataFields);
     const padding = (8 - (record.length % 8)) % 8;
-    const frame = new Uint8Array(LENGTH_BYTES + record.length + padding);
+    const frame = new Uint8Array(FRAME_LENGTH_BYTES + record.length + padding);
     new DataView(frame.buffer).setUint32(0, record.length, true);
-    if (padding > 0) frame[LENGTH_BYTES - 1] = 0x80 | padding;
-    frame.set(record, LENGTH_BYTES);
+    if (padding > 0) frame[FRAME_LENGTH_BYTES - 1] = 0x80 | padding;
+    frame.set(record, FRAME_LENGTH_BYTES);
     return frame;
   }
 }

@@ -1,6 +1,6 @@
 import { toDataView } from "../bbolt/page-layout";
 import { InputFile } from "../file/input-file";
-import { frameEnd, LENGTH_BYTES } from "./log-file";
+import { frameEnd, FRAME_LENGTH_BYTES } from "./log-file";
 
 const READ_BLOCK_BYTES = 1024 * 1024;
 
@@ -17,12 +17,12 @@ export function readLogFile(path: string, offset: number): Uint8Array {
     frameOffset !== undefined;
     frameOffset = frameEnd(view, frameOffset)
   ) {
-    if (frameOffset + LENGTH_BYTES > bytesRead)
+    if (frameOffset + FRAME_LENGTH_BYTES > bytesRead)
       bytesRead += file.readInto(
         bytes.subarray(bytesRead, Math.min(frameOffset + READ_BLOCK_BYTES, bytes.length)),
         offset + bytesRead,
       );
-    if (frameOffset + LENGTH_BYTES > bytesRead) break;
+    if (frameOffset + FRAME_LENGTH_BYTES > bytesRead) break;
   }
   return bytes.subarray(0, bytesRead);
 }

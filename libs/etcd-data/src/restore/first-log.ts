@@ -35,7 +35,7 @@ export function restoredPosition({ members }: RestoredCluster): EtcdEntryId {
  * Builds the initial WAL file and snapshot file of a restored member, which list the members (etcd:
  * etcdutl/snapshot/v3_snapshot.go).
  */
-export function firstLog(cluster: RestoredCluster): {
+export function buildInitialLog(cluster: RestoredCluster): {
   readonly log: NamedFile;
   readonly snapshot: NamedFile;
 } {
@@ -45,16 +45,16 @@ export function firstLog(cluster: RestoredCluster): {
   const writer = new LogWriter();
   const frames = [
     ...writer.headerFrames(cluster),
-    writer.frame("snapshot", encodeFields([1, 0], [2, 0])),
+    writer.encodeFrame("snapshot", encodeFields([1, 0], [2, 0])),
     ...members.map((member, memberIndex) => {
       const change = encodeFields([2, CONF_CHANGE_ADD_VOTER], [3, member.id], [4, utf8(encodeMemberJson(member))]);
-      return writer.frame(
+      return writer.encodeFrame(
         "entry",
         encodeFields([1, ENTRY_TYPE_CONF_CHANGE], [2, term], [3, memberIndex + 1], [4, change]),
       );
     }),
-    writer.frame("state", encodeFields([1, term], [2, members[0]!.id], [3, index])),
-    writer.frame("snapshot", encodeFields([1, index], [2, term], [3, voters])),
+    writer.encodeFrame("state", encodeFields([1, term], [2, members[0]!.id], [3, index])),
+    writer.encodeFrame("snapshot", encodeFields([1, index], [2, term], [3, voters])),
   ];
   const position = encodeFields([1, voters], [2, index], [3, term]);
   const snapshot = encodeFields([1, utf8(encodeV2Store(members))], [2, position]);

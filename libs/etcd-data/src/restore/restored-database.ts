@@ -1,7 +1,7 @@
 import { binaryString, compareBytes, EMPTY_BYTES, equalBytes } from "@quorate/base";
 import type { DatabaseReader, Row } from "../bbolt/database-reader";
 import { DatabaseWriter, type DatabaseWriterDependencies } from "../bbolt/database-writer";
-import { bigEndian, encodeConfState, memberRows } from "../rows/cluster-rows";
+import { encodeUint64BigEndian, encodeConfState, memberRows } from "../rows/cluster-rows";
 import { readEtcdRevisions } from "../rows/etcd-rows";
 import { EtcdBucket, EtcdMeta } from "../rows/etcd-schema";
 import { revisionKey } from "../rows/revision-key";
@@ -34,8 +34,8 @@ export function writeRestoredDatabase(
   const { index, term } = restoredPosition(request);
   const metaRows = [
     ...reader.readAllRows(META),
-    { key: EtcdMeta.CONSISTENT_INDEX, value: bigEndian(index) },
-    { key: EtcdMeta.TERM, value: bigEndian(term) },
+    { key: EtcdMeta.CONSISTENT_INDEX, value: encodeUint64BigEndian(index) },
+    { key: EtcdMeta.TERM, value: encodeUint64BigEndian(term) },
     { key: EtcdMeta.CONF_STATE, value: encodeConfState(request.members.map(({ id }) => id)) },
     ...bumpedRevisionKeys.map((value) => ({ key: EtcdMeta.SCHEDULED_COMPACTION, value })),
   ];

@@ -26,7 +26,7 @@ export function encodeConfState(voters: readonly bigint[]): Uint8Array {
   return utf8(`{"voters":[${voters.map((id) => BigInt.asUintN(64, id)).join(",")}],"auto_leave":false}`);
 }
 
-export function bigEndian(value: number): Uint8Array {
+export function encodeUint64BigEndian(value: number): Uint8Array {
   const bytes = new Uint8Array(8);
   writeUint64(bytes, 0, value);
   return bytes;

@@ -35,7 +35,7 @@ export function readSnapshotQuotas(reader: DatabaseReader): QuotaDefinition[] {
   });
 }
 
-export function etcdLeases(reader: DatabaseReader): EtcdLease[] {
+export function readEtcdLeases(reader: DatabaseReader): EtcdLease[] {
   return reader.readAllRows(EtcdBucket.LEASE).map(({ value }) => decodeLeaseRow(value));
 }
 

@@ -1,6 +1,6 @@
 import { assertNever, copyBytes } from "@quorate/base";
 import { DatabaseWriter } from "../bbolt/database-writer";
-import { bigEndian, encodeConfState, memberRows } from "../rows/cluster-rows";
+import { encodeUint64BigEndian, encodeConfState, memberRows } from "../rows/cluster-rows";
 import { encodeLeaseRow, leaseKey } from "../rows/lease-row";
 import { EtcdBucket, EtcdMeta, QUOTA_BUCKET } from "../rows/etcd-schema";
 import { revisionKey } from "../rows/revision-key";
@@ -177,13 +177,13 @@ export class EtcdSnapshot implements AsyncDisposable {
     this.#writer.beginBucket(EtcdBucket.META);
     const { index, term, compactRevision } = position;
     this.#writer.put(CONF_STATE, encodeConfState(configuration.incoming));
-    this.#writer.put(CONSISTENT_INDEX, bigEndian(index));
+    this.#writer.put(CONSISTENT_INDEX, encodeUint64BigEndian(index));
     const compactRevisionKey = revisionKey({ main: compactRevision, sub: 0, isTombstone: false });
     if (compactRevision > 0) {
       this.#writer.put(FINISHED_COMPACTION, compactRevisionKey);
       this.#writer.put(SCHEDULED_COMPACTION, compactRevisionKey);
     }
-    this.#writer.put(TERM, bigEndian(term));
+    this.#writer.put(TERM, encodeUint64BigEndian(term));
   }
 
   #writeAuth(): void {
@@ -203,7 +203,7 @@ export class EtcdSnapshot implements AsyncDisposable {
     const quotas = storedQuotas(this.#metaRows);
     if (quotas.length > 0) this.#writer.beginBucket(QUOTA_BUCKET);
     for (const [index, quota] of quotas.entries())
-      this.#writer.put(bigEndian(index), copyBytes(encodeQuotaCommand({ action: "set", ...quota })));
+      this.#writer.put(encodeUint64BigEndian(index), copyBytes(encodeQuotaCommand({ action: "set", ...quota })));
   }
 
   #compactRevision(): Revision {

@@ -4,7 +4,7 @@ import { createServer, type AddressInfo, type Server } from "node:net";
 import { ChunkPool, systemClock } from "@quorate/base";
 import * as fc from "fast-check";
 import { Http2Connection } from "./connection";
-import { ErrorCode, Flag, FrameType, PREFACE, uint32s } from "./frames";
+import { ErrorCode, Flag, FrameType, PREFACE, encodeUint32s } from "./frames";
 import type { Http2Stream } from "./stream";
 import { fieldBlock, frame, POST, RawClient } from "../../testing/raw-client";
 
@@ -233,7 +233,7 @@ describe("Http2Connection", () => {
   it.each<[string, Buffer[]]>([
     [
       "resets",
-      many(request, frame(FrameType.RST_STREAM, 0, 1, uint32s(ErrorCode.CANCEL))).map((one, at) => {
+      many(request, frame(FrameType.RST_STREAM, 0, 1, encodeUint32s(ErrorCode.CANCEL))).map((one, at) => {
         const numbered = Buffer.from(one);
         numbered.writeUInt32BE(2 * Math.floor(at / 2) + 1, 5);
         return numbered;
@@ -297,7 +297,7 @@ describe("Http2Connection", () => {
       "HEADERS 3 200",
       "RST_STREAM 5 REFUSED_STREAM",
     ]);
-    const reset = frame(FrameType.RST_STREAM, 0, 1, uint32s(ErrorCode.CANCEL));
+    const reset = frame(FrameType.RST_STREAM, 0, 1, encodeUint32s(ErrorCode.CANCEL));
     const next = frame(FrameType.HEADERS, Flag.END_HEADERS, 7, fieldBlock(POST));
     expect(await client.send(reset, next)).toEqual(["HEADERS 7 200"]);
     const session = connect(`http://127.0.0.1:${port}`);

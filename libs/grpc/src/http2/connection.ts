@@ -9,25 +9,25 @@ import { FrameReader, type FrameHandler } from "./frame-reader";
 import {
   ErrorCode,
   Flag,
-  FRAME_BYTES,
+  DEFAULT_FRAME_BYTES_MAX,
   FRAME_BYTES_MAX,
   FrameType,
   Setting,
   settingsPayload,
-  STREAM_MAX,
-  uint32s,
-  WINDOW_BYTES,
+  STREAM_ID_MAX,
+  encodeUint32s,
+  DEFAULT_WINDOW_BYTES,
   WINDOW_BYTES_MAX,
 } from "./frames";
 import {
   HeaderDecoder,
-  LIST_BYTES_MAX,
+  HEADER_LIST_BYTES_MAX,
   type HeaderFault,
   BAD_REQUEST,
   refusalStatus,
 } from "./header-decoder";
-import { encodeHeaders, NO_TABLE } from "./header-encoder";
-import { PSEUDO, Role } from "./header-field";
+import { encodeHeaders, DISABLE_DYNAMIC_TABLE } from "./header-encoder";
+import { PSEUDO_HEADER_MASK, Role } from "./header-field";
 import { Http2FrameWriter } from "./frame-writer";
 import { Http2Stream, type StreamConnection, type StreamWindows } from "./stream";
 
@@ -101,7 +101,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   readonly #reader: FrameReader;
   readonly #earlyEndedStreams = new EarlyEndedStreams();
   #lastStreamId = 0;
-  #sendWindow = WINDOW_BYTES;
+  #sendWindow = DEFAULT_WINDOW_BYTES;
   /** The initial flow-control windows of a new stream. */
   #initialWindows: StreamWindows;
   /** The number of DATA bytes that were received, but that the application hasn't read yet. */
@@ -141,16 +141,16 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.#frameWriter = new Http2FrameWriter(socket, chunks, () => this.#resumeBlockedStreams());
     // Until the client has received the server's settings, the client may use HTTP/2's default window of
     // 65,535 bytes.
-    this.#initialWindows = { send: WINDOW_BYTES, receive: Math.max(streamWindowBytes, WINDOW_BYTES) };
+    this.#initialWindows = { send: DEFAULT_WINDOW_BYTES, receive: Math.max(streamWindowBytes, DEFAULT_WINDOW_BYTES) };
     this.#reader = new FrameReader(this.#createFrameHandler());
     const settings = settingsPayload({
       [Setting.MAX_CONCURRENT_STREAMS]: options.streamsMax,
       [Setting.INITIAL_WINDOW_SIZE]: streamWindowBytes,
-      [Setting.MAX_HEADER_LIST_SIZE]: LIST_BYTES_MAX,
+      [Setting.MAX_HEADER_LIST_SIZE]: HEADER_LIST_BYTES_MAX,
     });
     this.#frameWriter.frame(FrameType.SETTINGS, 0, 0, settings);
-    const windowIncrement = connectionWindowBytes - WINDOW_BYTES;
-    if (windowIncrement > 0) this.#frameWriter.frame(FrameType.WINDOW_UPDATE, 0, 0, uint32s(windowIncrement));
+    const windowIncrement = connectionWindowBytes - DEFAULT_WINDOW_BYTES;
+    if (windowIncrement > 0) this.#frameWriter.frame(FrameType.WINDOW_UPDATE, 0, 0, encodeUint32s(windowIncrement));
     socket.on("error", () => socket.destroy());
     socket.on("close", () => this.#handleClose());
     socket.on("data", (chunk: Buffer) => this.#read(chunk));
@@ -211,7 +211,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
       this.goaway(ErrorCode.NO_ERROR);
       this.#endIfIdle();
     };
-    this.#sendGoaway(STREAM_MAX, ErrorCode.NO_ERROR, EMPTY);
+    this.#sendGoaway(STREAM_ID_MAX, ErrorCode.NO_ERROR, EMPTY);
     this.#graceTimer = this.dependencies.clock.setTimer(GOAWAY_GRACE_MS, endGracePeriod);
     this.ping(endGracePeriod);
   }
@@ -245,13 +245,13 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     let headerBlock = encodeHeaders(headers);
     if (!this.#hasSentHeaders) {
       this.#hasSentHeaders = true;
-      headerBlock = Buffer.concat([NO_TABLE, headerBlock]);
+      headerBlock = Buffer.concat([DISABLE_DYNAMIC_TABLE, headerBlock]);
     }
     let flags = isEnd ? Flag.END_STREAM : 0;
     let type: number = FrameType.HEADERS;
     let offset = 0;
-    for (; headerBlock.length - offset > FRAME_BYTES; offset += FRAME_BYTES) {
-      this.#frameWriter.frame(type, flags, stream.id, headerBlock.subarray(offset, offset + FRAME_BYTES));
+    for (; headerBlock.length - offset > DEFAULT_FRAME_BYTES_MAX; offset += DEFAULT_FRAME_BYTES_MAX) {
+      this.#frameWriter.frame(type, flags, stream.id, headerBlock.subarray(offset, offset + DEFAULT_FRAME_BYTES_MAX));
       type = FrameType.CONTINUATION;
       flags = 0;
     }
@@ -265,7 +265,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
 
   pump(stream: Http2Stream): void {
     const allowedBytes = (): number =>
-      this.#frameWriter.isFull ? 0 : Math.min(stream.sendWindow, this.#sendWindow, FRAME_BYTES);
+      this.#frameWriter.isFull ? 0 : Math.min(stream.sendWindow, this.#sendWindow, DEFAULT_FRAME_BYTES_MAX);
     const isQueueEmpty = stream.send(allowedBytes, (part, onSent) => {
       stream.sendWindow -= part.length;
       this.#sendWindow -= part.length;
@@ -288,7 +288,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   }
 
   growWindow(stream: Http2Stream, bytes: number): void {
-    this.#frameWriter.frame(FrameType.WINDOW_UPDATE, 0, stream.id, uint32s(bytes));
+    this.#frameWriter.frame(FrameType.WINDOW_UPDATE, 0, stream.id, encodeUint32s(bytes));
     stream.receiveWindow += bytes;
   }
 
@@ -302,7 +302,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   }
 
   sendReset(stream: Http2Stream, code: number): void {
-    this.#frameWriter.frame(FrameType.RST_STREAM, 0, stream.id, uint32s(code));
+    this.#frameWriter.frame(FrameType.RST_STREAM, 0, stream.id, encodeUint32s(code));
     if (!stream.clientHasEnded) this.#earlyEndedStreams.add(stream.id);
     this.#removeStream(stream);
   }
@@ -321,13 +321,13 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.dependencies.clock.setTimer(RESET_DELAY_MS, () => {
       if (this.#isClosed) return;
       if (this.#earlyEndedStreams.has(id))
-        this.#frameWriter.frame(FrameType.RST_STREAM, 0, id, uint32s(ErrorCode.NO_ERROR));
+        this.#frameWriter.frame(FrameType.RST_STREAM, 0, id, encodeUint32s(ErrorCode.NO_ERROR));
       else this.ping(); // curl 7.88 has finished its request by now, but waits for one more frame, so a PING is sent
     });
   }
 
   #sendGoaway(lastStreamId: number, code: number, reason: Uint8Array): void {
-    this.#frameWriter.frame(FrameType.GOAWAY, 0, 0, Buffer.concat([uint32s(lastStreamId, code), reason]));
+    this.#frameWriter.frame(FrameType.GOAWAY, 0, 0, Buffer.concat([encodeUint32s(lastStreamId, code), reason]));
   }
 
   #removeStream(stream: Http2Stream): void {
@@ -388,7 +388,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
    * request's headers or its first SETTINGS frame.
    */
   #updateHeadersTimer(): void {
-    const { isAwaitingHeaders, completed: completedFrameCount } = this.#reader;
+    const { isAwaitingHeaders, completedFrameCount } = this.#reader;
     if (isAwaitingHeaders && this.#headersTimer !== undefined && completedFrameCount === this.#framesAtTimerStart)
       return;
     this.#headersTimer?.cancel();
@@ -467,7 +467,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
       return stream.respond({ ":status": errorStatus }, { endStream: true });
     if ((fieldFlags & Role.HEAD) !== 0) stream.isHead = true;
     if ((fieldFlags & Role.CONTENT_LENGTH) !== 0) {
-      stream.contentLeft = Number(headers["content-length"]);
+      stream.remainingContentLength = Number(headers["content-length"]);
       if (!matchesContentLength(stream, 0, isEnd)) return this.#refuseMalformed(stream);
     }
     this.emit("stream", stream, headers);
@@ -494,7 +494,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   /** Trailers of a request are checked and dropped. */
   #handleTrailers(stream: Http2Stream, headers: IncomingHttpHeaders | HeaderFault, isEnd: boolean): void {
     if (stream.clientHasEnded) return this.#failStream(stream, ErrorCode.STREAM_CLOSED);
-    const isMalformed = typeof headers === "string" || (this.#decoder.roles & PSEUDO) !== 0;
+    const isMalformed = typeof headers === "string" || (this.#decoder.roles & PSEUDO_HEADER_MASK) !== 0;
     if (isMalformed || !isEnd || !matchesContentLength(stream, 0, true)) return this.#refuseMalformed(stream);
     stream.receive(EMPTY, true);
   }
@@ -527,7 +527,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     if (id > this.#lastStreamId) return; // the stream began after GOAWAY was sent, so it is ignored
     if (!this.#earlyEndedStreams.has(id)) {
       this.#countCostlyFrame();
-      this.#frameWriter.frame(FrameType.RST_STREAM, 0, id, uint32s(ErrorCode.STREAM_CLOSED));
+      this.#frameWriter.frame(FrameType.RST_STREAM, 0, id, encodeUint32s(ErrorCode.STREAM_CLOSED));
     } else if (isEnd) this.#earlyEndedStreams.delete(id);
   }
 
@@ -551,7 +551,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.#unreadBytes -= bytes;
     this.#consumedBytes += bytes;
     if (this.#consumedBytes * 2 < this.options.connectionWindowBytes) return;
-    this.#frameWriter.frame(FrameType.WINDOW_UPDATE, 0, 0, uint32s(this.#consumedBytes));
+    this.#frameWriter.frame(FrameType.WINDOW_UPDATE, 0, 0, encodeUint32s(this.#consumedBytes));
     this.#consumedBytes = 0;
   }
 
@@ -596,7 +596,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
       case Setting.MAX_FRAME_SIZE:
         // The value is only validated. This server never sends frames above the default size, because large
         // frames would delay other streams.
-        if (value < FRAME_BYTES || value > FRAME_BYTES_MAX)
+        if (value < DEFAULT_FRAME_BYTES_MAX || value > FRAME_BYTES_MAX)
           throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "invalid maximum frame size");
         return;
       default: // HEADER_TABLE_SIZE is irrelevant because responses use no dynamic table; unknown settings are ignored
@@ -638,7 +638,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
  * @returns False if the body is longer than `content-length`, or has ended and is shorter.
  */
 function matchesContentLength(stream: Http2Stream, bytes: number, isEnd: boolean): boolean {
-  if (stream.contentLeft === undefined) return true;
-  stream.contentLeft -= bytes;
-  return isEnd ? stream.contentLeft === 0 : stream.contentLeft >= 0;
+  if (stream.remainingContentLength === undefined) return true;
+  stream.remainingContentLength -= bytes;
+  return isEnd ? stream.remainingContentLength === 0 : stream.remainingContentLength >= 0;
 }

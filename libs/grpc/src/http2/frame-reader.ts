@@ -1,5 +1,5 @@
 import { ConnectionError } from "./errors";
-import { ErrorCode, Flag, FRAME_BYTES, FRAME_HEAD_BYTES, FrameType, PREFACE, STREAM_MAX } from "./frames";
+import { ErrorCode, Flag, DEFAULT_FRAME_BYTES_MAX, FRAME_HEAD_BYTES, FrameType, PREFACE, STREAM_ID_MAX } from "./frames";
 
 /**
  * Handles the HTTP/2 frames that a client sends. The frames' format is already validated. The handler must
@@ -75,7 +75,7 @@ export class FrameReader {
   constructor(private readonly handler: FrameHandler) {}
 
   /** The number of frames that have arrived. Headers in several frames count as one. */
-  get completed(): number {
+  get completedFrameCount(): number {
     return this.#completedFrames;
   }
 
@@ -112,10 +112,10 @@ export class FrameReader {
     }
     while (!this.#isStopped && bytes.length - offset >= FRAME_HEAD_BYTES) {
       const length = bytes.readUIntBE(offset, 3);
-      if (length > FRAME_BYTES) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "frame too large");
+      if (length > DEFAULT_FRAME_BYTES_MAX) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "frame too large");
       const end = offset + FRAME_HEAD_BYTES + length;
       if (end > bytes.length) break;
-      const streamId = bytes.readUInt32BE(offset + 5) & STREAM_MAX;
+      const streamId = bytes.readUInt32BE(offset + 5) & STREAM_ID_MAX;
       this.#dispatchFrame(
         bytes[offset + 3]!,
         bytes[offset + 4]!,
@@ -152,7 +152,7 @@ export class FrameReader {
       case FrameType.PING:
         return handler.ping(payload, (flags & Flag.ACK) !== 0);
       case FrameType.WINDOW_UPDATE:
-        return handler.windowUpdate(streamId, payload.readUInt32BE(0) & STREAM_MAX);
+        return handler.windowUpdate(streamId, payload.readUInt32BE(0) & STREAM_ID_MAX);
       default: // PRIORITY, GOAWAY and unknown types are ignored
         return;
     }

@@ -42,14 +42,14 @@ export const ErrorCode = {
 export const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
 export const FRAME_HEAD_BYTES = 9;
 /** HTTP/2's default for the maximum payload size of a frame. This server never changes that setting. */
-export const FRAME_BYTES = 16_384;
+export const DEFAULT_FRAME_BYTES_MAX = 16_384;
 /** The largest value that a client may set for SETTINGS_MAX_FRAME_SIZE. */
 export const FRAME_BYTES_MAX = 2 ** 24 - 1;
 /** The initial flow-control window of a stream and of a connection. */
-export const WINDOW_BYTES = 65_535;
+export const DEFAULT_WINDOW_BYTES = 65_535;
 export const WINDOW_BYTES_MAX = 2 ** 31 - 1;
 /** The highest stream identifier. The first bit of the field is reserved. */
-export const STREAM_MAX = 2 ** 31 - 1;
+export const STREAM_ID_MAX = 2 ** 31 - 1;
 
 export function writeFrameHead(
   target: Buffer,
@@ -73,12 +73,12 @@ export function writeFrameHead(
 /** Encodes the payload of a SETTINGS frame. */
 export function settingsPayload(settings: Readonly<Record<number, number>>): Buffer {
   return Buffer.concat(
-    Object.entries(settings).map(([id, value]) => Buffer.concat([Buffer.of(0, Number(id)), uint32s(value)])),
+    Object.entries(settings).map(([id, value]) => Buffer.concat([Buffer.of(0, Number(id)), encodeUint32s(value)])),
   );
 }
 
 /** Encodes 32-bit numbers, as used for settings, windows and error codes. */
-export function uint32s(...values: readonly number[]): Buffer {
+export function encodeUint32s(...values: readonly number[]): Buffer {
   const bytes = Buffer.allocUnsafe(4 * values.length);
   values.forEach((value, index) => bytes.writeUInt32BE(value, 4 * index));
   return bytes;
@@ -90,7 +90,7 @@ export function uint32s(...values: readonly number[]): Buffer {
  * SETTINGS, the client backs off between attempts.
  */
 export function refuseConnection(socket: Duplex, reason: string): void {
-  const payload = Buffer.concat([uint32s(0, ErrorCode.ENHANCE_YOUR_CALM), Buffer.from(reason)]);
+  const payload = Buffer.concat([encodeUint32s(0, ErrorCode.ENHANCE_YOUR_CALM), Buffer.from(reason)]);
   const head = Buffer.alloc(FRAME_HEAD_BYTES);
   writeFrameHead(head, 0, payload.length, FrameType.GOAWAY, 0, 0);
   socket.end(Buffer.concat([head, payload]));

@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import { decodeHuffman } from "./huffman";
-import { headerField, PSEUDO, Role, type HeaderField } from "./header-field";
+import { headerField, PSEUDO_HEADER_MASK, Role, type HeaderField } from "./header-field";
 import { FIELD_OVERHEAD_BYTES, HeaderTable } from "./header-table";
 
 /** The default size of HPACK's dynamic table. This server never changes that size. */
@@ -9,7 +9,7 @@ const DYNAMIC_TABLE_BYTES = 4096;
  * The maximum total size of a request's header names and values, as in Node. Each header field counts an
  * additional 32 bytes (RFC 9113, section 6.5.2).
  */
-export const LIST_BYTES_MAX = 64 * 1024;
+export const HEADER_LIST_BYTES_MAX = 64 * 1024;
 /**
  * The maximum number of continuation bytes in an HPACK integer. A longer integer would exceed every limit of
  * this server, so it is rejected.
@@ -22,7 +22,7 @@ const INTEGER_BYTES_MAX = 4;
  * - "undecodable": the HPACK data is invalid. Later blocks can't be decoded either, so the connection must be
  *   closed.
  * - "malformed": a field is invalid, or the fields are in a wrong order.
- * - "too-large": the fields exceed {@link LIST_BYTES_MAX}.
+ * - "too-large": the fields exceed {@link HEADER_LIST_BYTES_MAX}.
  */
 export type HeaderFault = "undecodable" | "malformed" | "too-large";
 
@@ -60,19 +60,19 @@ export class HeaderDecoder {
       if (field === undefined) return "undecodable";
       const { name, value, roles: fieldRoles } = field;
       headerListBytes += name.length + value.length + FIELD_OVERHEAD_BYTES;
-      if (headerListBytes > LIST_BYTES_MAX) continue; // keeps decoding, because later fields may change the dynamic table
+      if (headerListBytes > HEADER_LIST_BYTES_MAX) continue; // keeps decoding, because later fields may change the dynamic table
       const previousValue = headers[name];
       headers[name] =
         previousValue === undefined ? value : `${previousValue}${name === "cookie" ? "; " : ", "}${value}`;
       // Pseudo-header fields must come before regular fields, and must not repeat (RFC 9113, section 8.3).
       // `content-length` must not repeat either.
-      const uniqueRoles = fieldRoles & (PSEUDO | Role.CONTENT_LENGTH);
-      if ((uniqueRoles & roles) !== 0 || ((fieldRoles & PSEUDO) !== 0 && (roles & Role.REGULAR) !== 0))
+      const uniqueRoles = fieldRoles & (PSEUDO_HEADER_MASK | Role.CONTENT_LENGTH);
+      if ((uniqueRoles & roles) !== 0 || ((fieldRoles & PSEUDO_HEADER_MASK) !== 0 && (roles & Role.REGULAR) !== 0))
         roles |= Role.MALFORMED;
       roles |= fieldRoles;
     }
     this.roles = roles;
-    if (headerListBytes > LIST_BYTES_MAX) return "too-large";
+    if (headerListBytes > HEADER_LIST_BYTES_MAX) return "too-large";
     return (roles & Role.MALFORMED) === 0 ? headers : "malformed";
   }
 
@@ -140,7 +140,7 @@ export function refusalStatus(headers: object | HeaderFault, roles: number): num
   if (typeof headers === "string") return BAD_REQUEST;
   // Checks that the request has the required pseudo-header fields (RFC 9113, sections 8.3.1 and 8.5).
   if ((roles & Role.CONNECT) !== 0)
-    return (roles & PSEUDO) === (Role.METHOD | Role.AUTHORITY) ? NOT_IMPLEMENTED : BAD_REQUEST;
-  const requiredFields = PSEUDO & ~Role.AUTHORITY;
+    return (roles & PSEUDO_HEADER_MASK) === (Role.METHOD | Role.AUTHORITY) ? NOT_IMPLEMENTED : BAD_REQUEST;
+  const requiredFields = PSEUDO_HEADER_MASK & ~Role.AUTHORITY;
   return (roles & requiredFields) === requiredFields ? undefined : BAD_REQUEST;
 }

@@ -11,7 +11,7 @@ const LENGTH_MASK = 0x7f;
  * header block. If the client later changes the table size limit, the server then needn't send another size
  * update (RFC 7541, section 4.2).
  */
-export const NO_TABLE = Buffer.of(0x20);
+export const DISABLE_DYNAMIC_TABLE = Buffer.of(0x20);
 
 /**
  * A cache of encoded header blocks, keyed by the header object. Most responses reuse the same header objects.

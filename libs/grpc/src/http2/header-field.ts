@@ -18,7 +18,7 @@ export const Role = {
   MALFORMED: 512,
 } as const;
 /** A bit mask with the `Role` flags of all pseudo-header fields. */
-export const PSEUDO = Role.METHOD | Role.SCHEME | Role.PATH | Role.AUTHORITY;
+export const PSEUDO_HEADER_MASK = Role.METHOD | Role.SCHEME | Role.PATH | Role.AUTHORITY;
 
 export interface HeaderField {
   readonly name: string;

@@ -1,4 +1,4 @@
-import { ErrorCode, Flag, FrameType, PREFACE, Setting, settingsPayload, uint32s } from "./frames";
+import { ErrorCode, Flag, FrameType, PREFACE, Setting, settingsPayload, encodeUint32s } from "./frames";
 import { fieldBlock, frame, GET, POST, RawClient, type HeaderFields } from "../../testing/raw-client";
 import type { Http2Stream } from "./stream";
 
@@ -23,13 +23,13 @@ const headers = (stream: number, flags: number, fields: HeaderFields = POST): Bu
 const OPEN = headers(1, 0);
 /** A whole request. */
 const WHOLE = headers(1, END_STREAM);
-const RESET = frame(RST_STREAM, 0, 1, uint32s(ErrorCode.CANCEL));
+const RESET = frame(RST_STREAM, 0, 1, encodeUint32s(ErrorCode.CANCEL));
 const data = (bytes: number, flags = 0, stream = 1): Buffer =>
   frame(DATA, flags, stream, Buffer.alloc(bytes));
 const setting = (id: number, value: number): Buffer =>
   frame(SETTINGS, 0, 0, settingsPayload({ [id]: value }));
 const windowUpdate = (stream: number, bytes: number): Buffer =>
-  frame(WINDOW_UPDATE, 0, stream, uint32s(bytes));
+  frame(WINDOW_UPDATE, 0, stream, encodeUint32s(bytes));
 
 /** Shows that the connection still works. */
 const CHECK = frame(PING, 0, 0, "Alive???");

@@ -8,7 +8,7 @@ describe("Http2Stream", () => {
     const heard: string[] = [];
     stream.on("data", (frame: Buffer) => {
       heard.push(frame.toString());
-      if (heard.length < 3) stream.pause().callAgainOnResume();
+      if (heard.length < 3) stream.pause().emitEmptyDataOnResume();
     });
     for (const frame of ["first", "second"]) stream.receive(Buffer.from(frame), false);
 

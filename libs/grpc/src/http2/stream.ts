@@ -59,7 +59,7 @@ export class Http2Stream extends EventEmitter {
   /** Bytes read since the last WINDOW_UPDATE frame. */
   consumedBytes = 0;
   /** The bytes that are still to come, according to the request's `content-length`. */
-  contentLeft: number | undefined = undefined;
+  remainingContentLength: number | undefined = undefined;
   /**
    * While true, the client gets no WINDOW_UPDATE for this stream, even when its bytes are read. This applies
    * backpressure to one stream without blocking the other streams.
@@ -155,7 +155,7 @@ export class Http2Stream extends EventEmitter {
    * messages can then process those messages before it gets new frames. The new frames stay unread in this
    * stream meanwhile, so the client's flow-control window isn't replenished.
    */
-  callAgainOnResume(): void {
+  emitEmptyDataOnResume(): void {
     this.#undeliveredChunks.unshift(Buffer.alloc(0));
   }
 
@@ -253,7 +253,7 @@ export class Http2Stream extends EventEmitter {
       this.#hasUndeliveredEnd = true;
     }
     if (payload.length > 0) this.#undeliveredChunks.push(payload);
-    // Merges small chunks while paused, except into the empty chunk that `callAgainOnResume` queued, which
+    // Merges small chunks while paused, except into the empty chunk that `emitEmptyDataOnResume` queued, which
     // must stay empty.
     if (this.#isPaused && this.#undeliveredChunks.at(-2)?.length !== 0) compactLastChunk(this.#undeliveredChunks);
     this.#emitReceivedData();

@@ -94,7 +94,7 @@ function registerMemoryMetrics(registry: MetricRegistry): void {
     "gauge",
     "quorate_memory_bytes",
     "Resident memory by its use: heaps (JavaScript objects), buffers (messages and cached rows), databases (RocksDB and other native code), code, broker.",
-    () => Object.entries({ ...processMemory()?.uses() }).map(([use, value]) => ({ labels: { use }, value })),
+    () => Object.entries({ ...processMemory()?.usageBreakdown() }).map(([use, value]) => ({ labels: { use }, value })),
   );
   registry.observe(
     "counter",

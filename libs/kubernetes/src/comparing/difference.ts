@@ -2,7 +2,7 @@
 import { printable } from "@quorate/base";
 import { structuredPatch } from "diff";
 import { jsonText, type Json } from "../json/json";
-import { EDITS_MAX, type JsonDifference, type PathStep } from "./json-differences";
+import { EDIT_DISTANCE_MAX, type JsonDifference, type PathStep } from "./json-differences";
 
 export interface Difference {
   /**
@@ -68,7 +68,7 @@ function pathText(path: readonly PathStep[]): string {
  */
 function changedLines(before: string, after: string): string[] | undefined {
   if (![before, after].some((text) => text.slice(0, -1).includes("\n"))) return undefined;
-  const patch = structuredPatch("", "", before, after, "", "", { context: 1, maxEditLength: EDITS_MAX });
+  const patch = structuredPatch("", "", before, after, "", "", { context: 1, maxEditLength: EDIT_DISTANCE_MAX });
   return patch?.hunks.flatMap(({ lines }, index) => [
     ...(index === 0 ? [] : ["..."]),
     ...lines.map((line) => (line.startsWith("\\") ? line : `${line[0]} ${line.slice(1)}`)),

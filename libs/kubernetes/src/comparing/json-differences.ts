@@ -20,12 +20,12 @@ export interface JsonDifference {
  * A pseudo path step that marks a difference as "the list was reordered". In such a difference, `before` and
  * `after` list the items' merge keys in the old and the new order.
  */
-export const ORDER_STEP: PathStep = { item: "order of items" };
+export const REORDERED_PATH_STEP: PathStep = { item: "order of items" };
 /**
  * The maximum edit distance up to which two lists or texts are aligned. Aligning takes time that is quadratic
  * in the number of differences.
  */
-export const EDITS_MAX = 1000;
+export const EDIT_DISTANCE_MAX = 1000;
 /**
  * The Kubernetes merge keys (fields that identify a list item) to try if the schema defines none for a list,
  * as in custom resources.
@@ -70,7 +70,7 @@ function collectDifferences(valuePair: JsonDifference, typeInfo: TypeInfo, diffe
     const pairs =
       pairItemsByMergeKey(oldValue, newValue, typeInfo.mergeKeys ?? []) ?? pairItemsByPosition(oldValue, newValue);
     for (const itemPair of pairs)
-      if (itemPair.path[0] === ORDER_STEP) differences.push({ ...itemPair, path: [...path, ORDER_STEP] });
+      if (itemPair.path[0] === REORDERED_PATH_STEP) differences.push({ ...itemPair, path: [...path, REORDERED_PATH_STEP] });
       else collectDifferences({ ...itemPair, path: [...path, ...itemPair.path] }, { schema: typeInfo.schema }, differences);
   }
   if (differences.length === countBefore) differences.push(valuePair);
@@ -108,7 +108,7 @@ function pairItemsByMergeKey(
     // The order of items matters for init containers and environment variables.
     const oldOrder = [...oldItems.keys()].filter((item) => newItems.has(item));
     const newOrder = [...newItems.keys()].filter((item) => oldItems.has(item));
-    if (!equalJson(oldOrder, newOrder)) pairs.push({ path: [ORDER_STEP], before: oldOrder, after: newOrder });
+    if (!equalJson(oldOrder, newOrder)) pairs.push({ path: [REORDERED_PATH_STEP], before: oldOrder, after: newOrder });
     return pairs;
   }
   return undefined;
@@ -129,7 +129,7 @@ function itemsByKey(items: readonly Json[], keys: readonly string[]): Map<string
  * difference. The path of a removed item has the item's old index.
  */
 function pairItemsByPosition(before: readonly Json[], after: readonly Json[]): JsonDifference[] {
-  const diffRuns = diffArrays(before.map(jsonText), after.map(jsonText), { maxEditLength: EDITS_MAX }) ?? [];
+  const diffRuns = diffArrays(before.map(jsonText), after.map(jsonText), { maxEditLength: EDIT_DISTANCE_MAX }) ?? [];
   const pairs: JsonDifference[] = [];
   const unpairedStart = { before: 0, after: 0 };
   const unpairedEnd = { before: 0, after: 0 };

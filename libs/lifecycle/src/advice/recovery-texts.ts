@@ -51,7 +51,7 @@ export function signOfLifeText(sign: SignOfLife): string {
 
 /** Returns the lines that tell the operator which writes a recovery loses, or may lose. */
 export function lossLines(report: LossReport): string[] {
-  const { chosen, lost: lostWrites, unseen: unqueriedMembers, isSuccessorMissing, uncompared: uncomparedCopies, alternatives, restartable: restartableVoters } = report;
+  const { chosen, lost: lostWrites, unqueriedMembers, isSuccessorMissing, uncomparedCopies, alternatives, restartableVoters } = report;
   // The chosen data may come from a deposed leader. The next leader then reused the uncommitted revision
   // numbers for other, acknowledged writes. So the report counts from the last committed revision.
   const committedRevision = chosen.committed?.revision ?? chosen.revision;
@@ -83,7 +83,7 @@ function lostWritesText({ copy, loss, isSerious }: LostWrites): string {
   const unappliedText = unappliedEntries > 0 ? `, and the last ${unappliedEntries} entries of its log` : "";
   switch (loss.kind) {
     case "acknowledged": {
-      const { fromRevision, isExact: isFromRevisionExact } = loss;
+      const { fromRevision, isFromRevisionExact } = loss;
       const uncertaintyText =
         fromRevision === undefined
           ? "It can't be known where the two part."

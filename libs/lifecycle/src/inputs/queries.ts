@@ -26,7 +26,7 @@ export type HostQuery =
        * The URLs whose probes get a longer timeout, because a slow broker there must not be mistaken for an
        * absent one.
        */
-      readonly waitsFor?: readonly string[];
+      readonly urlsWithLongTimeout?: readonly string[];
     }
   | { readonly about: "callers" | "notices" | "members" | "voters" | "log" | "backups" | "initialBackup" }
   | { readonly about: "storedPeerUrls"; readonly self: bigint }

@@ -60,7 +60,7 @@ export function findRunningOriginal(input: StartInput, identity: Identity): stri
       about: "serverInfos",
       urls: [...ownUrls, ...knownUrls(input, identity)],
       purpose: "start",
-      waitsFor: ownUrls,
+      urlsWithLongTimeout: ownUrls,
     };
   const ownBrokerCluster = flags.brokerClusterName(identity.cluster, identity.clusterId);
   return successfulProbes(responses.serverInfos).find(

@@ -10,7 +10,7 @@ import { isFromLeader, isOfCluster } from "./leaders";
 export interface PeerObservations {
   readonly hasLeader: boolean;
   /** Whether none of the peers knows of a client write since the recovery. */
-  readonly areUnused: boolean;
+  readonly knowOfNoClientWrite: boolean;
   /**
    * Set if a peer has stopped serving (is fenced) because of a split brain. Identifies the recovery that
    * created the other side.
@@ -41,7 +41,7 @@ export function observePeers(input: ReviewInput): PeerObservations {
   const fencedPeerReport = notices.find(({ sideReport }) => sideReport?.state === "fenced")?.sideReport;
   return {
     hasLeader: notices.some(isFromLeader),
-    areUnused: notices.every(({ isUnused }) => isUnused === true),
+    knowOfNoClientWrite: notices.every(({ isUnused }) => isUnused === true),
     fencedBy: fencedPeerReport && { clusterId: fencedPeerReport.about, orderedAt: fencedPeerReport.orderedAt },
     outlived: notices.flatMap(({ lineage }) => lineage?.outlived ?? []),
     rivals: notices.flatMap(({ rival }) => rival ?? []),

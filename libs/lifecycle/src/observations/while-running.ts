@@ -27,16 +27,16 @@ export interface Observations {
    * The visible members of successor clusters: the clusters that a recovery has created to replace this one.
    * The member to act on comes first.
    */
-  readonly successors: readonly Successor[];
+  readonly successorClusterMembers: readonly Successor[];
   /**
    * A member of a cluster that claims to have replaced this one in a recovery. The claim is ignored, because
    * an operator has restored this cluster on purpose.
    */
   readonly ignoredSuccessor: Successor | undefined;
   /** The split-brain reports that other clusters have addressed to this cluster. */
-  readonly reports: readonly ReceivedSideReport[];
-  readonly onSameBrokers: ForeignCluster | undefined;
-  readonly onOtherBrokers: ForeignCluster | undefined;
+  readonly sideReports: readonly ReceivedSideReport[];
+  readonly foreignClusterOnSameBrokers: ForeignCluster | undefined;
+  readonly foreignClusterOnOtherBrokers: ForeignCluster | undefined;
   /**
    * An unrelated cluster of the same name that a peer has detected. The other side of a split brain is left
    * out, even if a peer calls it unrelated because that peer hasn't received its split-brain report yet.
@@ -72,11 +72,11 @@ export function observe(input: ReviewInput): Observations {
   return {
     peers,
     voters: observeVoters(input),
-    successors: successorClusterMembers.filter((successor) => mustReactTo(successor, record, lineage)),
+    successorClusterMembers: successorClusterMembers.filter((successor) => mustReactTo(successor, record, lineage)),
     ignoredSuccessor: successorClusterMembers.find((successor) => !mustReactTo(successor, record, lineage)),
-    reports: sideReports,
-    onSameBrokers: foreignClusterOnSameBrokers(input),
-    onOtherBrokers: foreignClusterOnOtherBrokers(input),
+    sideReports,
+    foreignClusterOnSameBrokers: foreignClusterOnSameBrokers(input),
+    foreignClusterOnOtherBrokers: foreignClusterOnOtherBrokers(input),
     thirdCluster: peers.rivals.find((rival) => rival.isUnrelated === true && !hasSentSideReport(rival)),
     selfUrls: serverInfos.flatMap(({ url, isSelf }) => (isSelf === true ? url : [])),
     safeUrls: mayBeClone(record.addresses)

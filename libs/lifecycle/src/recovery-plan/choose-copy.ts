@@ -71,7 +71,7 @@ function pickCopy(
     !isBackup && highestRevision <= chosen.revision ? [] : howToRead,
   );
   if (instructionsToRead.length > 0 && requestedCopyName === undefined && keepsThisSide !== true)
-    return refuse({ kind: "unreadable-copies", fixes: instructionsToRead, chosen: chosen.name });
+    return refuse({ kind: "unreadable-copies", instructionsToRead, chosen: chosen.name });
   return chosen;
 }
 

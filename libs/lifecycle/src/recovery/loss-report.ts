@@ -19,7 +19,7 @@ export interface LossReport {
   readonly chosen: SurveyedCopy;
   readonly lost: readonly LostWrites[];
   /** The members that may have later writes, because they could not be queried, or only in part. */
-  readonly unseen: readonly string[];
+  readonly unqueriedMembers: readonly string[];
   /**
    * Whether an earlier recovery has replaced the chosen copy's cluster, and no data of that newer cluster
    * were found.
@@ -29,7 +29,7 @@ export interface LossReport {
    * The names of the copies whose writes could not be compared with the chosen copy. Their logs end earlier
    * than the chosen log. But they may still have other writes if a disk was rolled back to an earlier state.
    */
-  readonly uncompared: readonly string[];
+  readonly uncomparedCopies: readonly string[];
   /**
    * The other copies that the operator could choose, with their losses. Only filled if the chosen copy loses
    * acknowledged writes or has another serious loss.
@@ -39,7 +39,7 @@ export interface LossReport {
    * The names of voters that together are a majority and have all the data that was found. Starting these
    * voters is better than a recovery. `undefined` if there is no such majority.
    */
-  readonly restartable: readonly string[] | undefined;
+  readonly restartableVoters: readonly string[] | undefined;
 }
 
 /** What would be lost if the operator chose another copy. */
@@ -76,15 +76,15 @@ export function reportLosses(chosen: SurveyedCopy, survey: Survey, keepsSide = f
   return {
     chosen,
     lost: lostWrites,
-    unseen: unqueriedMembers.map(({ name }) => name),
+    unqueriedMembers: unqueriedMembers.map(({ name }) => name),
     isSuccessorMissing: isSuccessorMissing(chosen, copies),
-    uncompared: uncomparedCopies.map(({ name }) => name),
+    uncomparedCopies: uncomparedCopies.map(({ name }) => name),
     alternatives: alternativeCopies.map((choice) => ({
       chosen: choice,
       lost: findLostWrites(choice, copies),
       lacksAnyWrites: copies.some((other) => other !== choice && computeLoss(other, choice) !== undefined),
     })),
-    restartable: keepsSide ? undefined : findRestartableVoters(survey),
+    restartableVoters: keepsSide ? undefined : findRestartableVoters(survey),
   };
 }
 

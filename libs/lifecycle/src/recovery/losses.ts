@@ -24,10 +24,10 @@ import type { SurveyedCopy } from "./survey";
  */
 export type Loss =
   /**
-   * Acknowledged writes are lost, starting at `fromRevision`. If `isExact` is false, the loss may start at a
+   * Acknowledged writes are lost, starting at `fromRevision`. If `isFromRevisionExact` is false, the loss may start at a
    * later revision. If `fromRevision` is `undefined`, the start is unknown.
    */
-  | { readonly kind: "acknowledged"; readonly fromRevision: number | undefined; readonly isExact: boolean }
+  | { readonly kind: "acknowledged"; readonly fromRevision: number | undefined; readonly isFromRevisionExact: boolean }
   /** A deposed leader wrote these revisions, and by Raft's rules no majority had them. */
   | { readonly kind: "unacknowledged"; readonly fromRevision: number }
   /**
@@ -41,7 +41,7 @@ export function computeLoss(other: SurveyedCopy, chosen: SurveyedCopy): Loss | u
   const relation = compareCopies(other, chosen);
   if (relation === "unrelated") return { kind: "unrelated" };
   if ((relation === "behind" || relation === "equal") && mayPrecedeRestore(chosen, other))
-    return { kind: "acknowledged", fromRevision: undefined, isExact: false };
+    return { kind: "acknowledged", fromRevision: undefined, isFromRevisionExact: false };
   if (isSameCluster(other.lineage, chosen.lineage)) return lossInOneCluster(other, chosen, relation);
   if (findAncestor(other.lineage, chosen.lineage) !== undefined) return { kind: "successor" };
   if (relation === "behind") return undefined;
@@ -52,7 +52,7 @@ export function computeLoss(other: SurveyedCopy, chosen: SurveyedCopy): Loss | u
   return {
     kind: "acknowledged",
     fromRevision: fork && hasOnlyClusterWrites ? fork.revision + 1 : undefined,
-    isExact: false,
+    isFromRevisionExact: false,
   };
 }
 
@@ -63,7 +63,7 @@ function lossInOneCluster(other: SurveyedCopy, chosen: SurveyedCopy, relation: R
   const isFullyApplied = (chosen.unappliedEntries ?? 0) === 0 && chosen.mayHaveLongerLog !== true;
   const lacksCommittedRevisions = isFullyApplied && (other.committed?.revision ?? 0) > chosen.revision;
   if ((relation === "behind" || relation === "equal") && lacksCommittedRevisions)
-    return { kind: "acknowledged", fromRevision: undefined, isExact: false };
+    return { kind: "acknowledged", fromRevision: undefined, isFromRevisionExact: false };
   if (relation === "behind" || relation === "equal") {
     // A cluster that was just recovered has no recent changes to compare. But its last revision still shows
     // which revisions it lacks.
@@ -72,17 +72,17 @@ function lossInOneCluster(other: SurveyedCopy, chosen: SurveyedCopy, relation: R
     return fromRevision <= other.revision ? { kind: "unacknowledged", fromRevision } : undefined;
   }
   if (divergence?.isFirst === true)
-    return { kind: "acknowledged", fromRevision: divergence.revision, isExact: true };
+    return { kind: "acknowledged", fromRevision: divergence.revision, isFromRevisionExact: true };
   if (divergence !== undefined || relation === "diverged")
-    return { kind: "acknowledged", fromRevision: undefined, isExact: false };
+    return { kind: "acknowledged", fromRevision: undefined, isFromRevisionExact: false };
   // The chosen log is a prefix of the other log, unless it ends in an earlier term. In that case its last
   // entries may never have been committed, and only its committed revisions are certainly shared.
   const isPrefix = chosen.last.term === other.last.term && chosen.mayHaveLongerLog !== true;
   const lastSharedRevision = isPrefix ? chosen.revision : chosen.committed?.revision;
-  const isExact = lastSharedRevision === chosen.revision && (chosen.unappliedEntries ?? 0) === 0;
+  const isFromRevisionExact = lastSharedRevision === chosen.revision && (chosen.unappliedEntries ?? 0) === 0;
   return {
     kind: "acknowledged",
     fromRevision: lastSharedRevision === undefined ? undefined : lastSharedRevision + 1,
-    isExact,
+    isFromRevisionExact,
   };
 }

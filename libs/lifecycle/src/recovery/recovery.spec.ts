@@ -269,10 +269,10 @@ describe("data that were quarantined", () => {
 });
 
 describe("the loss of a choice", () => {
-  const from = (fromRevision: number | undefined, isExact = false): Loss => ({
+  const from = (fromRevision: number | undefined, isFromRevisionExact = false): Loss => ({
     kind: "acknowledged",
     fromRevision,
-    isExact,
+    isFromRevisionExact,
   });
   const successor = copy("a", 1, 1, { lineage: recovered });
   const committing = (revision: number) => ({ committed: { index: revision, revision } });

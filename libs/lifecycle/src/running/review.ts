@@ -112,11 +112,11 @@ export function buildPeerGossip(
 }
 
 function reportForeignClusters(
-  { onSameBrokers, onOtherBrokers, peers }: Observations,
+  { foreignClusterOnSameBrokers, foreignClusterOnOtherBrokers, peers }: Observations,
   otherBrokersSeenMs: number,
 ): Review {
   const foreignCluster =
-    onSameBrokers ?? (otherBrokersSeenMs >= OTHER_BROKERS_GRACE_MS ? onOtherBrokers : undefined);
+    foreignClusterOnSameBrokers ?? (otherBrokersSeenMs >= OTHER_BROKERS_GRACE_MS ? foreignClusterOnOtherBrokers : undefined);
   const report = foreignCluster && toOtherCluster(foreignCluster);
   const rivalCluster = foreignCluster === undefined || staysReady(foreignCluster) ? undefined : report;
   // The other cluster dials only the addresses that it knows. So a member that joined this cluster later is
@@ -124,7 +124,7 @@ function reportForeignClusters(
   return {
     otherCluster: rivalCluster ?? peers.rivals[0] ?? report,
     rival: rivalCluster,
-    seesOtherBrokers: onOtherBrokers !== undefined,
+    seesOtherBrokers: foreignClusterOnOtherBrokers !== undefined,
   };
 }
 

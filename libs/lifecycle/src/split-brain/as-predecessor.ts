@@ -11,7 +11,7 @@ import { verdictToChange, hasJudged, outliveOrFence } from "./verdicts";
  */
 export function reactAsPredecessor(member: RunningMember, observations: Observations): Reaction | undefined {
   const { record, lineage: ownLineage } = member;
-  const [successorMember] = observations.successors;
+  const [successorMember] = observations.successorClusterMembers;
   const isNewRecovery = successorMember !== undefined && !hasJudged(record, ownLineage, successorMember);
   const otherSide = fencedBy(record, ownLineage.clusterId);
   if (otherSide !== undefined)
@@ -28,7 +28,7 @@ export function reactAsPredecessor(member: RunningMember, observations: Observat
  */
 function adoptPeerVerdict(
   member: RunningMember,
-  { peers, successors: [successorMember] }: Observations,
+  { peers, successorClusterMembers: [successorMember] }: Observations,
 ): Reaction | undefined {
   const ownLineage = member.lineage;
   if (peers.fencedBy !== undefined)
@@ -87,7 +87,7 @@ function deferToNextStart({ record }: RunningMember, { peerUrl, lineage }: Succe
  * that clients have written to it too.
  */
 function keepServing(member: RunningMember, observations: Observations, successor: Successor): Reaction {
-  const isSuccessorInUse = observations.reports.some(
+  const isSuccessorInUse = observations.sideReports.some(
     ({ state, from }) => state === "used" && from === successor.recovery.clusterId,
   );
   if (isSuccessorInUse) return { changes: [verdictToChange("fence", member.lineage, successor)], restarts: true };
@@ -99,7 +99,7 @@ function keepServing(member: RunningMember, observations: Observations, successo
 }
 
 function stayFenced(member: RunningMember, observations: Observations, otherSide: OtherSide): Reaction {
-  const [successorMember] = observations.successors;
+  const [successorMember] = observations.successorClusterMembers;
   // A member that stopped serving because a peer told it of the split brain doesn't know at which revision
   // the other side began. It records that revision once it sees the other side itself.
   const nextRevision =
@@ -118,12 +118,12 @@ function outlivingConflict({ ownStatus: { hasLeader } }: RunningMember, { where 
 
 function reportToSuccessor(
   { lineage }: RunningMember,
-  { successors }: Observations,
+  { successorClusterMembers }: Observations,
   state: SideReport["state"],
   { clusterId: successorClusterId, orderedAt }: RecoveryId,
 ): Reaction["outgoingReport"] {
   return {
     report: { state, from: lineage.clusterId, about: successorClusterId, orderedAt },
-    urls: successors.map(({ where }) => where),
+    urls: successorClusterMembers.map(({ where }) => where),
   };
 }

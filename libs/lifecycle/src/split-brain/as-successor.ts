@@ -15,7 +15,7 @@ export function reactAsSuccessor(member: RunningMember, observations: Observatio
   const predecessorReport = findPredecessorReport(member, observations);
   if (predecessorReport === undefined)
     return record.splitBrain.state === "none" ? undefined : { changes: [{ kind: "end-split-brain" }] };
-  const hasNoClientWrites = isUnusedSinceRecovery(member) && observations.peers.areUnused;
+  const hasNoClientWrites = isUnusedSinceRecovery(member) && observations.peers.knowOfNoClientWrite;
   if (judgeSuccessor(predecessorReport, hasNoClientWrites) === "cancel")
     return { changes: [{ kind: "check-cancellation", predecessorUrls: predecessorReport.urls }], restarts: true };
   const { clusterId } = ownLineage;
@@ -43,10 +43,10 @@ export function isUnusedSinceRecovery({ writes, record }: Pick<RunningMember, "w
  */
 function findPredecessorReport(
   { lineage }: RunningMember,
-  { reports }: Observations,
+  { sideReports }: Observations,
 ): ReceivedSideReport | undefined {
   if (lineage.ancestors.length === 0) return undefined;
-  const currentReports = reports.filter(
+  const currentReports = sideReports.filter(
     (report) => report.state !== "used" && report.orderedAt >= recoveryConfirmedAt(lineage),
   );
   return currentReports.find(({ state }) => state === "outlived") ?? currentReports[0];

@@ -32,7 +32,7 @@ export const BOOTSTRAP_FILE_SCHEMA = AGREEMENT.partial().extend({
   hasBegun: z.boolean(),
 });
 export const ADMISSION_FILE_SCHEMA = z.object({ memberId: ID, isGranted: z.boolean() });
-export const FLAT_RETIREMENT = RETIRED.pick({ clusterId: true, fromIndex: true }).extend({
+export const FORMAT_1_RETIREMENT_SCHEMA = RETIRED.pick({ clusterId: true, fromIndex: true }).extend({
   cause: RETIRED.shape.state,
   kept: RETIRED.shape.extraWrites,
 });
@@ -44,7 +44,7 @@ export const FLAT_RECORD = ADDRESSES.omit({ own: true }).extend({
   lineage: LINEAGE.optional(),
   agreement: AGREEMENT.optional(),
   admission: ADMISSION_FILE_SCHEMA.optional(),
-  retirement: FLAT_RETIREMENT.optional(),
+  retirement: FORMAT_1_RETIREMENT_SCHEMA.optional(),
   rivalId: ID.optional(),
   peerUrls: ADDRESSES.shape.own,
   marksRestores: z.boolean().optional(),
@@ -125,7 +125,7 @@ function toMembershipState({ hasBegun, admission }: FlatRecord): MemberRecord["m
   return { state: admission.isGranted ? "admitted" : "joining", memberId: admission.memberId };
 }
 
-export function retirementOf({ cause, kept: extraWrites, ...otherFields }: z.infer<typeof FLAT_RETIREMENT>): Retired {
+export function retirementOf({ cause, kept: extraWrites, ...otherFields }: z.infer<typeof FORMAT_1_RETIREMENT_SCHEMA>): Retired {
   return { ...otherFields, state: cause, extraWrites };
 }
 

@@ -112,7 +112,7 @@ export class CountedView implements ReadView {
 
   /** See {@link KeyCounts.countAround}. */
   countAround(boundary: Uint8Array, readMax: number): boolean {
-    return this.#currentCounts.refineAround(boundary, readMax);
+    return this.#currentCounts.countAround(boundary, readMax);
   }
 
   /** See {@link KeyCounts.keyAtByte}. */
@@ -133,7 +133,7 @@ export class CountedView implements ReadView {
 
   /** True once all keys are counted, so that `countAhead` has nothing left to do. */
   get isCounted(): boolean {
-    return this.#currentCounts.isRefined;
+    return this.#currentCounts.isFullyCounted;
   }
 
   /** The number of all keys; `undefined` until `countAhead` has counted them. */
@@ -148,7 +148,7 @@ export class CountedView implements ReadView {
 
   /** Counts about `readMax` keys in advance and caches the counts, so that later count requests read fewer keys. */
   countAhead(readMax: number): void {
-    this.#currentCounts.refine(readMax);
+    this.#currentCounts.countAhead(readMax);
   }
 
   #openCurrentKeys(from: Uint8Array, to: Uint8Array | undefined): KeyReader {

@@ -79,7 +79,7 @@ export class KeyCounts {
   }
 
   /** True once all keys are counted and no counted range needs splitting, so that `countAhead` has nothing left to do. */
-  get isRefined(): boolean {
+  get isFullyCounted(): boolean {
     return this.#isFullyCounted;
   }
 
@@ -182,7 +182,7 @@ export class KeyCounts {
   }
 
   /** Counts keys in advance: reads about `readMax` keys of a range that isn't counted yet, or that has grown and must be split. */
-  refine(readMax: number): void {
+  countAhead(readMax: number): void {
     const region = this.#segments.findFirstRegion((segment) => this.#needsSplit(segment));
     this.#isFullyCounted = region === undefined;
     if (region === undefined) this.#total ??= this.#segments.sum(EMPTY_BYTES, undefined);
@@ -194,7 +194,7 @@ export class KeyCounts {
    *
    * @returns False if there was nothing to do.
    */
-  refineAround(boundary: Uint8Array, readMax: number): boolean {
+  countAround(boundary: Uint8Array, readMax: number): boolean {
     const segment = this.#segments.findSegment(boundary);
     if (segment === undefined || !this.#needsSplit(segment) || compareBytes(segment.from, boundary) === 0)
       return false;

@@ -109,13 +109,13 @@ export class BatchChanges {
     entry.historyBytes = 0;
     entry.droppedSub = undefined;
     entry.supersededValue = undefined;
-    if (entry.changedIn === main) {
+    if (entry.changedAtRevision === main) {
       // A version that begins and ends within `main` is never visible, so it gets no row.
       if (row !== undefined && hasValueReference(row)) entry.droppedSub = readValueReference(row).sub;
       return;
     }
-    invariant(entry.changedIn < main, "revisions of a key only rise", { changedIn: entry.changedIn, main });
-    entry.changedIn = main;
+    invariant(entry.changedAtRevision < main, "revisions of a key only rise", { changedIn: entry.changedAtRevision, main });
+    entry.changedAtRevision = main;
     entry.supersededRevision = row === undefined ? (0 as Revision) : modRevisionOfLatest(row);
     entry.supersededRow = row;
     if (row === undefined) return;

@@ -86,9 +86,9 @@ export class BatchEntries {
   }
 
   /** Copies the entry of a key from an earlier write step of the same batch. If the key changes again within the same revision, the second change then supersedes the same version as the first change. */
-  carryOver({ key, row, changedIn, supersededRevision }: LatestEntry): void {
+  carryOver({ key, row, changedAtRevision, supersededRevision }: LatestEntry): void {
     const entry = new LatestEntry(key, row);
-    entry.changedIn = changedIn;
+    entry.changedAtRevision = changedAtRevision;
     entry.supersededRevision = supersededRevision;
     this.#entries.set(binaryString(key), entry);
   }

@@ -11,7 +11,7 @@ export class LatestEntry implements ChangedLatestRow {
   liveBytesBefore = 0;
   changed = false;
   /** The last main revision that changed the key; 0 if this batch hasn't changed it. */
-  changedIn = 0 as Revision;
+  changedAtRevision = 0 as Revision;
   /** The key's mod revision before the revision that last changed it; 0 if the key didn't exist then. */
   supersededRevision = 0 as Revision;
   /** The size of the `history` row that the key's last change created; 0 if the change created no such row. */

@@ -137,11 +137,11 @@ export function eventRowHeaderBytes(supersededValue: ValueLocation | undefined):
  */
 export function writeEventRowHeader(
   row: Uint8Array,
-  holdsValue: boolean,
+  holdsLargeValue: boolean,
   supersededValue: ValueLocation | undefined,
 ): void {
   if (supersededValue === undefined) {
-    row[0] = holdsValue ? LARGE_VALUE_FORMAT : PLAIN_FORMAT;
+    row[0] = holdsLargeValue ? LARGE_VALUE_FORMAT : PLAIN_FORMAT;
     return;
   }
   row[0] = LINKED_LARGE_VALUE_FORMAT;

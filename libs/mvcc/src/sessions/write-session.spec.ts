@@ -41,16 +41,16 @@ describe("WriteSession", () => {
   it("writes one row for a new key and two for a known one: the new and the old version", () => {
     const store = new MvccFixture();
     const session = store.session();
-    session.begin();
+    session.beginCommand();
     session.put(putRequest("new"));
-    session.end();
+    session.endCommand();
     expect(writesOf(session)).toEqual(["put event", "put latest"]);
 
     store.write((first) => first.put(putRequest("k")));
     const update = store.session();
-    update.begin();
+    update.beginCommand();
     update.put(putRequest("k"));
-    update.end();
+    update.endCommand();
     expect(writesOf(update)).toEqual(["put event", "put history", "put latest"]);
   });
 
@@ -58,9 +58,9 @@ describe("WriteSession", () => {
     const store = new MvccFixture();
     const session = store.session();
     for (let n = 0; n < 5; n += 1) {
-      session.begin();
+      session.beginCommand();
       session.put(putRequest("k"));
-      session.end();
+      session.endCommand();
     }
     expect(writesOf(session)).toEqual(["put event", ...Array<string>(4).fill("put history"), "put latest"]);
   });

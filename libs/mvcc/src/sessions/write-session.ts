@@ -238,12 +238,12 @@ export class WriteSession implements TxnStore, StoreRevisions {
     this.#overlay.entries.prefetch(keys);
   }
 
-  begin(): void {
+  beginCommand(): void {
     this.#txn = undefined;
     this.#nextSub = 0;
   }
 
-  end(): void {
+  endCommand(): void {
     this.#revision = this.visibleRevision;
     this.#nextSub = 0;
   }
@@ -293,7 +293,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     const deleteEntry = (entry: LatestEntry): void => {
       if (entry.row === undefined) return;
       // If this same command has put the value, it must be read now, because it can't be read after the deletion.
-      const wasPutByThisCommand = entry.changedIn === this.#nextRevision;
+      const wasPutByThisCommand = entry.changedAtRevision === this.#nextRevision;
       const version = decodeLatestVersion(entry.key, entry.row);
       if (request.prevKv) previousVersions.push(wasPutByThisCommand ? withValue(this.#overlay, version) : version);
       this.#delete(entry, entry.row);
@@ -394,7 +394,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     const main = this.#nextRevision;
     return txn.keysChangedTwice.flatMap(({ key, putsBeforeLast }) => {
       const entry = this.#overlay.entries.getOrLoad(key);
-      if (entry.changedIn !== main) return [];
+      if (entry.changedAtRevision !== main) return [];
       if (entry.changed && entry.holdsValue && txn.puts <= putsBeforeLast)
         this.#recorder.dropValue(main, readValueReference(entry.row!).sub);
       return entry;

@@ -7,7 +7,7 @@ const LOG = createLog(Array.from({ length: 20 }, () => 1));
 
 function asked(ranges: FetchedRanges, from: number): number {
   ranges.request(logIndex(from), logIndex(20));
-  return ranges.take().length;
+  return ranges.takeFetchEffects().length;
 }
 
 function fetched(from: number, entries: readonly Entry[], ranges = new FetchedRanges(500)): FetchedRanges {
@@ -20,7 +20,7 @@ describe("FetchedRanges", () => {
   it("asks once for a range that is on its way", () => {
     const ranges = new FetchedRanges(500);
     ranges.request(logIndex(3), logIndex(9));
-    expect(ranges.take()).toEqual([{ kind: "fetch", from: 3, to: 9, bytesMax: 500 }]);
+    expect(ranges.takeFetchEffects()).toEqual([{ kind: "fetch", from: 3, to: 9, bytesMax: 500 }]);
     expect(asked(ranges, 3)).toBe(0);
   });
 
@@ -51,7 +51,7 @@ describe("FetchedRanges", () => {
   it("asks for an unreadable range again only after a retry", () => {
     const ranges = fetched(3, []);
     expect(asked(ranges, 3)).toBe(0);
-    ranges.retry();
+    ranges.allowRetries();
     expect(asked(ranges, 3)).toBe(1);
   });
 
@@ -65,6 +65,6 @@ describe("FetchedRanges", () => {
     const ranges = fetched(1, LOG);
     ranges.request(logIndex(30), logIndex(31));
     ranges.clear();
-    expect([ranges.at(logIndex(1)), ranges.take()]).toEqual([undefined, []]);
+    expect([ranges.at(logIndex(1)), ranges.takeFetchEffects()]).toEqual([undefined, []]);
   });
 });

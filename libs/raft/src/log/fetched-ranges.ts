@@ -13,7 +13,7 @@ const RANGES_MAX = 16;
 export class FetchedRanges {
   readonly #bytesMax: number;
   #ranges: Entry[][] = [];
-  /** Requested ranges (first to last index) that the next `take` turns into fetches. */
+  /** Requested ranges (first to last index) that the next `takeFetchEffects` turns into fetches. */
   readonly #requestedRanges = new Map<LogIndex, LogIndex>();
   readonly #fetchesInFlight = new Set<LogIndex>();
   /** The first indexes of fetches that returned no entries. These fetches are retried only after a tick: otherwise a broken log store would cause a busy loop. */
@@ -40,7 +40,7 @@ export class FetchedRanges {
   }
 
   /** Returns the `fetch` effects of this turn. */
-  take(): RaftEffect[] {
+  takeFetchEffects(): RaftEffect[] {
     if (this.#requestedRanges.size === 0) return [];
     const effects: RaftEffect[] = [];
     for (const [from, to] of this.#requestedRanges) {
@@ -67,7 +67,7 @@ export class FetchedRanges {
   }
 
   /** Allows failed fetches to be repeated. It is called once a tick. */
-  retry(): void {
+  allowRetries(): void {
     if (this.#failedFetches.size > 0) this.#failedFetches.clear();
   }
 

@@ -256,12 +256,12 @@ export class RaftLog {
   }
 
   takeFetches(): RaftEffect[] {
-    return this.#fetchedRanges.take();
+    return this.#fetchedRanges.takeFetchEffects();
   }
 
   /** Allows failed fetches to be repeated. */
   retryFetches(): void {
-    this.#fetchedRanges.retry();
+    this.#fetchedRanges.allowRetries();
   }
 
   /** Drops fetched entries, because no follower needs them any more. */

@@ -144,15 +144,15 @@ export class RaftMember {
   }
 
   /** True if the log lacks an entry that another member has reported as committed. This member's disk may then have been restored to an older state. The other half of the voters would refuse to vote for this member, so it must not become leader by claiming the witness either. */
-  get lacksCommitted(): boolean {
+  get lacksCommittedEntry(): boolean {
     return this.#missingCommittedEntry !== undefined && logLacksEntry(this.log, this.#missingCommittedEntry);
   }
 
   /** Whether this member may claim the witness for its half of the voters. The member must be able to serve at once as the leader. Otherwise its claim would only lock out the other half. */
-  get mayClaim(): boolean {
+  get mayClaimWitness(): boolean {
     return (
       this.mayCampaign &&
-      !this.lacksCommitted &&
+      !this.lacksCommittedEntry &&
       !this.witness.isStopping &&
       this.readAhead === undefined &&
       this.isDurable(this.#persistence.latestId)

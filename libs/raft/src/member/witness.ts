@@ -24,7 +24,7 @@ import type { Configuration, MemberId, WitnessObjectState } from "../types";
 /** The maximum head start, in election timeouts: how long other members wait so that the leader can claim the witness first. This value is also used until the witness store's latency is known. */
 const HEAD_START_ELECTION_TIMEOUTS_MAX = 2;
 /** For how many election timeouts a member that has announced its shutdown counts as stopping. If the member still runs after that time, it counts as a normal voter again. */
-export const STOP_TIMEOUTS = 10;
+export const STOPPING_ELECTION_TIMEOUTS = 10;
 /** The interval between a voter's reads of a witness object, in election timeouts. */
 const READ_INTERVAL_ELECTION_TIMEOUTS = 10;
 /**
@@ -127,7 +127,7 @@ export class Witness {
   }
 
   markStopping(): void {
-    this.#stoppingUntil = this.#currentTick + STOP_TIMEOUTS * this.options.electionTimeoutTicks;
+    this.#stoppingUntil = this.#currentTick + STOPPING_ELECTION_TIMEOUTS * this.options.electionTimeoutTicks;
   }
 
   /** Makes the next tick read the witness objects, because another member may just have claimed one. */

@@ -154,7 +154,7 @@ export class CandidateRole implements RoleBehaviour {
   }
 
   #claimWitnessIfDue(): void {
-    if (this.#mayNeedWitnessClaim && this.#member.mayClaim)
+    if (this.#mayNeedWitnessClaim && this.#member.mayClaimWitness)
       this.#member.witness.claimAsCandidate((voter) => this.#votes.get(voter) === true);
   }
 
@@ -170,8 +170,8 @@ export class CandidateRole implements RoleBehaviour {
   }
 
   #tallyVotes(): void {
-    const { configuration, witness, lacksCommitted } = this.#member;
-    const claims = lacksCommitted ? undefined : witness.claims;
+    const { configuration, witness, lacksCommittedEntry } = this.#member;
+    const claims = lacksCommittedEntry ? undefined : witness.claims;
     const result = voteResult(configuration, (voter) => this.#voteOf(voter), claims);
     if (result === "won") {
       if (this.role === "candidate") this.#transitions.lead();

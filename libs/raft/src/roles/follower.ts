@@ -49,7 +49,7 @@ export class FollowerRole implements RoleBehaviour {
   }
 
   get pendingReads(): number {
-    return this.#forwardedReads.pending;
+    return this.#forwardedReads.pendingCount;
   }
 
   enter(): void {
@@ -130,7 +130,7 @@ export class FollowerRole implements RoleBehaviour {
 
   flush(): void {
     if (this.#leader === undefined) return;
-    const id = this.#forwardedReads.begin();
+    const id = this.#forwardedReads.beginBatch();
     if (id !== undefined)
       this.#member.send(this.#leader, { kind: "read-index", term: this.#member.term, id });
   }

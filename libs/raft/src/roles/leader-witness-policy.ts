@@ -1,7 +1,7 @@
 import { includesMajority, votersOf } from "@quorate/quorum";
 import { isJoint } from "../configuration/change";
 import type { RaftMember } from "../member/member";
-import { STOP_TIMEOUTS } from "../member/witness";
+import { STOPPING_ELECTION_TIMEOUTS } from "../member/witness";
 import type { WitnessStatus } from "../status";
 import type { LogIndex, MemberId } from "../types";
 
@@ -35,7 +35,7 @@ export class LeaderWitnessPolicy {
   constructor(private readonly dependencies: LeaderWitnessPolicyDependencies) {
     const { id, witness } = dependencies.member;
     witness.readSoon();
-    if (witness.isStopping) this.#stoppingUntil.set(id, this.#toTicks(STOP_TIMEOUTS));
+    if (witness.isStopping) this.#stoppingUntil.set(id, this.#toTicks(STOPPING_ELECTION_TIMEOUTS));
   }
 
   /**
@@ -79,7 +79,7 @@ export class LeaderWitnessPolicy {
   }
 
   markStopping(member: MemberId): void {
-    this.#stoppingUntil.set(member, this.#currentTick + this.#toTicks(STOP_TIMEOUTS));
+    this.#stoppingUntil.set(member, this.#currentTick + this.#toTicks(STOPPING_ELECTION_TIMEOUTS));
     this.claimIfNeeded();
   }
 

@@ -17,7 +17,7 @@ export class HistoryHistogram {
   }
 
   /** Returns the lowest revision to compact at so that at most `bytesMax` bytes of history remain. Returns `undefined` if the history is that small already. */
-  revisionLeaving(bytesMax: number): Revision | undefined {
+  compactRevisionToFit(bytesMax: number): Revision | undefined {
     const { flatBuckets } = this;
     let bytesLeft = 0;
     for (let offset = flatBuckets.length - 2; offset >= 0; offset -= 2) {

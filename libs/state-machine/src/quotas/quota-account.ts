@@ -140,7 +140,7 @@ export class QuotaAccount {
     const { historyBytes } = this.limits;
     if (historyBytes === undefined || this.history.bytesAfter(compactRevision) < 0.75 * historyBytes)
       return undefined;
-    return this.history.revisionLeaving(historyBytes / 2);
+    return this.history.compactRevisionToFit(historyBytes / 2);
   }
 
   /**

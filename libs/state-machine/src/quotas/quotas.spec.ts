@@ -1,4 +1,4 @@
-import { SYSTEM, type AuthCommand, type Caller } from "@quorate/auth";
+import { SYSTEM_CALLER, type AuthCommand, type Caller } from "@quorate/auth";
 import { decodeUtf8, utf8 } from "@quorate/base";
 import type { RequestOp } from "@quorate/mvcc";
 import { MemoryKeyValueStore } from "@quorate/storage";
@@ -28,7 +28,7 @@ const compact = (at: number): Command => ({
   request: { revision: revision(at), physical: false },
 });
 const grant = (id: bigint): Command => ({ kind: "lease-grant", request: { id: lease(id), ttlSeconds: 9 } });
-const auth = (request: AuthCommand): Command => ({ kind: "auth", request, caller: SYSTEM });
+const auth = (request: AuthCommand): Command => ({ kind: "auth", request, caller: SYSTEM_CALLER });
 const addUser = (name: string): Command =>
   auth({ action: "user-add", name, passwordHash: "", noPassword: true });
 const caller = (user: string): Caller => ({ user, revision: undefined, since: undefined });

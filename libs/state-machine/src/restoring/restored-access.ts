@@ -1,4 +1,4 @@
-import { NO_AUTH, type AuthState } from "@quorate/auth";
+import { INITIAL_AUTH_STATE, type AuthState } from "@quorate/auth";
 import { tryDecodeAuthRow, storeAuth } from "../auth-row";
 import type { QuotaDefinition } from "../quotas/quota";
 import { QUOTA_ROWS, tryDecodeQuotaRow } from "../quotas/quota-rows";
@@ -11,7 +11,7 @@ export interface AuthAndQuotas {
   readonly quotas: readonly QuotaDefinition[];
 }
 
-export const NO_AUTH_OR_QUOTAS: AuthAndQuotas = { auth: NO_AUTH, quotas: [] };
+export const NO_AUTH_OR_QUOTAS: AuthAndQuotas = { auth: INITIAL_AUTH_STATE, quotas: [] };
 
 /**
  * Adds the users, roles and quotas from some rows of `meta`.

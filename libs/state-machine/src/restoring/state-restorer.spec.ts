@@ -1,4 +1,4 @@
-import { SYSTEM, type AuthCommand } from "@quorate/auth";
+import { SYSTEM_CALLER, type AuthCommand } from "@quorate/auth";
 import type { LeaseId } from "@quorate/lease";
 import type { Revision } from "@quorate/mvcc";
 import { MemoryKeyValueStore } from "@quorate/storage";
@@ -118,7 +118,7 @@ describe("StateRestorer", () => {
     const since = source.machine.position.revision;
     const grant = auth({ action: "user-grant-role", name: "root", role: "root" });
     for (const command of [grant, auth({ action: "enable", tokenKey: "00" }), put("a", "2"), put("a", "3")])
-      source.apply([source.entry({ ...command, caller: SYSTEM })]);
+      source.apply([source.entry({ ...command, caller: SYSTEM_CALLER })]);
     const member = { id: 9n, name: "n9", peerUrls: [], clientUrls: [] };
     const bootstrap = { clusterId: 0xdn, members: [member], seed: 77 } as unknown as RestoreBootstrap;
     for (const to of [undefined, bootstrap]) {

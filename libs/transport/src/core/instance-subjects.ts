@@ -94,7 +94,7 @@ interface ServiceRegistration {
 interface IssuedSubject {
   readonly registration: ServiceRegistration;
   readonly groupSubject: string;
-  readonly at: Instant;
+  readonly issuedAt: Instant;
   readonly connection: number;
 }
 
@@ -147,7 +147,7 @@ export class InstanceSubjects {
     // A duplicate is dropped even if its subject has expired. The response "gone" would make the client resend a request that was already executed.
     if (this.#isDuplicate(message)) return;
     const issuedSubject = this.#issuedSubjects.get(token);
-    if (issuedSubject === undefined || this.clock.now() - issuedSubject.at >= 2 * SUBJECT_RENEWAL_MS) {
+    if (issuedSubject === undefined || this.clock.now() - issuedSubject.issuedAt >= 2 * SUBJECT_RENEWAL_MS) {
       if (groupSubjectOf(message.subject) !== undefined) this.#respond(message, { [INSTANCE_HEADER]: GONE });
       return;
     }
@@ -180,10 +180,10 @@ export class InstanceSubjects {
     const [newestToken, olderToken] = registration.tokens.get(groupSubject) ?? [];
     const issuedSubject = this.#issuedSubjects.get(newestToken ?? "");
     const connection = this.#connectionNumber;
-    if (issuedSubject?.connection === connection && now - issuedSubject.at < SUBJECT_RENEWAL_MS) return newestToken!;
+    if (issuedSubject?.connection === connection && now - issuedSubject.issuedAt < SUBJECT_RENEWAL_MS) return newestToken!;
     const token = `s.${groupSubject.replaceAll(".", DOT_SUBSTITUTE)}${DOT_SUBSTITUTE}${newSecret()}`;
     if (olderToken !== undefined) this.#issuedSubjects.delete(olderToken);
-    this.#issuedSubjects.set(token, { registration, groupSubject, at: now, connection });
+    this.#issuedSubjects.set(token, { registration, groupSubject, issuedAt: now, connection });
     registration.tokens.set(groupSubject, newestToken === undefined ? [token] : [token, newestToken]);
     return token;
   }

@@ -33,7 +33,7 @@ type Search = { readonly kind: "idle" } | ActiveSearch;
 interface ActiveSearch {
   readonly kind: "active";
   readonly since: Instant;
-  rounds: number;
+  probeRoundCount: number;
   nextRoundAt: Instant;
 }
 
@@ -135,18 +135,18 @@ export class InstanceSelector {
     const needsSelection = current === undefined || this.#isRebalanceDue(current, now);
     if (!hasStuckRequests && !(needsSelection && this.host.hasQueuedRequests())) return;
 
-    const search = this.#activeSearch ?? { kind: "active", since: now, rounds: 0, nextRoundAt: now };
+    const search = this.#activeSearch ?? { kind: "active", since: now, probeRoundCount: 0, nextRoundAt: now };
     this.#search = search;
     if (now < search.nextRoundAt) return;
-    search.rounds += 1;
+    search.probeRoundCount += 1;
     const isBackoffLimited =
       current?.isUnresponsive(now) === true && now - search.since < UNRESPONSIVE_BACKOFF.durationMs;
     const maxDelayMs = isBackoffLimited ? UNRESPONSIVE_BACKOFF.maxMs : Infinity;
-    search.nextRoundAt = now + Math.min(backOffMs(ROUND_BACKOFF, search.rounds), maxDelayMs);
+    search.nextRoundAt = now + Math.min(backOffMs(ROUND_BACKOFF, search.probeRoundCount), maxDelayMs);
 
     // If several probe rounds have found no ready instance while the selected instance still responds, then all instances are unready: the cluster itself is failing, and extra probes would not help.
-    const isClusterFailing = search.rounds > SUFFICIENT_PROBE_ROUNDS && current?.isUnresponsive(now) === false;
-    const isUrgent = (hasStuckRequests || search.rounds > 1) && !isClusterFailing;
+    const isClusterFailing = search.probeRoundCount > SUFFICIENT_PROBE_ROUNDS && current?.isUnresponsive(now) === false;
+    const isUrgent = (hasStuckRequests || search.probeRoundCount > 1) && !isClusterFailing;
     const probeCount = isUrgent ? PROBES_PER_ROUND : 1;
     for (let i = 0; i < probeCount; i += 1) this.#discover();
   }
@@ -164,7 +164,7 @@ export class InstanceSelector {
    */
   handleInstanceDenial(id: string): boolean {
     const wasInstanceAddressed =
-      this.#prober.isTesting(id) || this.#findById(id).some(({ subjectState }) => subjectState === "valid");
+      this.#prober.isTestingReachability(id) || this.#findById(id).some(({ subjectState }) => subjectState === "valid");
     if (wasInstanceAddressed) this.#prober.markUnreachable(id);
     return wasInstanceAddressed;
   }

@@ -85,7 +85,7 @@ export class Prober {
     return true;
   }
 
-  isTesting(id: string): boolean {
+  isTestingReachability(id: string): boolean {
     return this.#reachabilityTests.has(id);
   }
 

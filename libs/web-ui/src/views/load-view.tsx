@@ -3,7 +3,7 @@ import {
   loadText,
   RANKINGS,
   rankingTable,
-  ROWS_MAX,
+  RANKING_ROWS_MAX,
   throttlingTable,
   slowRequestTable,
   watcherTable,
@@ -22,7 +22,7 @@ const DEFAULT_RANKING_ROWS = 8;
 export function LoadView({ overview: { details, time } }: { readonly overview: Overview }): VNode {
   const route = useRoute();
   const sortBy = choiceOrFirst(LOAD_ORDERS, route.order);
-  const rowCount = Math.min(route.rows ?? DEFAULT_RANKING_ROWS, ROWS_MAX);
+  const rowCount = Math.min(route.rows ?? DEFAULT_RANKING_ROWS, RANKING_ROWS_MAX);
   const events = useEvents().value ?? [];
   if (details === undefined) return <p>Only users with the role root may see the load.</p>;
   const { activity } = details;
@@ -48,10 +48,10 @@ export function LoadView({ overview: { details, time } }: { readonly overview: O
           choose={(chosen) => replaceRoute({ ...route, order: chosen })}
         />
         <Toggle
-          isOn={rowCount === ROWS_MAX}
-          set={(isOn) => replaceRoute({ ...route, rows: isOn ? ROWS_MAX : undefined })}
+          isOn={rowCount === RANKING_ROWS_MAX}
+          set={(isOn) => replaceRoute({ ...route, rows: isOn ? RANKING_ROWS_MAX : undefined })}
         >
-          Show {ROWS_MAX} rows
+          Show {RANKING_ROWS_MAX} rows
         </Toggle>
       </p>
       {connectionsCard}
@@ -62,7 +62,7 @@ export function LoadView({ overview: { details, time } }: { readonly overview: O
         </Card>
         <Card title="Slowed down">
           <Table
-            {...throttlingTable(activity, ROWS_MAX)}
+            {...throttlingTable(activity, RANKING_ROWS_MAX)}
             numeric={[1, 2, 3, 4]}
             empty="Nobody was delayed or refused in the last ten seconds."
           />
@@ -70,7 +70,7 @@ export function LoadView({ overview: { details, time } }: { readonly overview: O
       </div>
       <Card title="Slow requests">
         <Table
-          {...slowRequestTable(activity, ROWS_MAX)}
+          {...slowRequestTable(activity, RANKING_ROWS_MAX)}
           numeric={[1, 4]}
           empty="No request of the last five minutes took 100 ms."
         />

@@ -5,7 +5,7 @@ import {
   historyText,
   numberText,
   quotaTable,
-  ROWS_MAX,
+  RANKING_ROWS_MAX,
   percentText,
   keyLabel,
   sizeText,
@@ -118,7 +118,7 @@ function Space({ overview }: { readonly overview: Overview }): VNode {
 }
 
 function Quotas({ gauges }: { readonly gauges: readonly QuotaGauge[] }): VNode {
-  const { head, rows } = quotaTable(gauges, ROWS_MAX);
+  const { head, rows } = quotaTable(gauges, RANKING_ROWS_MAX);
   const rowsWithProgressBars = rows.map((cells, index) => [
     ...cells.slice(0, -1),
     <>

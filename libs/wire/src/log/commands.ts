@@ -37,7 +37,7 @@ interface CommandCodec<Kind> {
   readonly field: number;
   readonly decode: (bytes: Uint8Array) => Extract<Command, { kind: Kind }>["request"];
   /** The minimum cluster version that the command needs. Set only if that version is above 12. */
-  readonly since?: number;
+  readonly minClusterVersion?: number;
 }
 
 const COMMAND_CODECS: { readonly [Kind in RawCommand["kind"]]: CommandCodec<Kind> } = {
@@ -197,7 +197,7 @@ export function isApplicable(
   return true;
 }
 
-const MIN_VERSION_BY_KIND = Object.fromEntries(COMMAND_KINDS.map((kind) => [kind, COMMAND_CODECS[kind].since ?? 0]));
+const MIN_VERSION_BY_KIND = Object.fromEntries(COMMAND_KINDS.map((kind) => [kind, COMMAND_CODECS[kind].minClusterVersion ?? 0]));
 
 /** The field number of RawCommandBatch.commands. */
 const COMMANDS_FIELD = 1;

@@ -73,7 +73,7 @@ export class BackupEvidence {
    */
   observe(view: ClusterView, lastBackup: BackupRecord | undefined): void {
     const { catalog, clock, listingFault } = this.dependencies;
-    const { running: runningCluster, newestRestorable } = catalog;
+    const { runningCluster, newestRestorable } = catalog;
     const observedAt = clock.now();
     this.#lastResponseAt = observedAt;
     this.#lastViewHadLeader = view.hasLeader;

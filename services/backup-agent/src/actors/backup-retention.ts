@@ -37,7 +37,7 @@ export class BackupRetention {
   /** The backups that have expired under the retention policy, oldest first. Empty while it is unknown which backups belong to the running cluster. */
   get expired(): readonly BackupRecord[] {
     const { catalog, wall } = this.dependencies;
-    const { running: runningCluster, ownHistory } = catalog;
+    const { runningCluster, ownHistory } = catalog;
     return runningCluster && ownHistory ? planExpiry(catalog, ownHistory, this.policy, wall.wallNow()) : [];
   }
 

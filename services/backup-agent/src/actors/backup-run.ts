@@ -227,7 +227,7 @@ export class BackupRun {
     );
     if (parent !== undefined && !(await this.dependencies.repository.has(parent))) {
       // Another program has removed or corrupted the parent backup.
-      catalog.forget(parent);
+      catalog.invalidate(parent);
       await catalog.refresh();
       parent = catalog.backups.at(-1);
     }

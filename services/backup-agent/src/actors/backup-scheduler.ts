@@ -216,7 +216,7 @@ export class BackupScheduler {
   /** Returns an unscheduled run if the newest backups can't be restored. The run is requested as incremental, and falls back to a full backup if there is no intact backup to build on. */
   #repairRun(): DueRun | undefined {
     const { catalog, evidence, health, metrics } = this.dependencies;
-    const chainFault = catalog.running && evidence.chainFault;
+    const chainFault = catalog.runningCluster && evidence.chainFault;
     if ((chainFault === undefined && !evidence.isLagUnknown) || !this.#tryReserveExtraRun("repair"))
       return undefined;
     if (chainFault !== undefined && evidence.hadBackups) {
@@ -257,7 +257,7 @@ export class BackupScheduler {
         { ...logFields, lost: lostKeyIds },
       );
     repository.key = this.nextKey;
-    catalog.forgetAll();
+    catalog.invalidateAll();
     this.dependencies.evidence.reset();
     this.#isTargetListed = false;
     return true;

@@ -172,7 +172,7 @@ export class ContinuousBackup {
     this.#clusterLastSeenAt = clock.now();
     // Full backups report their own failures.
     if (this.#streamEnd === undefined) this.#reportFailureAt = undefined;
-    if (this.#segmentWriteInProgress !== undefined || signal.aborted || catalog.running === undefined) return;
+    if (this.#segmentWriteInProgress !== undefined || signal.aborted || catalog.runningCluster === undefined) return;
     this.#abandonIfBroken(view);
     const streamEnd = this.#streamEnd;
     if (streamEnd === undefined || view.appliedIndex < streamEnd.appliedIndex) return;

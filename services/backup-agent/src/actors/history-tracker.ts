@@ -62,7 +62,7 @@ export class HistoryTracker {
   async #track(): Promise<ClusterView> {
     const { catalog, clock } = this.dependencies;
     const firstSurvey = await this.#survey();
-    const { running: runningCluster } = catalog;
+    const { runningCluster } = catalog;
     const isBranchOfRunningCluster = ({ lineage, branch }: History<BackupRecord>): boolean =>
       runningCluster?.branch.rollbacks === branch.rollbacks && isSameCluster(runningCluster.lineage, lineage);
     const currentHistory = firstSurvey.branches.findLast(isBranchOfRunningCluster) ?? firstSurvey.branches.at(-1);
@@ -88,7 +88,7 @@ export class HistoryTracker {
   /** Queries the members' status, and returns it with the branches of the backup history as they were before the query. A backup that is written during the query would make the cluster seem older than its backups. */
   async #survey(): Promise<{ readonly view: ClusterView; readonly branches: HistoryBranches }> {
     const { catalog, source, guard, timestamps } = this.dependencies;
-    const histories = catalog.historiesOfAllKeys;
+    const histories = catalog.historiesIncludingOtherKeys;
     const view = await source.survey();
     guard.check(view);
     timestamps?.clearIfDiverged(view);

@@ -52,9 +52,9 @@ export class SegmentMerger {
   /** Starts a round of merges and removals if a round is due. Call this method right after listing the store, because the listing confirms that the merged backups still exist. */
   startRoundIfDue(): void {
     const { catalog, clock, signal } = this.dependencies;
-    if (this.#runningRound !== undefined || signal.aborted || catalog.running === undefined) return;
+    if (this.#runningRound !== undefined || signal.aborted || catalog.runningCluster === undefined) return;
     if (clock.now() - this.#redundantAtLastRound.at < REMOVAL_DELAY_MS) return;
-    if (catalog.covered.size === 0 && this.#planNextMerge().length === 0) return;
+    if (catalog.mergedSegments.size === 0 && this.#planNextMerge().length === 0) return;
     this.#runningRound = this.#runRound().finally(() => (this.#runningRound = undefined));
   }
 
@@ -75,12 +75,12 @@ export class SegmentMerger {
     await runAndReportFailure("pieces could not be merged", async () => {
       for (let backupsToMerge = this.#planNextMerge(); backupsToMerge.length > 0; backupsToMerge = this.#planNextMerge()) await this.#merge(backupsToMerge);
     });
-    this.#redundantAtLastRound = { ids: new Set([...catalog.covered].map(({ id }) => id)), at: clock.now() };
+    this.#redundantAtLastRound = { ids: new Set([...catalog.mergedSegments].map(({ id }) => id)), at: clock.now() };
   }
 
   async #removeRedundantBackups(): Promise<void> {
     const { repository, catalog, signal } = this.dependencies;
-    const backupsToRemove = [...catalog.covered].filter(({ id }) => this.#redundantAtLastRound.ids.has(id));
+    const backupsToRemove = [...catalog.mergedSegments].filter(({ id }) => this.#redundantAtLastRound.ids.has(id));
     await inParallel(backupsToRemove, async (backup) => (signal.aborted ? undefined : await catalog.remove(backup)));
     if (!signal.aborted) await repository.updateMarkers();
   }

@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from "node:util";
 import {
   BlobStoreError,
-  fullsToRemember,
+  fullBackupIdsToRemember,
   hasLostBackups,
   isRemoteTarget,
   isSameTarget,
@@ -100,7 +100,7 @@ export class TargetGuard {
     const isKnown = (): boolean => true; // treats every backup as already loaded, so that no manifest is read
     const { listing } = await repository.loadAll(wantsTimestamps, isKnown);
     const ids = [...listing.keys()];
-    if (fullsToRemember(ids).length === 0) return false;
+    if (fullBackupIdsToRemember(ids).length === 0) return false;
     const view = await source.survey();
     if (!this.#areBackupsLost(ids, view)) await this.#rememberFullBackups(ids, view);
     return true;
@@ -114,7 +114,7 @@ export class TargetGuard {
   }
 
   async #rememberFullBackups(listedBackupIds: readonly string[], view: ClusterView | undefined): Promise<void> {
-    const fullBackupIds = fullsToRemember(listedBackupIds);
+    const fullBackupIds = fullBackupIdsToRemember(listedBackupIds);
     if (fullBackupIds.length === 0) return;
     this.#knownFullIds = fullBackupIds;
     const { agent, host, target } = this.access;

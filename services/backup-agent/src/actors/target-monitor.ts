@@ -71,7 +71,7 @@ export class TargetMonitor {
 
   /** The backup histories in the target that belong to other clusters, which may still be running. */
   get foreign(): readonly History<BackupRecord>[] {
-    const { historiesOfAllKeys: allHistories, running: runningCluster } = this.dependencies.catalog;
+    const { historiesIncludingOtherKeys: allHistories, runningCluster } = this.dependencies.catalog;
     if (runningCluster === undefined) return [];
     const ownHistory = branchesOf(allHistories, runningCluster.lineage).findLast(
       ({ branch }) => branch.rollbacks === runningCluster.branch.rollbacks,
@@ -100,7 +100,7 @@ export class TargetMonitor {
   standBy(): void {
     const { catalog, clock } = this.dependencies;
     this.#lastListedAt = this.#listingFailure = undefined;
-    if (catalog.running !== undefined) catalog.setRunningCluster(undefined);
+    if (catalog.runningCluster !== undefined) catalog.setRunningCluster(undefined);
     if (clock.now() >= this.#nextStandbyCheckAt) void this.#checkTargetAsStandby();
   }
 

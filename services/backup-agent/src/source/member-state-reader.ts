@@ -38,13 +38,13 @@ export class MemberStateReader implements Disposable {
 
   private constructor(
     { memberId, storedBytes }: NodeStatus,
-    private readonly first: StateChunk,
+    private readonly firstChunk: StateChunk,
     private readonly remainingChunks: AsyncIterator<StateChunk>,
     private readonly source: StateChunks,
-    private readonly continued: PreviousBackupEnd | undefined,
+    private readonly previousBackup: PreviousBackupEnd | undefined,
   ) {
     const state = new StatePosition();
-    state.add(first.columns);
+    state.add(firstChunk.columns);
     const { position } = state;
     this.revision = position.revision;
     this.compactRevision = position.compactRevision;
@@ -52,9 +52,9 @@ export class MemberStateReader implements Disposable {
     this.member = memberId;
     this.storedBytes = storedBytes;
     this.#endDigest = new RevisionDigest(this.revision);
-    if (continued?.endDigest === undefined) return;
-    const hasOverlap = this.compactRevision <= continued.revision && continued.revision <= this.revision;
-    this.#overlapDigest = hasOverlap ? new RevisionDigest(continued.revision) : undefined;
+    if (previousBackup?.endDigest === undefined) return;
+    const hasOverlap = this.compactRevision <= previousBackup.revision && previousBackup.revision <= this.revision;
+    this.#overlapDigest = hasOverlap ? new RevisionDigest(previousBackup.revision) : undefined;
   }
 
   /**
@@ -88,7 +88,7 @@ export class MemberStateReader implements Disposable {
    */
   async *chunks(): AsyncGenerator<Uint8Array> {
     for (
-      let chunk: IteratorResult<StateChunk> = { done: false, value: this.first };
+      let chunk: IteratorResult<StateChunk> = { done: false, value: this.firstChunk };
       chunk.done !== true;
       chunk = await withSourceErrors(this.remainingChunks.next())
     ) {
@@ -161,23 +161,23 @@ export class MemberStateReader implements Disposable {
   #updateCountsAndDigests({ columns }: StateChunk): void {
     this.#metadataChanges.add(columns);
     for (const { column, keys, values } of columns) {
-      if (column === "latest" && !this.continued) this.#keyCount += keys.length;
+      if (column === "latest" && !this.previousBackup) this.#keyCount += keys.length;
       if (column !== "event") continue;
       for (const [index, key] of keys.entries()) {
         this.#endDigest.add(key, values[index]!);
         this.#overlapDigest?.add(key, values[index]!);
-        if (this.continued) this.#keyCount += keysAddedAfter(this.continued.revision, key, values[index]!);
+        if (this.previousBackup) this.#keyCount += keysAddedAfter(this.previousBackup.revision, key, values[index]!);
       }
     }
   }
 
   #checkOverlap(): void {
-    if (this.#overlapDigest !== undefined && this.#overlapDigest.hex !== this.continued!.endDigest)
-      throw new DivergedError(this.continued!.revision);
+    if (this.#overlapDigest !== undefined && this.#overlapDigest.hex !== this.previousBackup!.endDigest)
+      throw new DivergedError(this.previousBackup!.revision);
   }
 
   #withoutOverlap({ columns, encoded }: StateChunk): Uint8Array {
-    const { continued: previousBackup } = this;
+    const { previousBackup } = this;
     const events = columns.find(({ column }) => column === "event");
     if (previousBackup === undefined || events === undefined) return encoded;
     const { column, keys, values } = events;

@@ -1,4 +1,4 @@
-import { ROOT, SYSTEM, type AuthCommand, type KeyPermission, type User } from "@quorate/auth";
+import { ROOT, SYSTEM_CALLER, type AuthCommand, type KeyPermission, type User } from "@quorate/auth";
 import type { TokenProvider } from "@quorate/tokens";
 import type { ActorRef, Clock } from "@quorate/base";
 import { decodeMessage, etcdserverpb, HEALTH_IS_ENOUGH, quorate } from "@quorate/protocol";
@@ -275,7 +275,7 @@ export class AuthApi {
       });
     }
     const command = { action: "set-token-key", tokenKey: randomTokenKey(), replaces: false } as const;
-    this.#propose(command, { ...context, caller: SYSTEM }, (outcome) => {
+    this.#propose(command, { ...context, caller: SYSTEM_CALLER }, (outcome) => {
       if (outcome.kind === "failed") return done(outcome);
       view.current((result) => {
         if ("code" in result) return done({ kind: "failed", failure: result });

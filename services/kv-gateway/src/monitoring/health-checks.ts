@@ -1,4 +1,4 @@
-import { SYSTEM } from "@quorate/auth";
+import { SYSTEM_CALLER } from "@quorate/auth";
 import { utf8 } from "@quorate/base";
 import {
   brokerCheck,
@@ -128,7 +128,7 @@ export class HealthChecks {
     if (this.dependencies.transport.status !== "connected") return done("no connection to a broker");
     const request = etcdserverpb.RangeRequest.encode({ ...PROBE_REQUEST, serializable }).finish();
     // `mayLag` is set because liveness probes must pass without a quorum, even at a lagging member.
-    const context = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM, mayLag: true } as const;
+    const context = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM_CALLER, mayLag: true } as const;
     this.dependencies.range(request, context, (outcome) => {
       if (outcome.kind === "ok") done(undefined);
       else done(toClientStatus(outcome.failure).message, outcome.failure.code);

@@ -1,4 +1,4 @@
-import { AccessControl, NO_AUTH } from "@quorate/auth";
+import { AccessControl, INITIAL_AUTH_STATE } from "@quorate/auth";
 import { openAddresses, warnOfOpenAddresses } from "./open-addresses";
 
 describe("openAddresses", () => {
@@ -35,7 +35,7 @@ describe("warnOfOpenAddresses", () => {
     };
     warnOfOpenAddresses(urls, { users, logger: { warn: (_text, facts) => void warnings.push(facts) } });
     const turn = (isEnabled: boolean): number => {
-      users.access = new AccessControl({ ...NO_AUTH, isEnabled });
+      users.access = new AccessControl({ ...INITIAL_AUTH_STATE, isEnabled });
       for (const listener of listeners) listener();
       return warnings.length;
     };

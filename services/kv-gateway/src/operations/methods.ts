@@ -6,7 +6,7 @@ import { withFirstChecks, streamWithFirstChecks } from "../middleware/limits/fir
 import { withinMemory } from "../middleware/limits/open-streams";
 import type { CallMeters } from "../middleware/metrics/call-meters";
 import { countedMethod, countedStream } from "../middleware/metrics/message-meter";
-import { refusingProbeAtLearner } from "../api/kv/learner-probe";
+import { withLearnerHealthCheck } from "../api/kv/learner-probe";
 import type { ApiMethod } from "../call/api-method";
 import type { StreamMethod } from "../call/stream-method";
 import type { Gateway } from "../gateway";
@@ -39,7 +39,7 @@ export function apiMethods(
     if (call !== undefined) {
       const rateLimitedMethod = gateway.rates.method(name, call(gateway));
       const permissionCheckedMethod = checkedMethod(name, permission, rateLimitedMethod, authenticator, audit);
-      const method = name === "etcdserverpb.KV/Range" ? refusingProbeAtLearner(permissionCheckedMethod, gateway) : permissionCheckedMethod;
+      const method = name === "etcdserverpb.KV/Range" ? withLearnerHealthCheck(permissionCheckedMethod, gateway) : permissionCheckedMethod;
       unary[name] = countedMethod(
         gateway.traces.method(name, withFirstChecks(method, requestType, gateway)),
         meter,

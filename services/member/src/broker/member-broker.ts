@@ -61,14 +61,14 @@ export interface MemberBrokerDependencies {
   /** Last known peer URLs of the other members. */
   readonly peers: readonly string[];
   /** Peer URLs that the broker doesn't dial until `connect` names them. */
-  readonly avoided?: readonly string[] | undefined;
+  readonly blockedUrls?: readonly string[] | undefined;
   /**
    * Set after a recovery, while former members are expected to return. Their peer URLs may be unknown, so the
    * broker must accept connections from any peer.
    */
   readonly expectsMembers: boolean;
   /** The cluster details that are encoded in the broker's server name. */
-  readonly title: Omit<ServerNameFields, "member">;
+  readonly serverNameFields: Omit<ServerNameFields, "member">;
   readonly logger: Logger;
   /** Called when the certificate of a member or an application is revoked. */
   readonly revoked: () => void;
@@ -85,7 +85,7 @@ export async function startMemberBroker(
     throw new StoredMemberError(
       `nats-server is not installed. Install it with ${natsServerInstallHint()}, or give the addresses of running brokers with --nats-url.`,
     );
-  const { peers, avoided: blockedUrls = [], expectsMembers } = dependencies;
+  const { peers, blockedUrls = [], expectsMembers } = dependencies;
   const openUrls = openPeerUrls(options, [...settings.givenPeers, ...peers]);
   if (openUrls.length > 0)
     logger.warn("INSECURE: whoever reaches these addresses can act as a member of the cluster", {
@@ -115,7 +115,7 @@ export async function startMemberBroker(
   const configPath = writeBrokerConfig(
     settings.dataDir,
     {
-      name: formatServerName({ ...dependencies.title, member: options.name }),
+      name: formatServerName({ ...dependencies.serverNameFields, member: options.name }),
       cluster: options.cluster,
       listenUrl: options.listenNatsUrl,
       advertisedUrl: natsProxy?.announcedUrl({
@@ -262,7 +262,7 @@ async function withChosenPeerPorts(options: MemberOptions): Promise<MemberOption
 
 async function createRoutes(
   options: MemberOptions,
-  { settings, peers, avoided: blockedUrls = [], logger, revoked }: MemberBrokerDependencies,
+  { settings, peers, blockedUrls = [], logger, revoked }: MemberBrokerDependencies,
 ): Promise<BrokerRoutes> {
   const advertised = advertisedPeerUrls(options);
   const knownPeerUrls = [...new Set([...settings.givenPeers, ...peers])].filter((url) => !advertised.includes(url));

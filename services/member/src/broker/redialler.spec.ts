@@ -8,7 +8,7 @@ function redialsOf(peerUrls: readonly string[], { isAbsent = true, unreached = [
   const seconds: number[] = [];
   using _redialler = new Redialler({
     members: () => peerUrls.map((url, at) => ({ id: BigInt(at + 1) as MemberId, peerUrls: [url] })),
-    unreached: () => unreached,
+    unreachableIds: () => unreached,
     probe: (_member, settled) => settled(isAbsent),
     redial: (urls) => urls.join() === peerUrls[1] && seconds.push(time.now() / 1000),
     clock: time,

@@ -8,7 +8,7 @@ import { isUsableUrl } from "./peer-tracker";
 export interface RediallerDependencies {
   readonly members: () => readonly Pick<NodeMember, "id" | "peerUrls">[];
   /** Returns the hexadecimal ids of the members that don't answer. */
-  readonly unreached: () => readonly string[];
+  readonly unreachableIds: () => readonly string[];
   /**
    * Checks whether the broker lacks a route to a member. That tells a disconnected member from a busy one, to
    * which a route still exists.
@@ -40,8 +40,8 @@ export class Redialler implements Disposable {
   }
 
   #check(): void {
-    const { members, unreached, probe, redial } = this.dependencies;
-    const unreachedIds = unreached();
+    const { members, unreachableIds, probe, redial } = this.dependencies;
+    const unreachedIds = unreachableIds();
     const allMembers = unreachedIds.length === 0 ? [] : members();
     const unresponsive = allMembers.filter(({ id }) => unreachedIds.includes(hexId(id)));
     for (const id of this.#pauses.keys()) if (!unreachedIds.includes(hexId(id))) this.#pauses.delete(id);

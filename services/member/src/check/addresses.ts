@@ -96,7 +96,7 @@ class OwnAddressError extends Error {
  * @throws {OwnAddressError} The message names each address that can't be used, with its flag.
  */
 export async function checkOwnAddresses(options: MemberOptions): Promise<void> {
-  const findings = await checkAddresses(memberCheckPlan(options).listens, undefined);
+  const findings = await checkAddresses(memberCheckPlan(options).listenAddresses, undefined);
   const problems = findings.filter(({ state }) => state === "error");
   if (problems.length === 0) return;
   throw new OwnAddressError(

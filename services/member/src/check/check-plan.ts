@@ -54,10 +54,10 @@ export interface PlannedCertificate {
 export interface CheckPlan {
   readonly service: "member" | "raft-node" | "kv-gateway" | "watch-fanout";
   readonly data: PlannedData | undefined;
-  readonly listens: readonly PlannedAddress[];
+  readonly listenAddresses: readonly PlannedAddress[];
   readonly certificates: readonly PlannedCertificate[];
   /** Addresses that other machines can reach, and which demand no certificate. */
-  readonly open: readonly OpenAddress[];
+  readonly openAddresses: readonly OpenAddress[];
   /**
    * The addresses of the external brokers (`--nats-url`), which are expected to be running before the process
    * starts.
@@ -106,7 +106,7 @@ export function memberCheckPlan(options: MemberOptions): CheckPlan {
       member: { name, cluster: options.forceNewCluster ? cluster : (options.givenCluster ?? cluster) },
       directoryOptions: { ...options, directory: configuredDataDir(options) },
     },
-    listens: [
+    listenAddresses: [
       ...toPlannedAddresses("--listen-client-urls", listenClientUrls),
       ...toPlannedAddresses("--listen-client-http-urls", options.listenClientHttpUrls),
       ...toPlannedAddresses("--listen-page-urls", options.listenPageUrls),
@@ -124,7 +124,7 @@ export function memberCheckPlan(options: MemberOptions): CheckPlan {
       ]),
       ...(startsBroker ? peerCertificates(options) : []),
     ],
-    open: [
+    openAddresses: [
       ...openToClients("--listen-client-urls", listenClientUrls, options),
       ...openToClients("--listen-client-http-urls", options.listenClientHttpUrls, options),
       ...openToClients("--listen-page-urls", options.listenPageUrls, options),
@@ -160,7 +160,7 @@ export function nodeCheckPlan(options: ParsedNodeOptions): CheckPlan {
 export function gatewayCheckPlan(options: GatewayProcessOptions): CheckPlan {
   return {
     ...serviceCheckPlan("kv-gateway", options),
-    listens: [
+    listenAddresses: [
       ...toPlannedAddresses("--listen-client-urls", options.listenClientUrls),
       ...toPlannedAddresses("--listen-client-http-urls", options.listenClientHttpUrls),
       ...toPlannedAddresses("--listen-page-urls", options.listenPageUrls),
@@ -172,7 +172,7 @@ export function gatewayCheckPlan(options: GatewayProcessOptions): CheckPlan {
       options.listenPageUrls,
       options.listenMetricsUrls,
     ]),
-    open: [
+    openAddresses: [
       ...openToClients("--listen-client-urls", options.listenClientUrls, options),
       ...openToClients("--listen-client-http-urls", options.listenClientHttpUrls, options),
       ...openToClients("--listen-page-urls", options.listenPageUrls, options),
@@ -190,9 +190,9 @@ export function serviceCheckPlan(
   return {
     service,
     data: undefined,
-    listens: toPlannedAddresses("--listen-metrics-urls", options.listenMetricsUrls),
+    listenAddresses: toPlannedAddresses("--listen-metrics-urls", options.listenMetricsUrls),
     certificates: clientFacingCertificates(options, [], [options.listenMetricsUrls]),
-    open: [],
+    openAddresses: [],
     brokers: options.natsUrl,
     brokerLogin: options,
     peers: undefined,

@@ -56,7 +56,7 @@ export async function checkTakeover(options: MemberOptions): Promise<Finding[]> 
   // A running etcd occupies all listen addresses except the broker's, so only the broker's address must be
   // free then. Even that is checked only if `--listen-nats-url` sets it, because otherwise the member chooses
   // a free port.
-  const addressesToCheck = plan.listens.filter(({ flag, url }) =>
+  const addressesToCheck = plan.listenAddresses.filter(({ flag, url }) =>
     flag === "--listen-nats-url" ? url === options.givenNatsUrl : !isRunning,
   );
   const machineFindings = [...checkPrograms(plan), ...(await checkAddresses(addressesToCheck, undefined))];

@@ -179,13 +179,13 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
       this.#ownData = responses.ownData ?? this.#ownData;
       return responses;
     }
-    const { urls, purpose, waitsFor } = hostQuery;
+    const { urls, purpose, urlsWithLongTimeout } = hostQuery;
     if (purpose === "check") return { serverInfos: await this.#serverInfoProber.probeCached(urls) };
     if (purpose === "join" && this.#incomingDialListener === undefined) {
       this.#incomingDialListener = new ClusterNameListener();
       await this.#incomingDialListener.listen(this.memberOptions, this.dependencies.logger);
     }
-    return { serverInfos: await this.#serverInfoProber.probe(urls, purpose, waitsFor) };
+    return { serverInfos: await this.#serverInfoProber.probe(urls, purpose, urlsWithLongTimeout) };
   }
 
   override get dataDirOption(): string {
@@ -224,14 +224,14 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
   }
 
   announceClone(peerUrl: string): void {
-    this.#serverInfoProber.knock(peerUrl, cloneNameOf(this.network!.brokerCluster));
+    this.#serverInfoProber.announceClusterName(peerUrl, cloneNameOf(this.network!.brokerCluster));
   }
 
   sendSideReport(peerUrl: string, report: SideReport): void {
-    if (this.broker !== undefined) this.#serverInfoProber.knock(peerUrl, encodeSideReport(report));
+    if (this.broker !== undefined) this.#serverInfoProber.announceClusterName(peerUrl, encodeSideReport(report));
   }
 
-  isCalledByClone(): boolean {
+  hasCloneAnnouncedItself(): boolean {
     return this.broker?.refusedClusters().includes(cloneNameOf(this.network!.brokerCluster)) === true;
   }
 
@@ -277,9 +277,9 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
         ...this.dependencies,
         settings,
         peers,
-        avoided: blockedUrls,
+        blockedUrls,
         expectsMembers: (readExpectedVoters(this.#rootDataDir, readAnchor(settings.nodeDir)?.clusterId) ?? 1) > 1,
-        title: serverNameFields,
+        serverNameFields,
       });
       await this.broker.listening();
       this.#natsPorts?.commit();

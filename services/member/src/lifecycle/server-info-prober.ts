@@ -118,7 +118,7 @@ export class ServerInfoProber {
    * Sends a NATS cluster name to the broker at `url`, by dialing it with that name. See {@link
    * ServerInfoReader.announceCluster}.
    */
-  knock(url: string, cluster: string): void {
+  announceClusterName(url: string, cluster: string): void {
     new ServerInfoReader(this.options, [url], { isShortLived: true }).announceCluster(url, cluster, GRACE_MS);
   }
 

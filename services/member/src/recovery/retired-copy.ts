@@ -1,6 +1,6 @@
 import { invariant, decodeUtf8, utf8 } from "@quorate/base";
 import { ACTIVE_RECORD, type SurveyedCopy, type OwnData, type MemberRecord } from "@quorate/lifecycle";
-import { FLAT_RETIREMENT, LINEAGE, retirementOf } from "@quorate/member-directory";
+import { FORMAT_1_RETIREMENT_SCHEMA, LINEAGE, retirementOf } from "@quorate/member-directory";
 import { jsonWithIds } from "@quorate/storage";
 import * as z from "zod";
 
@@ -24,7 +24,7 @@ const LOG_POSITION = z.object({ term: z.int(), index: z.int() });
  */
 const RETIRED_COPY_RESPONSE = z.object({
   lineage: LINEAGE.optional(),
-  retirement: FLAT_RETIREMENT,
+  retirement: FORMAT_1_RETIREMENT_SCHEMA,
   last: LOG_POSITION,
   committed: LOG_POSITION,
   revision: z.int(),

@@ -99,7 +99,7 @@ export class EtcdDirectory {
       consistentIndex > lastLogged.index
         ? { term: Math.max(term, lastLogged.term), index: consistentIndex }
         : { term: lastLogged.term, index: lastLogged.index };
-    this.unappliedEntries = this.log.after(consistentIndex);
+    this.unappliedEntries = this.log.entriesAfter(consistentIndex);
 
     this.members = new EtcdMembers();
     if (snapshot !== undefined) this.members.loadSnapshot(snapshot);

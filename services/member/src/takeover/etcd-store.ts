@@ -9,7 +9,7 @@ import {
   etcdAuthRows,
   EtcdHistory,
   type EtcdChange,
-  etcdLeases,
+  readEtcdLeases,
   readSnapshotQuotas,
 } from "@quorate/etcd-data";
 import { alarmsFromWire, decodeMessage, etcdserverpb, saturatingNumber, signedId } from "@quorate/protocol";
@@ -62,7 +62,7 @@ export class EtcdStore {
   }
 
   get leases(): readonly EtcdLease[] {
-    return etcdLeases(this.reader);
+    return readEtcdLeases(this.reader);
   }
 
   /**

@@ -222,7 +222,7 @@ export class HistoryCopy {
     const versions =
       scanAfterIndex === undefined
         ? this.loader.versionsIn(EMPTY_BYTES, undefined)
-        : possiblyDeletedVersions(log.changes(log.after(scanAfterIndex)), this.loader);
+        : possiblyDeletedVersions(log.changes(log.entriesAfter(scanAfterIndex)), this.loader);
     for (const { keys, bytes, compactRevision } of deletedKeys(versions, gapBeforeRevision, this.database)) {
       if (compactRevision > this.#progress.compactRevision) this.sync({ compactRevision });
       this.loader.removeKeys(keys);

@@ -377,7 +377,7 @@ class Preparation {
   #advanceWalBookmark(index: number): void {
     const { log, snapshotIndex } = this.#etcd;
     this.#walBookmark =
-      log.bookmark({ index, margin: BOOKMARK_MARGIN, outlineAfter: snapshotIndex }) ?? this.#walBookmark;
+      log.createBookmark({ index, margin: BOOKMARK_MARGIN, outlineAfter: snapshotIndex }) ?? this.#walBookmark;
     if (this.#walBookmark === undefined || this.#walBookmark.witness.term <= RESTORED_TERM)
       throw new StoredMemberError(
         `etcd has not served from ${this.context.directory} yet. Start it first, or start Quorate there without a preparation.`,

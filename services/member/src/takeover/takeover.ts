@@ -304,7 +304,7 @@ export class Takeover {
     await this.#initializeRaftNode(state, directories);
     const entriesAfter: ServedSourceState["entriesAfter"] = (index) => {
       const log = directory.logAfter(index, HANDOVER_FILES_MAX);
-      return log?.changes(log.after(index));
+      return log?.changes(log.entriesAfter(index));
     };
     return { hash: state.hash, rows: state.rows, directories, entriesAfter };
   }

@@ -10,7 +10,7 @@ import type * as koffi from "koffi";
 
 export interface ProcessEntry {
   readonly pid: number;
-  readonly parent: number;
+  readonly parentPid: number;
   /** The session id. `undefined` where the system doesn't report it. */
   readonly session?: number;
   readonly isZombie: boolean;
@@ -45,7 +45,7 @@ export class ProcessTree implements Disposable {
       this.#adoptOrphans();
       this.#startWatchdog(`${markerVariable}=1`);
     }
-    const children = listProcesses().filter(({ parent }) => parent === process.pid);
+    const children = listProcesses().filter(({ parentPid }) => parentPid === process.pid);
     this.#unrelatedChildPids = new Set(children.map(({ pid }) => pid));
   }
 
@@ -59,10 +59,10 @@ export class ProcessTree implements Disposable {
    *
    * @param commandPid The pid of the command's own process, which Node reaps itself.
    */
-  running(commandPid: number | undefined): readonly ProcessEntry[] {
+  scanRunning(commandPid: number | undefined): readonly ProcessEntry[] {
     const allProcesses = listProcesses();
     this.#ownProcess = allProcesses.find(({ pid }) => pid === process.pid);
-    const childrenByParentPid = Map.groupBy(allProcesses, ({ parent }) => parent);
+    const childrenByParentPid = Map.groupBy(allProcesses, ({ parentPid }) => parentPid);
     const children = (childrenByParentPid.get(process.pid) ?? []).filter(
       ({ pid }) => !this.#unrelatedChildPids.has(pid),
     );
@@ -120,7 +120,7 @@ function listProcesses(): ProcessEntry[] {
     .filter(([, parent, , name]) => name !== "ps" || Number(parent) !== process.pid)
     .map(([pid, parent, state = ""]) => ({
       pid: Number(pid),
-      parent: Number(parent),
+      parentPid: Number(parent),
       isZombie: state.startsWith("Z"),
       isInForeground: state.includes("+"),
     }));
@@ -139,7 +139,7 @@ function readProcStat(pid: string): ProcessEntry | [] {
   const threadCount = Number(fields[17]);
   return {
     pid: Number(pid),
-    parent: Number(parent),
+    parentPid: Number(parent),
     session: Number(session),
     // `state` describes only the main thread, which may exit before the other threads.
     isZombie: state === "Z" && threadCount <= 1,

@@ -41,7 +41,7 @@ export interface GetFlags extends KeyFlags {
   readonly maxCreateRev?: string;
 }
 
-export const REVISION_BOUNDS: readonly string[] = [
+export const REVISION_BOUND_FLAGS: readonly string[] = [
   "min-mod-rev",
   "max-mod-rev",
   "min-create-rev",

@@ -80,7 +80,7 @@ class RunningCommand implements Disposable {
     // The lock's lease is renewed when two thirds of its TTL are left. The grace period takes at most a sixth of the TTL, so that most of the remaining time is available for retries during a leader failover.
     this.#lockLossGraceMs = Math.min(LOCK_LOSS_GRACE_MS_MAX, lock.remainingMs / 6);
     for (const signal of FORWARDED_SIGNALS) this.#onSignal(signal, () => this.#forwardSignal(signal));
-    this.#onSignal("SIGCHLD", () => void tree.running(child.pid));
+    this.#onSignal("SIGCHLD", () => void tree.scanRunning(child.pid));
     this.#cleanUp.use(setInterval(() => this.#checkLock(), LOCK_CHECK_INTERVAL_MS));
   }
 
@@ -97,7 +97,7 @@ class RunningCommand implements Disposable {
       if (this.#receivedSignal !== undefined || this.child.signalCode !== null) this.#terminateWithin(LEFTOVER_PROCESS_GRACE_MS);
       const isStopping = this.#sigkillDeadline < Infinity;
       const remainingProcesses = this.tree
-        .running(this.child.pid)
+        .scanRunning(this.child.pid)
         .filter(({ session }) => isStopping || (awaitsBackground && session === this.tree.self?.session));
       emptyScans = remainingProcesses.length === 0 ? emptyScans + 1 : 0;
       if (remainingProcesses.length === 0) continue;
@@ -128,7 +128,7 @@ class RunningCommand implements Disposable {
   /** Forwards a signal to the command, without a deadline for SIGKILL. The command may take long to clean up, or may keep running, as a shell does after Ctrl-C. The lock is held meanwhile. */
   #forwardSignal(signal: NodeJS.Signals): void {
     this.#receivedSignal = signal;
-    this.tree.running(this.child.pid);
+    this.tree.scanRunning(this.child.pid);
     // On Ctrl-C, the terminal has already sent SIGINT to the command, so don't send it twice.
     const isFromTerminal =
       signal === "SIGINT" && process.stdin.isTTY && this.tree.self?.isInForeground !== false;
@@ -160,7 +160,7 @@ class RunningCommand implements Disposable {
    */
   #signalAllProcesses(signal: NodeJS.Signals): void {
     this.#hasSentSigterm ||= signal === "SIGTERM";
-    const descendants = this.tree.running(this.child.pid).filter(({ pid }) => pid !== this.child.pid);
+    const descendants = this.tree.scanRunning(this.child.pid).filter(({ pid }) => pid !== this.child.pid);
     // Use `process.kill`, because `child.kill` would emit a permission error as an `error` event, which is reported as a failure to start the command.
     const isAlive = this.child.exitCode === null && this.child.signalCode === null;
     for (const { pid } of isAlive ? [this.child, ...descendants] : descendants) {

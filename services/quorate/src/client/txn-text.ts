@@ -19,7 +19,7 @@ import {
   keyRange,
   rangeOptions,
   refusePrefixAsKey,
-  REVISION_BOUNDS,
+  REVISION_BOUND_FLAGS,
   type DeleteFlags,
   type GetFlags,
 } from "./range-flags";
@@ -140,7 +140,7 @@ function unquoteOperand(text: string): string {
 }
 
 /** The flags of a transaction's operations that take a value, as in `--limit=5` or `--limit 5`. All other flags are booleans, as in `--prefix` or `--prefix=false`. */
-const VALUE_FLAGS = new Set(["lease", "limit", "rev", "sort-by", "order", "consistency", ...REVISION_BOUNDS]);
+const VALUE_FLAGS = new Set(["lease", "limit", "rev", "sort-by", "order", "consistency", ...REVISION_BOUND_FLAGS]);
 const OPERATION_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
   ["put", ["lease", "prev-kv", "ignore-value", "ignore-lease"]],
   [
@@ -155,7 +155,7 @@ const OPERATION_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
       "sort-by",
       "order",
       "consistency",
-      ...REVISION_BOUNDS,
+      ...REVISION_BOUND_FLAGS,
     ],
   ],
   ["del", ["prefix", "from-key", "prev-kv", "range"]],

@@ -6,7 +6,7 @@ import { EndpointTransport } from "../endpoints/endpoint-transport";
 import type { ClusterAddress, ConnectionFlags } from "./cluster-address";
 import { resolveClusterAddress, resolveEndpointFlags, parseRequestTimeoutMs } from "./cluster-resolver";
 import { resolveCredentials } from "./credentials";
-import { DeniedRequest } from "./denied-request";
+import { BrokerDenialGuard } from "./broker-denial-guard";
 import { brokerError } from "./unreachable-broker";
 
 /** How a command is connected to its cluster. */
@@ -37,7 +37,7 @@ export async function withClient<T>(
   const credentials = await resolveLogin(flags);
   const address = await resolveClusterAddress(flags);
   const { servers, cluster, isDevelopment } = address;
-  const denialGuard = new DeniedRequest();
+  const denialGuard = new BrokerDenialGuard();
   await using client = await connect(address, { denied: denialGuard, credentials });
   return await denialGuard.guard(
     action(client, { servers: servers.split(","), tls: address.flags, isDevelopment, cluster }),
@@ -93,7 +93,7 @@ export async function withDiscoveredLogin<T>(
 
 async function connect(
   address: ClusterAddress,
-  { denied, credentials }: { readonly denied: DeniedRequest; readonly credentials: Credentials | undefined },
+  { denied, credentials }: { readonly denied: BrokerDenialGuard; readonly credentials: Credentials | undefined },
 ): Promise<QuorateClient> {
   try {
     return await withDiscoveredLogin(address, ({ servers, cluster, timeoutMs, flags }) => {

@@ -12,10 +12,10 @@ import { AdminFiles } from "../installation/admin-files";
 import {
   DATA_DIRECTORY,
   dropInPath,
-  LOCAL_BACKUPS,
+  LOCAL_BACKUPS_DIRECTORY,
   MEMBER_UNITS,
   PORTS,
-  RESTORE_SETTINGS,
+  RESTORE_SETTINGS_FILE,
   urlOf,
 } from "../installation/layout";
 import { membersWithoutList } from "../migrations/installed-members";
@@ -76,7 +76,7 @@ export function installedMember(root = "/"): InstalledMember | undefined {
     owner: { uid, gid },
     dataDir: join(root, DATA_DIRECTORY),
     members:
-      readEnvironmentFiles([join(configDir, RESTORE_SETTINGS)])["MEMBERS"] ?? membersWithoutList(memberVariables),
+      readEnvironmentFiles([join(configDir, RESTORE_SETTINGS_FILE)])["MEMBERS"] ?? membersWithoutList(memberVariables),
     backups: target
       ? { target, encryptionKeyFile: encryptionKeyPath || undefined, s3Files: toS3Settings(backupAgentVariables) }
       : undefined,
@@ -154,7 +154,7 @@ function readAdminDirectory(path: string): {
       brokerKeyFile: key,
     },
     backups: {
-      target: plan.backupTarget ?? LOCAL_BACKUPS,
+      target: plan.backupTarget ?? LOCAL_BACKUPS_DIRECTORY,
       encryptionKeyFile: files.backupKey,
       s3Files: existsSync(files.s3Credentials) ? { credentialsFile: files.s3Credentials } : undefined,
     },

@@ -19,7 +19,7 @@ export interface DiscoveredCluster {
 interface BrokerProbe {
   readonly url: string;
   /** The NATS cluster name that the broker reports. For the broker that `quorate member` runs, this is the name of the member's Quorate cluster. */
-  readonly name: string | undefined;
+  readonly clusterName: string | undefined;
 }
 
 /**
@@ -43,7 +43,7 @@ export async function localCluster(
         `Start one with \`${commandName()} dev\`, or name another: --endpoints HOST:2379, or --nats-url.`,
     );
   const cluster = requestedName ?? (await identifyCluster(brokers, flags));
-  const matchingBroker = brokers.find(({ name }) => name === cluster);
+  const matchingBroker = brokers.find(({ clusterName }) => clusterName === cluster);
   return { cluster, servers: matchingBroker?.url ?? urls[0]! };
 }
 
@@ -78,10 +78,10 @@ export async function clusterAt(servers: string, flags: ConnectionFlags): Promis
  * @throws {CommandError} There are several clusters.
  */
 async function identifyCluster(brokers: readonly BrokerProbe[], flags: ConnectionFlags): Promise<string> {
-  const urlByName = new Map(brokers.map(({ url, name = CLUSTER_DEFAULT }) => [name, url]));
+  const urlByName = new Map(brokers.map(({ url, clusterName = CLUSTER_DEFAULT }) => [clusterName, url]));
   const [firstName = CLUSTER_DEFAULT] = urlByName.keys();
   if (firstName === CLUSTER_DEFAULT && urlByName.size <= 1) return firstName;
-  if (brokers.some(({ name }) => name === CLUSTER_DEFAULT)) return CLUSTER_DEFAULT;
+  if (brokers.some(({ clusterName }) => clusterName === CLUSTER_DEFAULT)) return CLUSTER_DEFAULT;
   const confirmedNames = await Promise.all(
     [...urlByName].map(([cluster, servers]) =>
       findRespondingClusters({ servers, cluster, flags }, cluster).catch((): string[] => []),
@@ -102,8 +102,8 @@ async function probeBrokers(urls: readonly string[], tls?: BrokerTlsSettings): P
   const probes = await Promise.all(
     urls.map((url) =>
       fetchBrokerInfo(url, PROBE_TIMEOUT_MS, tls).then(
-        ({ cluster }) => [{ url, name: cluster && (parseBrokerName(cluster)?.cluster ?? cluster) }],
-        (error: unknown) => (isConnectionRefused((error as Error).cause) ? [] : [{ url, name: undefined }]),
+        ({ cluster }) => [{ url, clusterName: cluster && (parseBrokerName(cluster)?.cluster ?? cluster) }],
+        (error: unknown) => (isConnectionRefused((error as Error).cause) ? [] : [{ url, clusterName: undefined }]),
       ),
     ),
   );

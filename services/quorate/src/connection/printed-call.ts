@@ -7,13 +7,13 @@ import { withClient, type ConnectionInfo } from "./connection";
 
 export type Renderer<T> = (result: T, format: OutputFormat, header: ResponseHeader) => Uint8Array;
 
-export const NO_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, term: 0 };
+export const EMPTY_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, term: 0 };
 
 /** Makes a call, and returns its result with the header of the response. */
 export async function withHeader<T>(
   call: (options: CallOptions) => Promise<T>,
 ): Promise<{ readonly result: T; readonly header: ResponseHeader }> {
-  let header = NO_HEADER;
+  let header = EMPTY_HEADER;
   const result = await call({ onHeader: (receivedHeader) => void (header = receivedHeader) });
   return { result, header };
 }

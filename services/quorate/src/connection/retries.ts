@@ -1,6 +1,6 @@
 import { pause } from "@quorate/base";
 import { QuorateError, QuotaError, type CallOptions, type QuorateClient } from "@quorate/client";
-import { homeStatus } from "./unresponsive-members";
+import { fetchHomeMemberStatus } from "./unresponsive-members";
 
 /** Time limit for the first attempt at each call of an export or import, in milliseconds. */
 export const CALL_TIMEOUT_MS = 15_000;
@@ -39,7 +39,7 @@ export async function requireQuorum(client: Pick<QuorateClient, "members">): Pro
 
 /** Throws within the command's timeout if no member responds. Call this before a watch, which needs no quorum but would try to connect forever. Other errors are ignored here, because the watch reports them itself. */
 export async function requireReachable(client: Pick<QuorateClient, "status" | "inspection">): Promise<void> {
-  await homeStatus(client).catch((error: unknown) => {
+  await fetchHomeMemberStatus(client).catch((error: unknown) => {
     if (error instanceof QuorateError && ["DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(error.code))
       throw error;
   });

@@ -17,7 +17,7 @@ export async function findUnresponsiveMembers(
 }
 
 /** Returns the status of the gateway's home member (the member whose status the gateway reports). Returns `undefined` if that member is unresponsive while other members respond. */
-export async function homeStatus(
+export async function fetchHomeMemberStatus(
   client: Pick<QuorateClient, "status" | "inspection">,
 ): Promise<MemberStatus | undefined> {
   try {

@@ -28,7 +28,7 @@ import { devClusterCommand } from "../connection/hints";
 import { stopOrphans } from "./orphans";
 import { renderLogLine } from "./log-line";
 import { planProcesses, type ProcessPlan } from "./process-plan";
-import { summary } from "./summary";
+import { formatReadySummary } from "./summary";
 import { Supervisor } from "./supervisor";
 import { currentMembers } from "./topology";
 
@@ -170,10 +170,10 @@ async function supervise(
         if (rendered !== undefined) console.log(rendered);
       },
       report: (message) => console.log(`quorate: ${message}`),
-      ready: (processes) => {
+      onReady: (processes) => {
         ports[Symbol.dispose]();
         const hasEtcdctl = findProgram("etcdctl") !== undefined;
-        const text = summary({
+        const text = formatReadySummary({
           cluster,
           dataDir,
           clientUrls,

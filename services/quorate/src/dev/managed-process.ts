@@ -9,7 +9,7 @@ export interface ManagedProcessDependencies {
   /** The address on which the broker itself listens, behind the NATS proxy for applications. */
   readonly brokerUrl: string;
   /** Called after each change of status, pid or member id. */
-  readonly changed: () => void;
+  readonly onChange: () => void;
   /** The command line that the user can run to start the process again. It is shown in messages. */
   readonly startHint: string;
   /** Prints a message for the user. */
@@ -38,7 +38,7 @@ export class ManagedProcess {
     this.process = new SupervisedProcess({
       launch: () => this.#launch(),
       exited: (exit) => this.#onExit(exit),
-      changed: dependencies.changed,
+      changed: dependencies.onChange,
     });
   }
 
@@ -93,7 +93,7 @@ export class ManagedProcess {
       // A member that has lost its data rejoins under a new id (auto-heal). Check for a new id after each log line, because the member logs something after it has stored the id.
       const previousMemberId = memberId;
       memberId = currentMemberId?.();
-      if (memberId !== previousMemberId) this.dependencies.changed();
+      if (memberId !== previousMemberId) this.dependencies.onChange();
     };
     return { command: this.#command, env, output: onOutputLine, isDetached: true };
   }

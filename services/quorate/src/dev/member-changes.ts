@@ -5,7 +5,7 @@ import { QuorateClient, QuorateError, type Credentials, type Member } from "@quo
 import { CommandError } from "../terminal/command-error";
 import { readTopology, writeTopology } from "./data-directory";
 import { devClusterCommand } from "../connection/hints";
-import { nextName, currentMembers, withMember, withoutMember } from "./topology";
+import { nextMemberName, currentMembers, withMember, withoutMember } from "./topology";
 
 export interface MemberChangeOptions {
   readonly cluster: string;
@@ -32,7 +32,7 @@ export async function addMember(
 ): Promise<string> {
   const { dataDir } = options;
   await using client = await connect(options);
-  const name = nextName(readTopology(dataDir));
+  const name = nextMemberName(readTopology(dataDir));
   const { member } = await client.membership.add({ peerUrls: [`http://${name}:2380`], isLearner: true });
   writeTopology(dataDir, withMember(readTopology(dataDir), { name, memberId: hexId(member.id) }));
   startNewProcesses();

@@ -22,7 +22,7 @@ export class ProcessLog {
   }
 
   /** The most recent lines of the process's output, oldest first. */
-  get recent(): readonly string[] {
+  get recentLines(): readonly string[] {
     return this.#recentLines;
   }
 

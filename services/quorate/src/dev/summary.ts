@@ -26,7 +26,7 @@ export interface SummaryOptions {
 }
 
 /** Returns the text that is printed once the cluster works. */
-export function summary(options: SummaryOptions): string {
+export function formatReadySummary(options: SummaryOptions): string {
   const { cluster, dataDir, clientUrls, processes, detached, hasEtcdctl } = options;
   const directory = displayPath(dataDir);
   const endpoints = clientUrls.map((url) => new URL(url).host).join(",");

@@ -29,7 +29,7 @@ export interface SupervisorDependencies {
   readonly showLine: (name: string, line: string) => void;
   readonly report: (message: string) => void;
   /** Called when the cluster has become ready, that is, after a test write has succeeded. */
-  readonly ready: (processes: readonly ClusterProcess[]) => void;
+  readonly onReady: (processes: readonly ClusterProcess[]) => void;
 }
 
 const BROKER_START_TIMEOUT_MS = 10_000;
@@ -75,7 +75,7 @@ export class Supervisor {
       );
       markInitialized(this.options.dataDir);
       this.#refreshProcessPlans(); // from now on, members restart with `--initial-cluster-state existing`
-      this.dependencies.ready(this.#describeProcesses());
+      this.dependencies.onReady(this.#describeProcesses());
       await this.#stopRequested.promise;
     } catch (error) {
       // A stop during the start is not a failure.
@@ -141,7 +141,7 @@ export class Supervisor {
       brokerUrl: this.options.brokerUrl,
       startHint,
       report,
-      changed: () => this.#writeClusterFile(),
+      onChange: () => this.#writeClusterFile(),
     });
   }
 
@@ -200,7 +200,7 @@ export class Supervisor {
     if (this.#isStopping) return "It was stopped before it was ready.";
     const failedProcess = this.#processes.find((managed) => managed.process.status === "failed");
     if (failedProcess === undefined) return undefined;
-    const lines = failedProcess.log.recent.map((line) => `  ${line}`).join("\n");
+    const lines = failedProcess.log.recentLines.map((line) => `  ${line}`).join("\n");
     return `${failedProcess.plan.name} ends again and again. Its last output (the rest is in ${failedProcess.log.path}):\n${lines}`;
   }
 

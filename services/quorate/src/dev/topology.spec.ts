@@ -4,7 +4,7 @@ import {
   checkMatchesTopology,
   initialCluster,
   newTopology,
-  nextName,
+  nextMemberName,
   parseTopology,
   currentMembers,
   withMember,
@@ -64,8 +64,8 @@ describe("a topology after changes of its members", () => {
   });
 
   it("never uses a name twice", () => {
-    expect(nextName(founded)).toBe("n4");
-    expect(nextName(withoutMember(grown, "n4"))).toBe("n5");
+    expect(nextMemberName(founded)).toBe("n4");
+    expect(nextMemberName(withoutMember(grown, "n4"))).toBe("n5");
   });
 
   it("can be written and read", () => {

@@ -115,7 +115,7 @@ export function currentMembers(topology: Topology): readonly TopologyMember[] {
 }
 
 /** Returns the name for the next member. */
-export function nextName(topology: Topology): string {
+export function nextMemberName(topology: Topology): string {
   return `n${topology.members.length + 1}`;
 }
 

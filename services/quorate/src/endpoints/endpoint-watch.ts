@@ -26,7 +26,7 @@ import {
   grpcPathOf,
 } from "@quorate/protocol";
 import type { EndpointPool } from "./endpoint-pool";
-import { hasReliableProgress, isSelectedBy, UNFILTERED, UNFILTERED_ADVICE } from "./progress-fallback";
+import { hasReliableProgress, isSelectedBy, ALL_EVENTS_SELECTION, UNFILTERED_ADVICE } from "./progress-fallback";
 
 type WatcherNumber = ReturnType<WatchStream["create"]>;
 type WatcherSpec = Parameters<WatchStream["create"]>[0] & { readonly progressNotify?: boolean };
@@ -153,7 +153,7 @@ export class EndpointWatch implements WatchStream {
   }
 
   #createRequest(watcherNumber: WatcherNumber, { spec, next }: Watcher): Uint8Array {
-    return createRequest(watcherNumber, { spec: this.#isUnfiltered ? { ...spec, ...UNFILTERED } : spec, next });
+    return createRequest(watcherNumber, { spec: this.#isUnfiltered ? { ...spec, ...ALL_EVENTS_SELECTION } : spec, next });
   }
 
   #openLater(): void {

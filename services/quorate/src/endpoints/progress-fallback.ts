@@ -10,7 +10,7 @@ import { decodeMessage, etcdserverpb, grpcPathOf, mvccpb } from "@quorate/protoc
 
 type EventSelection = Pick<Parameters<WatchStream["create"]>[0], "range" | "noPut" | "noDelete">;
 
-export const UNFILTERED: EventSelection = {
+export const ALL_EVENTS_SELECTION: EventSelection = {
   range: { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) },
   noPut: false,
   noDelete: false,

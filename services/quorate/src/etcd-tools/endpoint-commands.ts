@@ -12,10 +12,10 @@ import {
   renderHealth,
   renderStatuses,
   type EndpointResponse,
-  type Health,
+  type EndpointHealth,
 } from "./endpoint-output";
 import type { EtcdctlFlags } from "./etcdctl-flags";
-import { NO_DEFRAG_OF_DIRECTORIES } from "./unsupported-commands";
+import { OFFLINE_DEFRAG_MESSAGE } from "./unsupported-commands";
 import { resolveEndpointAccess, EndpointError, SingleEndpoint, type EndpointAccess } from "./single-endpoint";
 import { wholeNumber } from "../terminal/whole-number";
 
@@ -49,7 +49,7 @@ export function defragCommand(): Command {
     .description("free the unused space of each member at --endpoints")
     .addOption(new Option("--data-dir <dir>").hideHelp())
     .action((flags: MemberFlags) => {
-      if (flags.dataDir) throw new CommandError(NO_DEFRAG_OF_DIRECTORIES);
+      if (flags.dataDir) throw new CommandError(OFFLINE_DEFRAG_MESSAGE);
       return defragment(flags);
     });
 }
@@ -80,10 +80,10 @@ async function printHealth(flags: MemberFlags): Promise<void> {
   if (results.some(({ error }) => error !== "")) throw new CommandError("unhealthy cluster");
 }
 
-async function checkHealth(address: GrpcAddress, access: EndpointAccess): Promise<Health> {
+async function checkHealth(address: GrpcAddress, access: EndpointAccess): Promise<EndpointHealth> {
   const { RangeRequest, AlarmResponse, AlarmType } = etcdserverpb;
   const startedAt = performance.now();
-  const toHealth = (error: string): Health => ({
+  const toHealth = (error: string): EndpointHealth => ({
     endpoint: address.text,
     tookMs: performance.now() - startedAt,
     error,

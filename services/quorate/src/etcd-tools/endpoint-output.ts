@@ -6,7 +6,7 @@ import { headerJson } from "../output/kv-json";
 import { fieldLines, jsonLine, textLine, withoutZeros, type OutputFormat } from "../output/output-format";
 import { renderRows, sizeText } from "./etcdctl-output";
 
-export interface Health {
+export interface EndpointHealth {
   readonly endpoint: string;
   readonly tookMs: number;
   /** Why the member is unhealthy, or an empty string if it is healthy. */
@@ -18,7 +18,7 @@ export interface EndpointResponse<T> {
   readonly response: T;
 }
 
-export function healthLine({ endpoint, tookMs, error }: Health): Uint8Array {
+export function healthLine({ endpoint, tookMs, error }: EndpointHealth): Uint8Array {
   return textLine(
     error === ""
       ? `${endpoint} is healthy: successfully committed proposal: took = ${goDurationText(tookMs)}`
@@ -27,7 +27,7 @@ export function healthLine({ endpoint, tookMs, error }: Health): Uint8Array {
 }
 
 export function renderHealth(
-  results: readonly Health[],
+  results: readonly EndpointHealth[],
   format: Exclude<OutputFormat, "simple">,
 ): Uint8Array {
   const healthRows = results.map(({ endpoint, tookMs, error }) => ({

@@ -24,7 +24,7 @@ type ResponseRenderer = (response: WatchResponse) => Uint8Array;
 
 interface Watcher {
   readonly command: readonly string[];
-  readonly canceled: () => void;
+  readonly onCanceled: () => void;
 }
 
 /** A watch stream that prints its responses as etcdctl does, and runs the commands of its watchers. */
@@ -50,7 +50,7 @@ export class PrintedWatch implements Disposable {
   add({ command, ...keys }: PrintedWatchRequest): Promise<void> {
     const watchId = this.#stream.add(keys);
     this.#unconfirmedWatchers.add(watchId);
-    return new Promise((onCanceled) => this.#watchers.set(watchId, { command, canceled: onCanceled }));
+    return new Promise((onCanceled) => this.#watchers.set(watchId, { command, onCanceled }));
   }
 
   progress(): void {
@@ -76,7 +76,7 @@ export class PrintedWatch implements Disposable {
       else if (events.length === 0) process.stdout.write(`progress notify: ${revision}\n`);
       await new Promise((onWritten) => process.stdout.write(this.render(response), onWritten));
       for (const event of events) await runEventCommand(toWatchEvent(event), revision, watcher.command);
-      if (canceled && this.#watchers.delete(watcherNumber)) watcher.canceled();
+      if (canceled && this.#watchers.delete(watcherNumber)) watcher.onCanceled();
     }
   }
 }

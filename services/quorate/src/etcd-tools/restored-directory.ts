@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync, 
 import { open } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import {
-  firstLog,
+  buildInitialLog,
   writeRestoredDatabase,
   type DatabaseReader,
   type RestoreRequest,
@@ -58,7 +58,7 @@ async function writeDataFiles(
   reader: DatabaseReader,
   request: RestoreRequest,
 ): Promise<void> {
-  const { log, snapshot } = firstLog(request);
+  const { log, snapshot } = buildInitialLog(request);
   const temporaryWalDirectory = `${walDirectory}.tmp`;
   for (const [directory, { name, bytes }] of [
     [snapDirectory, snapshot],

@@ -1,12 +1,12 @@
 import { Command } from "commander";
 import { CommandError } from "../terminal/command-error";
 
-export const NO_DEFRAG_OF_DIRECTORIES =
+export const OFFLINE_DEFRAG_MESSAGE =
   "A data directory of Quorate needs no defragmentation: a running member frees unused space by itself. Leave this step out.";
 
 /** The commands of etcd's tools that make no sense with Quorate, and why. */
 const UNSUPPORTED_COMMAND_REASONS = {
-  defrag: NO_DEFRAG_OF_DIRECTORIES,
+  defrag: OFFLINE_DEFRAG_MESSAGE,
   downgrade:
     "Quorate can't be downgraded to a version of etcd. To go back to etcd, restore a snapshot with etcd's own etcdutl.",
   datascale:

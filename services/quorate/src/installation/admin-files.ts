@@ -4,7 +4,7 @@ import { messageOf } from "@quorate/base";
 import { readSmallFile } from "@quorate/files";
 import * as z from "zod";
 import { CommandError } from "../terminal/command-error";
-import { SECRETS } from "./layout";
+import { SECRET_FILE_NAMES } from "./layout";
 
 const MEMBER_SCHEMA = z.object({
   name: z.string(),
@@ -31,7 +31,7 @@ export type ClusterPlan = z.infer<typeof CLUSTER_PLAN_SCHEMA>;
 export type PlannedMember = z.infer<typeof MEMBER_SCHEMA>;
 
 /** The name in the administrator's client certificate. The name is also the administrator's user name, so the certificate still works once RBAC is enabled. */
-export const ADMINISTRATOR = "root";
+export const ADMINISTRATOR_NAME = "root";
 export const PLAN_FILE = "cluster.json";
 
 /** The paths of the files that `quorate init` writes to the `admin/` directory and that other commands read. */
@@ -43,7 +43,7 @@ export class AdminFiles {
   }
 
   get certificate(): Readonly<Record<"cacert" | "cert" | "key", string>> {
-    const directory = join(this.#path, "certs", "clients", ADMINISTRATOR);
+    const directory = join(this.#path, "certs", "clients", ADMINISTRATOR_NAME);
     return {
       cacert: join(directory, "ca.crt"),
       cert: join(directory, "client.crt"),
@@ -52,15 +52,15 @@ export class AdminFiles {
   }
 
   get natsSecret(): string {
-    return join(this.#path, "broker", "credentials", `admin-${ADMINISTRATOR}.nkey`);
+    return join(this.#path, "broker", "credentials", `admin-${ADMINISTRATOR_NAME}.nkey`);
   }
 
   get backupKey(): string {
-    return join(this.#path, SECRETS.backupKey);
+    return join(this.#path, SECRET_FILE_NAMES.backupKey);
   }
 
   get s3Credentials(): string {
-    return join(this.#path, SECRETS.s3);
+    return join(this.#path, SECRET_FILE_NAMES.s3);
   }
 
   /**

@@ -2,7 +2,7 @@
 import { isIPv6 } from "node:net";
 
 /** The names of the files and directories with secrets, within the directory that `quorate init` writes for each machine. */
-export const SECRETS = {
+export const SECRET_FILE_NAMES = {
   tls: "tls",
   applications: "credentials",
   backupKey: "backup.key",
@@ -10,12 +10,12 @@ export const SECRETS = {
 } as const;
 
 /** The directories for local backups and for the member's data. The systemd units in `infra/systemd` use the same paths. */
-export const LOCAL_BACKUPS = "/var/lib/quorate-backups";
+export const LOCAL_BACKUPS_DIRECTORY = "/var/lib/quorate-backups";
 export const DATA_DIRECTORY = "/var/lib/quorate/member";
 /** The name of the member's systemd unit: the first in the release archive, the second in the Debian package. */
 export const MEMBER_UNITS = ["quorate-member", "quorate"] as const;
 /** The file with the settings that `quorate restore` needs in addition to those of the units. */
-export const RESTORE_SETTINGS = "restore.env";
+export const RESTORE_SETTINGS_FILE = "restore.env";
 
 export function dropInPath(unit: string): string {
   return `/etc/systemd/system/${unit}.service.d/10-quorate-init.conf`;

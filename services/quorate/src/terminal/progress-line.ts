@@ -17,7 +17,7 @@ export class ProgressBar {
   #lastShownAt: number;
   #isBarOnScreen = false;
   /** The time and progress of the first update in the current step. The remaining time is estimated from the progress made since then. */
-  #stepStart: { readonly at: number; readonly fraction: number } | undefined;
+  #stepStart: { readonly timeMs: number; readonly fraction: number } | undefined;
   #fractionDone = 0;
 
   constructor(
@@ -36,7 +36,7 @@ export class ProgressBar {
     const { isTTY } = this.output;
     const now = this.now();
     if (this.#stepStart === undefined || fraction < this.#fractionDone || this.#fractionDone === 0)
-      this.#stepStart = { at: now, fraction };
+      this.#stepStart = { timeMs: now, fraction };
     const hasJustCompleted = fraction >= 1 && this.#fractionDone < 1 && this.#isBarOnScreen;
     this.#fractionDone = fraction;
     if (now - this.#lastShownAt < (isTTY ? TERMINAL_INTERVAL_MS : LOG_INTERVAL_MS) && !hasJustCompleted) return;
@@ -61,7 +61,7 @@ export class ProgressBar {
   }
 
   #formatTimeLeft(now: number): string {
-    const elapsedMs = now - this.#stepStart!.at;
+    const elapsedMs = now - this.#stepStart!.timeMs;
     const fractionGained = this.#fractionDone - this.#stepStart!.fraction;
     if (elapsedMs < ESTIMATE_AFTER_MS || fractionGained <= 0 || this.#fractionDone >= 1) return "";
     return `, about ${durationText(Math.max(1, (elapsedMs * (1 - this.#fractionDone)) / fractionGained / 1000))} left`;

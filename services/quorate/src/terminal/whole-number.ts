@@ -17,7 +17,7 @@ export function wholeNumber(flag: string, text = "0", { min = 0, max = Infinity 
   );
 }
 
-export function countOf(flag: string, text: string, max?: number): number {
+export function parsePositiveCount(flag: string, text: string, max?: number): number {
   const count = Number(text);
   if (!/^\d+$/.test(text) || !Number.isSafeInteger(count) || count < 1 || count > (max ?? Infinity))
     throw usageError(

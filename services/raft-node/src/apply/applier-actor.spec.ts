@@ -49,7 +49,7 @@ function build(place = new MemoryStateDisks<StateColumn>(STATE_COLUMNS), crashes
     {
       clusterId: 0xcn,
       memberId: 0xa1n as MemberId,
-      background: { stepWork: 2, stepPauseMs: 10 },
+      background: { rowsPerStep: 2, stepPauseMs: 10 },
       syncEntries: 100,
       syncBytes: 10_000,
       sliceBytesMax: 200,
@@ -434,7 +434,7 @@ describe("an entry that has ended earlier processes", () => {
   it("is not tried again: the member is held there, and reports all of its requests", () => {
     const deadly = {
       isSingleStepping: true,
-      crashesProcess: (index: number) => index === 2,
+      recordAttemptAndCheckCrashLoop: (index: number) => index === 2,
       recordSurvival: () => undefined,
     };
     const { actor, reports } = build(undefined, deadly);

@@ -163,8 +163,8 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       {
         reports,
         clock,
-        begin: () => new StatePass(state.store),
-        bytes: () => state.stateMachine.condition.storedBytes,
+        createPass: () => new StatePass(state.store),
+        estimateBytes: () => state.stateMachine.condition.storedBytes,
       },
     );
   }
@@ -262,7 +262,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     this.#entryApplier.apply(messages);
   }
 
-  #onBatchApplied({ messages, entries, result, before }: AppliedEntries): void {
+  #onBatchApplied({ messages, entries, result, positionBefore }: AppliedEntries): void {
     const { reports } = this.dependencies;
     const { stateMachine } = this.dependencies.state;
     this.#backgroundWork.onApplied();
@@ -272,11 +272,11 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     if (responses.length > 0 && this.#watchFeed.hasEvents) reports.tell({ kind: "answers", responses });
     else if (responses.length > 0) pendingReports.push({ kind: "answers", responses });
     const traces = guardTelemetry("tracing", () =>
-      revisionTraces(messages, result.outcomes, before.revision),
+      revisionTraces(messages, result.outcomes, positionBefore.revision),
     );
-    pushAll(pendingReports, this.#watchFeed.encodeBatch(before, result, messages.at(-1)!.raftTerm, traces));
+    pushAll(pendingReports, this.#watchFeed.encodeBatch(positionBefore, result, messages.at(-1)!.raftTerm, traces));
     const { position, condition } = stateMachine;
-    this.#retainedHistory.applied(before.compactRevision, position.compactRevision);
+    this.#retainedHistory.applied(positionBefore.compactRevision, position.compactRevision);
     const { leases, effectHashes } = result;
     // Raft must learn of each configuration entry, even if the entry was voided (skipped by all members).
     const hasConfigurationEntry = messages.some((message) =>

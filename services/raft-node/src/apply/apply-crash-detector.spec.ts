@@ -17,7 +17,7 @@ describe("entries that end the process", () => {
     const crashes = new FileApplyCrashDetector(directory, applied);
     if (!crashes.isSingleStepping) return "applied with others";
     for (let index = applied + 1; index <= last; index += 1)
-      if (crashes.crashesProcess(index)) return `deadly: ${index}`;
+      if (crashes.recordAttemptAndCheckCrashLoop(index)) return `deadly: ${index}`;
     return "applied alone";
   }
 
@@ -46,7 +46,7 @@ describe("entries that end the process", () => {
   it("do not include entries that fail while the process goes on", () => {
     for (let start = 0; start < 20; start += 1) {
       const crashes = new FileApplyCrashDetector(directory, 10);
-      expect(crashes.crashesProcess(11)).toBe(false);
+      expect(crashes.recordAttemptAndCheckCrashLoop(11)).toBe(false);
       crashes.recordSurvival();
     }
   });
@@ -61,7 +61,7 @@ describe("entries that end the process", () => {
     for (let start = 0; start < 4; start += 1) live(10, 10);
     const crashes = new FileApplyCrashDetector(directory, 10);
     expect(crashes.isSingleStepping).toBe(true);
-    for (let index = 11; index <= 1011; index += 1) crashes.crashesProcess(index);
+    for (let index = 11; index <= 1011; index += 1) crashes.recordAttemptAndCheckCrashLoop(index);
     expect(crashes.isSingleStepping).toBe(false);
   });
 });

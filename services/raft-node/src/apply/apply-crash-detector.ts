@@ -18,8 +18,8 @@ export interface ApplyCrashDetector {
    * Records that the entry at `index` is about to be applied, and returns whether this entry has already
    * crashed the process too often. Must be called before each entry while `isSingleStepping` is true.
    */
-  crashesProcess(index: number): boolean;
-  /** Records that the entry of the last `crashesProcess` call has failed without crashing the process. */
+  recordAttemptAndCheckCrashLoop(index: number): boolean;
+  /** Records that the entry of the last `recordAttemptAndCheckCrashLoop` call has failed without crashing the process. */
   recordSurvival(): void;
 }
 
@@ -83,7 +83,7 @@ export class FileApplyCrashDetector implements ApplyCrashDetector {
     return starts > STARTS_AT_SAME_INDEX_MAX && trying <= this.#appliedAtStart + SINGLE_STEP_ENTRIES;
   }
 
-  crashesProcess(index: number): boolean {
+  recordAttemptAndCheckCrashLoop(index: number): boolean {
     const { trying, deaths } = this.#record;
     if (trying === index) return deaths >= CRASHES_MAX;
     this.#record = { ...this.#record, trying: index, deaths: 0 };

@@ -43,7 +43,7 @@ class Bench {
     this.store = new MemoryKeyValueStore<StateColumn>(disk);
     this.stateMachine = new StateMachine({}, { view: this.store, onKey: this.queues.sawKey });
     this.work = new BackgroundWork(
-      { stepWork: 4, stepPauseMs: PAUSE_MS, pace },
+      { rowsPerStep: 4, stepPauseMs: PAUSE_MS, pace },
       {
         state: this,
         responses: this.responses,

@@ -25,7 +25,7 @@ import {
 
 export interface BackgroundWorkOptions {
   /** The maximum work of one background step, measured in rows of ordinary size. */
-  readonly stepWork: number;
+  readonly rowsPerStep: number;
   /** The pause after a step while the member has clients. */
   readonly stepPauseMs: number;
   /** The options for throttling physical compaction. Default: compaction runs at full speed. */
@@ -36,7 +36,7 @@ export interface BackgroundWorkOptions {
  * With these defaults a background step takes one or two milliseconds. `background-work.bench.ts` measures
  * how much the steps delay batches of writes.
  */
-export const BACKGROUND_WORK_DEFAULTS: BackgroundWorkOptions = { stepWork: 250, stepPauseMs: 4 };
+export const BACKGROUND_WORK_DEFAULTS: BackgroundWorkOptions = { rowsPerStep: 250, stepPauseMs: 4 };
 
 export interface BackgroundWorkDependencies {
   /** Read again at each step, because a snapshot replaces the store and the state machine. */
@@ -70,7 +70,7 @@ interface HashJob {
 
 /** The running hash, and how its result is encoded. */
 interface RunningHash {
-  readonly run: IncrementalHash;
+  readonly hasher: IncrementalHash;
   readonly job: HashJob;
   readonly encode: (hash: number) => Uint8Array;
 }
@@ -99,7 +99,7 @@ export class BackgroundWork {
   readonly #hashQueue: HashJob[] = [];
   #runningHash: RunningHash | undefined;
   readonly #compactionWaiters = new Set<CompactionWaiter>();
-  #scheduledStep: { readonly timer: Timer; readonly at: number } | undefined;
+  #scheduledStep: { readonly timer: Timer; readonly dueAt: number } | undefined;
   readonly #compactionPace: CompactionPace | undefined;
   #shouldHashNext = false;
   #isPaused = false;
@@ -116,7 +116,7 @@ export class BackgroundWork {
     this.#usageQueries = new UsageQueries({
       state,
       clock,
-      failed: (error) => reportResponseFailure(reports, "the size of a prefix", error),
+      reportFailure: (error) => reportResponseFailure(reports, "the size of a prefix", error),
     });
     this.#isCompacting = true; // the first step finds out whether a compaction was interrupted
     this.#schedule();
@@ -130,7 +130,7 @@ export class BackgroundWork {
 
   /** Called after a logical compaction of the store. */
   compact(): void {
-    if (!this.#isCompacting) this.#compactionPace?.begin(this.dependencies.clock.now());
+    if (!this.#isCompacting) this.#compactionPace?.startPacing(this.dependencies.clock.now());
     this.#isCompacting = true;
     this.#schedule();
   }
@@ -140,7 +140,7 @@ export class BackgroundWork {
     this.#isPaused = true;
     this.#keyCounter.pause();
     if (this.#runningHash === undefined) return;
-    this.#runningHash.run[Symbol.dispose]();
+    this.#runningHash.hasher[Symbol.dispose]();
     this.#hashQueue.unshift(this.#runningHash.job);
     this.#runningHash = undefined;
   }
@@ -213,22 +213,22 @@ export class BackgroundWork {
     const { clock, background } = this.dependencies;
     const delayMs = Math.max(waitMs, background.pauseMs);
     const dueAt = clock.now() + delayMs;
-    if (this.#scheduledStep !== undefined && this.#scheduledStep.at <= dueAt) return;
+    if (this.#scheduledStep !== undefined && this.#scheduledStep.dueAt <= dueAt) return;
     this.#scheduledStep?.timer.cancel();
-    this.#scheduledStep = { at: dueAt, timer: background.scheduleStep(() => this.#runScheduledStep(), delayMs) };
+    this.#scheduledStep = { dueAt, timer: background.scheduleStep(() => this.#runScheduledStep(), delayMs) };
   }
 
   #runScheduledStep(): void {
     this.#scheduledStep = undefined;
     if (this.#isPaused) return;
-    const { stepWork, stepPauseMs } = this.options;
+    const { rowsPerStep, stepPauseMs } = this.options;
     const waitMs = this.#compactionWaitMs();
     const shouldCompact = this.#isCompacting && (waitMs ?? 0) === 0;
     if (this.#isHashing && (this.#shouldHashNext || !shouldCompact)) this.#tryHashStep();
     else if (shouldCompact)
-      this.#tryCompactionStep(waitMs === undefined ? stepWork : Math.ceil(stepWork * PACED_WORK_FRACTION));
+      this.#tryCompactionStep(waitMs === undefined ? rowsPerStep : Math.ceil(rowsPerStep * PACED_WORK_FRACTION));
     this.#shouldHashNext = !this.#shouldHashNext;
-    this.#usageQueries.step(stepWork);
+    this.#usageQueries.step(rowsPerStep);
     if (this.#isHashing && !this.#isCompacting && this.#usageQueries.isIdle)
       this.#schedule(this.dependencies.background.reserveBulkPauseMs());
     else if (this.#isHashing || !this.#usageQueries.isIdle) this.#schedule();
@@ -314,15 +314,15 @@ export class BackgroundWork {
   #hashStep(job: HashJob): void {
     this.#runningHash ??= this.#beginHash(job);
     if (this.#runningHash === undefined) return;
-    const { run, encode } = this.#runningHash;
+    const { hasher, encode } = this.#runningHash;
     const isPastDeadline = this.dependencies.clock.now() >= job.deadline;
-    const hash = isPastDeadline ? undefined : run.step(this.options.stepWork);
+    const hash = isPastDeadline ? undefined : hasher.step(this.options.rowsPerStep);
     if (hash === undefined && !isPastDeadline) return;
     this.#endHash(job, hash === undefined ? TIMED_OUT_RESULT : { ok: true, bytes: encode(hash) });
   }
 
   #endHash(job: HashJob, result: Result): void {
-    this.#runningHash?.run[Symbol.dispose]();
+    this.#runningHash?.hasher[Symbol.dispose]();
     this.#runningHash = undefined;
     this.#respond(job.message.id, result);
   }
@@ -334,8 +334,8 @@ export class BackgroundWork {
     const { query, id, raftTerm } = job.message;
     if (query.kind === "hash") {
       const { revision } = stateMachine.position;
-      const run = stateMachine.hash();
-      return { run, job, encode: (hash) => encoder.hash({ revision, hash }, raftTerm) };
+      const hasher = stateMachine.hash();
+      return { hasher, job, encode: (hash) => encoder.hash({ revision, hash }, raftTerm) };
     }
     const hashStart =
       query.kind === "hash-kv" ? stateMachine.hashKv(query.revision) : stateMachine.hashState(query.revision);
@@ -343,11 +343,11 @@ export class BackgroundWork {
       this.#respond(id, { ok: false, failure: failureOf(hashStart.error) });
       return undefined;
     }
-    const { run, upTo, at } = hashStart;
+    const { run: hasher, upTo, at } = hashStart;
     const { revision, compactRevision } = at;
     const encode = (hash: number): Uint8Array =>
       encoder.hashKv({ revision, hash, compactRevision, upTo }, raftTerm);
-    return { run, job, encode };
+    return { hasher, job, encode };
   }
 
   #respond(id: number, result: Result): void {

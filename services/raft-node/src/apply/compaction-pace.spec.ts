@@ -7,7 +7,7 @@ const ROOMY: StoreCondition = { storedBytes: 100, alarms: [], isAuthEnabled: fal
 /** Returns the times of the steps of a member that takes a write each 100 ms. A step takes 1 ms. */
 function stepsOf(phase: number, untilMs: number): number[] {
   const [pace, steps] = [new CompactionPace({ quotaBytes: 1000, phase }), [] as number[]];
-  pace.begin(0);
+  pace.startPacing(0);
   for (let now = 0; now < untilMs; now += 1) {
     if (now % 100 === 0) pace.recordApply(now);
     if ((pace.waitMs(now, ROOMY) ?? 0) > 0) continue;
@@ -30,7 +30,7 @@ describe("the pace of a compaction", () => {
   it("ends when the member is idle, or needs the room", () => {
     const pace = new CompactionPace({ quotaBytes: 1000, phase: 0.5 });
     pace.recordApply(0);
-    pace.begin(0);
+    pace.startPacing(0);
     expect([pace.waitMs(100, ROOMY), pace.waitMs(500, ROOMY)]).toEqual([400, undefined]);
     const needs = [
       { storedBytes: 501 },

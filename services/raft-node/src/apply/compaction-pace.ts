@@ -49,7 +49,7 @@ export class CompactionPace {
    * Starts the pacing of a new compaction. This method isn't called while an earlier compaction is
    * unfinished: the new compaction then continues on the earlier schedule.
    */
-  begin(now: number): void {
+  startPacing(now: number): void {
     this.#startedAt = now;
     this.#nextStepAt = now + this.options.phase * START_SPREAD_MS;
   }

@@ -26,7 +26,7 @@ import { type ActorRef, type Clock, invariant, asError } from "@quorate/base";
 import { membersOf } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import {
-  OPERATOR,
+  OPERATOR_MEMBER_ID,
   type AppliedPosition,
   type ApplyResult,
   type ApplySteps,
@@ -50,7 +50,7 @@ export interface AppliedEntries {
   readonly messages: readonly ApplyMessage[];
   readonly entries: readonly CommittedEntry[];
   readonly result: ApplyResult;
-  readonly before: AppliedPosition;
+  readonly positionBefore: AppliedPosition;
 }
 
 /** The memory limits for applying entries. See `MemoryBudget`. Default: no limits. */
@@ -96,7 +96,7 @@ export interface EntryApplierDependencies {
  */
 interface VoidDecision {
   readonly index: number;
-  readonly voided: ReadonlySet<number>;
+  readonly voidedPositions: ReadonlySet<number>;
 }
 
 /**
@@ -114,7 +114,7 @@ interface BatchFailure {
  */
 export const BATCH_COST_MAX = { rows: 10_000, bytes: 16 * 1024 * 1024 } as const;
 
-const NO_VOID_DECISION: VoidDecision = { index: 0, voided: new Set() };
+const NO_VOID_DECISION: VoidDecision = { index: 0, voidedPositions: new Set() };
 
 /** Applies committed entries in batches. If an entry fails, this member stops applying at that entry. */
 export class EntryApplier {
@@ -211,7 +211,7 @@ export class EntryApplier {
     const { index, commands } = this.#decodeEntry(message.entries[0]!);
     if (!crashDetector.isSingleStepping || commands.length === 0 || commands.some(({ kind }) => kind === "voided"))
       return undefined;
-    return crashDetector.crashesProcess(index) ? new CrashingEntryError(index) : undefined;
+    return crashDetector.recordAttemptAndCheckCrashLoop(index) ? new CrashingEntryError(index) : undefined;
   }
 
   /** Applies the entries, split into batches of limited cost. Stops at the first batch that fails. */
@@ -250,10 +250,10 @@ export class EntryApplier {
         return { error: asError(error), messages: remainingMessages };
       }
       if (result.outcomes.length === decodedEntries.length)
-        return void this.#write({ messages: remainingMessages, entries: decodedEntries, result, before: positionBefore }, startedAt);
+        return void this.#write({ messages: remainingMessages, entries: decodedEntries, result, positionBefore }, startedAt);
       const entries = decodedEntries.slice(0, result.outcomes.length);
       const [messages, laterMessages] = splitAfter(remainingMessages, entries.length);
-      this.#write({ messages, entries, result, before: positionBefore }, startedAt);
+      this.#write({ messages, entries, result, positionBefore }, startedAt);
       decodedEntries = decodedEntries.slice(entries.length);
       remainingMessages = laterMessages;
       this.dependencies.written?.();
@@ -287,17 +287,17 @@ export class EntryApplier {
 
   #decodeEntry(entry: ApplyMessage["entries"][number]): CommittedEntry {
     const committed = decodeCommittedEntry(entry);
-    const { index, voided } = this.#voidDecision ?? NO_VOID_DECISION;
-    return index === entry.index ? withVoided(committed, voided) : committed;
+    const { index, voidedPositions } = this.#voidDecision ?? NO_VOID_DECISION;
+    return index === entry.index ? withVoided(committed, voidedPositions) : committed;
   }
 
   #reportVoided(entries: readonly CommittedEntry[]): void {
     if (this.#voidDecision === undefined) return;
-    const { index, voided } = this.#voidDecision;
+    const { index, voidedPositions } = this.#voidDecision;
     if (!entries.some((entry) => entry.index === index)) return;
     this.#voidDecision = undefined;
-    if (voided.size > 0)
-      this.dependencies.reports.tell({ kind: "requests-voided", index, count: voided.size });
+    if (voidedPositions.size > 0)
+      this.dependencies.reports.tell({ kind: "requests-voided", index, count: voidedPositions.size });
   }
 
   #stopAtFailedEntry(message: ApplyMessage, error: Error | undefined): void {
@@ -331,10 +331,10 @@ export class EntryApplier {
   #readAhead(messages: readonly ApplyMessage[]): void {
     const heldEntry = this.#heldEntry!;
     for (const { entries } of messages) for (const entry of entries) heldEntry.read(decodeCommittedEntry(entry));
-    const { decision } = heldEntry;
-    if (decision === undefined) return this.#reportHeldEntry();
+    const { voidedPositions } = heldEntry;
+    if (voidedPositions === undefined) return this.#reportHeldEntry();
     this.#heldEntry = undefined;
-    this.#voidDecision = { index: heldEntry.report.index, voided: decision };
+    this.#voidDecision = { index: heldEntry.report.index, voidedPositions };
     this.dependencies.reports.tell({ kind: "apply-resumed" });
   }
 
@@ -344,7 +344,7 @@ export class EntryApplier {
     let reportToPropose: typeof report | undefined;
     if (!isReported) reportToPropose = report;
     else if (index === this.options.voidEntry)
-      reportToPropose = { ...report, memberId: OPERATOR, failing: [] };
+      reportToPropose = { ...report, memberId: OPERATOR_MEMBER_ID, failing: [] };
     this.dependencies.reports.tell({ kind: "apply-held", index, report: reportToPropose, ...readAhead });
   }
 

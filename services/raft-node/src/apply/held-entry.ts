@@ -49,7 +49,7 @@ export class HeldEntry {
   }
 
   /** The requests to leave out when the entry is tried again. `undefined` while there is no decision. */
-  get decision(): ReadonlySet<number> | undefined {
+  get voidedPositions(): ReadonlySet<number> | undefined {
     if (this.#decisionsBeforeReport === undefined) return undefined;
     const withdrawsReport = this.report.failing.length === 0;
     return withdrawsReport || this.#reports.rounds > this.#decisionsBeforeReport
@@ -61,7 +61,7 @@ export class HeldEntry {
   read({ index, commands }: CommittedEntry): void {
     this.#readUpTo = index;
     for (const command of commands) {
-      if (this.decision !== undefined) return;
+      if (this.voidedPositions !== undefined) return;
       if (command.kind === "membership" && !KINDS_THAT_KEEP_VOTERS.includes(command.request.change.kind))
         this.#voterChanges += 1;
       if (command.kind === "apply-report" && command.request.index === this.report.index)

@@ -21,7 +21,7 @@ function build(keys: number) {
       return this.isCounted ? keys : undefined;
     },
   };
-  const options = { stepWork: 5, stepPauseMs: PAUSE_MS };
+  const options = { rowsPerStep: 5, stepPauseMs: PAUSE_MS };
   const meters = new ThreadMeters();
   const background = new BackgroundPace(options, {
     clock: time,

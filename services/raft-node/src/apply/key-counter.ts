@@ -11,7 +11,7 @@ export class KeyCounter {
   #isPaused = false;
 
   constructor(
-    private readonly options: { readonly stepWork: number },
+    private readonly options: { readonly rowsPerStep: number },
     private readonly dependencies: {
       /** Read again at each step, because a snapshot replaces the state machine. */
       readonly state: { readonly stateMachine: Pick<StateMachine, "isCounted" | "countAhead"> & CountedKeys };
@@ -43,7 +43,7 @@ export class KeyCounter {
     this.#isScheduled = false;
     if (this.#isPaused) return;
     const { state, meters } = this.dependencies;
-    state.stateMachine.countAhead(this.options.stepWork);
+    state.stateMachine.countAhead(this.options.rowsPerStep);
     meters.keysCounted(state.stateMachine);
     this.scheduleStep();
   }

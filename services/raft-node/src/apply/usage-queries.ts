@@ -17,7 +17,7 @@ interface RunningQuery extends UsageQuery {
    * The scan in progress, and the state machine that it reads. The scan restarts if a snapshot has replaced
    * the state machine.
    */
-  run?: { readonly stateMachine: unknown; readonly steps: Steps<PrefixSizes> };
+  scan?: { readonly stateMachine: unknown; readonly steps: Steps<PrefixSizes> };
 }
 
 const PENDING_QUERIES_MAX = 16;
@@ -39,7 +39,7 @@ export class UsageQueries {
        *
        * @returns The text for the requester.
        */
-      readonly failed: (error: unknown) => string;
+      readonly reportFailure: (error: unknown) => string;
     },
   ) {}
 
@@ -58,7 +58,7 @@ export class UsageQueries {
   step(rowsMax: number): void {
     const query = this.#queries.shift();
     if (query === undefined) return;
-    const { clock, failed: reportFailure } = this.dependencies;
+    const { clock, reportFailure } = this.dependencies;
     if (clock.now() >= query.deadline) return query.respond(TIMED_OUT_RESULT);
     try {
       const usage = this.#advance(query, rowsMax);
@@ -71,10 +71,10 @@ export class UsageQueries {
 
   #advance(query: RunningQuery, rowsMax: number): Usage | undefined {
     const { stateMachine } = this.dependencies.state;
-    if (query.run?.stateMachine !== stateMachine)
-      query.run = { stateMachine, steps: stateMachine.prefixSizes(query.prefix, query.from) };
+    if (query.scan?.stateMachine !== stateMachine)
+      query.scan = { stateMachine, steps: stateMachine.prefixSizes(query.prefix, query.from) };
     for (let rows = 0; rows < rowsMax;) {
-      const step = query.run.steps.next();
+      const step = query.scan.steps.next();
       if (step.done === true) return toUsage(step.value, stateMachine.position.revision);
       rows += step.value;
     }

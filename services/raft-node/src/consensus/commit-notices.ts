@@ -44,7 +44,7 @@ export class CommitNotices {
   send(envelopes: readonly Envelope[]): void {
     const { clock, peers } = this.dependencies;
     if (envelopes.some(({ message }) => message.kind !== "append" && message.kind !== "heartbeat")) {
-      this.#delayedNotices.release();
+      this.#delayedNotices.sendDue();
       return peers.send(envelopes);
     }
     if (envelopes.some(({ message }) => message.kind === "append" && message.entries.length > 0))

@@ -93,7 +93,7 @@ export interface ConsensusDependencies
   readonly repairUntil: EntryId | undefined;
   readonly leaderChanged: (leadership: LeadershipChange) => void;
   /** Called after each tick. */
-  readonly ticked: () => void;
+  readonly onTick: () => void;
   /** Called when the cluster version is newer than this build can apply. The process must then exit. */
   readonly outdated: (why: string) => void;
 }
@@ -132,7 +132,7 @@ export class Consensus implements ActorRef<RaftMessage> {
     private readonly options: ConsensusOptions,
     private readonly dependencies: ConsensusDependencies,
   ) {
-    const { transport, clock, scheduler, logger, start, ticked, tracer } = dependencies;
+    const { transport, clock, scheduler, logger, start, onTick, tracer } = dependencies;
     const { raft, tickMs, self, members } = options;
     this.#traces = tracer.enabled ? new EntryTraces(self.name, tracer) : undefined;
     this.peers = this.#createPeerLink();
@@ -166,7 +166,7 @@ export class Consensus implements ActorRef<RaftMessage> {
         logger,
         raft: this,
         peers: this.peers,
-        heartbeat: () => this.#ticker.nudge(),
+        onHeartbeat: () => this.#ticker.nudge(),
         voters: () => votersOf(this.view().raft.configuration),
       },
     );
@@ -183,7 +183,7 @@ export class Consensus implements ActorRef<RaftMessage> {
         scheduler,
         tick: () => {
           this.#mailbox.tell({ kind: "tick" });
-          ticked();
+          onTick();
         },
       },
     );
@@ -306,7 +306,7 @@ export class Consensus implements ActorRef<RaftMessage> {
         traces: this.#traces,
         leadershipChanged: (leadership) => this.#leadershipChanged(leadership),
         membershipApplied: (membership) => this.#membershipApplied(membership),
-        lossNoticed: (lostEntry) =>
+        onLogLossDetected: (lostEntry) =>
           logger.error("repair mode: the leader holds entries that the log of this member has lost", {
             lost: lostEntry,
           }),

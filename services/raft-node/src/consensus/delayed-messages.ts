@@ -7,7 +7,7 @@ export interface PeerSender {
 
 /** Delays at most one message for each member, and sends it after `delayMs` unless it was dropped before. */
 export class DelayedMessages {
-  readonly #delayedByReceiver = new Map<MemberId, { readonly envelope: Envelope; readonly until: Instant }>();
+  readonly #delayedByReceiver = new Map<MemberId, { readonly envelope: Envelope; readonly deadline: Instant }>();
   readonly #timer: DeadlineTimer;
 
   constructor(
@@ -15,7 +15,7 @@ export class DelayedMessages {
     private readonly clock: Clock,
     private readonly peers: PeerSender,
   ) {
-    this.#timer = new DeadlineTimer(clock, () => this.release(clock.now()));
+    this.#timer = new DeadlineTimer(clock, () => this.sendDue(clock.now()));
   }
 
   /**
@@ -23,8 +23,8 @@ export class DelayedMessages {
    * deadline. Otherwise frequent messages would never be sent.
    */
   delay(envelope: Envelope): void {
-    const deadline = this.#delayedByReceiver.get(envelope.to)?.until ?? this.clock.now() + this.delayMs;
-    this.#delayedByReceiver.set(envelope.to, { envelope, until: deadline });
+    const deadline = this.#delayedByReceiver.get(envelope.to)?.deadline ?? this.clock.now() + this.delayMs;
+    this.#delayedByReceiver.set(envelope.to, { envelope, deadline });
     this.#timer.fireBy(deadline);
   }
 
@@ -33,11 +33,11 @@ export class DelayedMessages {
   }
 
   /** Sends the delayed messages whose deadline is at or before `time`. */
-  release(time: Instant = Infinity): void {
+  sendDue(time: Instant = Infinity): void {
     if (this.#delayedByReceiver.size === 0) return;
     const dueEnvelopes: Envelope[] = [];
-    for (const [to, { envelope, until }] of this.#delayedByReceiver) {
-      if (until > time) this.#timer.fireBy(until);
+    for (const [to, { envelope, deadline }] of this.#delayedByReceiver) {
+      if (deadline > time) this.#timer.fireBy(deadline);
       else if (this.#delayedByReceiver.delete(to)) dueEnvelopes.push(envelope);
     }
     if (dueEnvelopes.length > 0) this.peers.send(dueEnvelopes);

@@ -21,7 +21,7 @@ function start(memberId = B) {
       logger: SILENT_LOGGER,
       raft: { tell: (message) => told.push(message) },
       peers: { probe: (to, _withinMs, settled) => void probes.push({ to, settled }) },
-      heartbeat: () => heartbeats.push(time.now()),
+      onHeartbeat: () => heartbeats.push(time.now()),
       voters: () => [C, A, B],
     },
   );

@@ -75,7 +75,7 @@ export class LeaderLossDetector {
         probe(to: MemberId, withinMs: number, settled: (hasNoResponders: boolean) => void): void;
       };
       /** Called with each heartbeat of the leader. */
-      readonly heartbeat: () => void;
+      readonly onHeartbeat: () => void;
       /** The voters of the applied configuration. */
       readonly voters: () => readonly MemberId[];
     },
@@ -111,7 +111,7 @@ export class LeaderLossDetector {
   onMessages(from: MemberId, messages: readonly Message[]): void {
     if (from !== this.#currentLeader?.leader || !messages.some(({ kind }) => kind === "heartbeat")) return;
     this.#lastHeartbeatAt = this.dependencies.clock.now();
-    this.dependencies.heartbeat();
+    this.dependencies.onHeartbeat();
   }
 
   reconnected(): void {

@@ -57,7 +57,7 @@ describe("the leader of a cluster that owes a jump", () => {
         ...{ membership: { ...restored, jumpAbove }, revision: () => 40, wallClock: () => now },
       },
     );
-    const turn = (): void => changes.prepareIfDue({ term: 2 as Term, established: true });
+    const turn = (): void => changes.proposeSetupChangeIfDue({ term: 2 as Term, established: true });
     return { proposed, changes, turn };
   }
 

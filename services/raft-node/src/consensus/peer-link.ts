@@ -199,7 +199,7 @@ export class PeerLink {
     const headers = this.dependencies.traces?.headersFor(messages);
     const envelope = this.#encodeEnvelope(to, messages, integrity, receiverStatus);
     const isSent = this.dependencies.transport.publish(this.#subjectTo(to), envelope, headers && { headers });
-    const counts = this.traffic.of(to);
+    const counts = this.traffic.countsFor(to);
     if (isSent) counts.sentBytes += envelope.length;
     else {
       counts.failures += 1;
@@ -243,7 +243,7 @@ export class PeerLink {
     }
     const dropReason = this.#findDropReason(envelope, inbound.subject);
     if (dropReason !== undefined) return this.#drop(inbound.subject, dropReason);
-    this.traffic.of(envelope.from).receivedBytes += inbound.payload.length;
+    this.traffic.countsFor(envelope.from).receivedBytes += inbound.payload.length;
     const { from, incarnation, messages, integrity, clusterVersion = CLUSTER_VERSION_FIRST } = envelope;
     if (clusterVersion > this.options.clusterVersionMax)
       return this.dependencies.outdated(from, clusterVersion);

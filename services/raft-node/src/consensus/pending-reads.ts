@@ -7,7 +7,7 @@ import { encodeRefusalResponse } from "../messages/node-responses";
 /** A read that waits for its read index. */
 interface ReadAwaitingIndex extends Requester {
   readonly request: Uint8Array;
-  readonly since: number;
+  readonly receivedAt: number;
 }
 
 /** A read that was sent to the applier. */
@@ -77,7 +77,7 @@ export class PendingReads {
       respond: requester.respond,
       span: requester.span,
       request,
-      since: this.dependencies.clock.now(),
+      receivedAt: this.dependencies.clock.now(),
     });
     return id;
   }
@@ -106,7 +106,7 @@ export class PendingReads {
    *
    * @param settled Called once, with the index, or with `undefined` if no quorum confirmed it.
    */
-  openConfirmation(settled: (index: LogIndex | undefined) => void): number {
+  registerReadIndexRequest(settled: (index: LogIndex | undefined) => void): number {
     const id = this.#takeId();
     this.#readIndexCallbacks.set(id, settled);
     return id;
@@ -119,7 +119,7 @@ export class PendingReads {
       const unconfirmedRead = this.#unconfirmedReads.get(id);
       if (unconfirmedRead === undefined) continue;
       this.#unconfirmedReads.delete(id);
-      if (unconfirmedRead.since < slowIfStartedBefore) this.counts.slow += 1;
+      if (unconfirmedRead.receivedAt < slowIfStartedBefore) this.counts.slow += 1;
       unconfirmedRead.span?.committed();
       const dispatchedRead = {
         respond: unconfirmedRead.respond,
@@ -148,7 +148,7 @@ export class PendingReads {
   }
 
   /** Reads the applied state of this member, without asking the leader. */
-  serializable(request: Uint8Array, requester: Requester, raftTerm: Term): void {
+  readSerializable(request: Uint8Array, requester: Requester, raftTerm: Term): void {
     const id = this.#takeId();
     const dispatchedRead = {
       respond: requester.respond,

@@ -80,7 +80,7 @@ class Bench {
         snapshots: { fetch: () => undefined, discard: () => undefined },
         queryWitness: () => undefined,
         stateReplaced: () => undefined,
-        lossNoticed: () => undefined,
+        onLogLossDetected: () => undefined,
         repaired: () => undefined,
         logWriter: { tell: (message) => this.#logWriter.receive(message) },
         applier: {

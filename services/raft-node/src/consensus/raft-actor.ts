@@ -58,7 +58,7 @@ export interface RaftActorDependencies {
   /** Called when a snapshot has replaced the state. */
   readonly stateReplaced: (position: AppliedPosition) => void;
   /** Called when the leader knows of entries that this member's log has lost. */
-  readonly lossNoticed: (lost: EntryId) => void;
+  readonly onLogLossDetected: (lost: EntryId) => void;
   /** Called when this member's log has regained all entries that it had lost. */
   readonly repaired: (last: EntryId) => void;
   readonly logWriter: ActorRef<LogWriterMessage>;
@@ -225,7 +225,7 @@ export class RaftActor implements Actor<RaftMessage> {
   }
 
   turnEnded(): void {
-    this.#membershipChanges.prepareIfDue(this.#leadership);
+    this.#membershipChanges.proposeSetupChangeIfDue(this.#leadership);
     for (const effect of this.dependencies.raft.takeEffects()) this.#perform(effect);
   }
 
@@ -287,9 +287,9 @@ export class RaftActor implements Actor<RaftMessage> {
   }
 
   #propose(message: Extract<RaftMessage, { kind: "propose" }>): void {
-    const { requester, expectedTerm, data, passesBacklog } = message;
+    const { requester, expectedTerm, data, bypassesBacklogLimit } = message;
     if (
-      passesBacklog !== true &&
+      bypassesBacklogLimit !== true &&
       this.#lastIndexSentToApplier - this.#appliedPosition.index > this.options.applyBacklogMax
     ) {
       requester.span?.end("overloaded");
@@ -322,7 +322,7 @@ export class RaftActor implements Actor<RaftMessage> {
     // (`minRevision`). If this member is behind that revision, the read asks for a read index like a
     // linearizable one.
     if (serializable && minRevision <= this.#appliedPosition.revision)
-      return this.#reads.serializable(request, requester, this.#leadership.term);
+      return this.#reads.readSerializable(request, requester, this.#leadership.term);
     const id = this.#reads.open(request, requester);
     if (this.#reads.size > this.options.readsMax)
       return this.#reads.failed([id], "overloaded", this.#leadership);
@@ -337,7 +337,7 @@ export class RaftActor implements Actor<RaftMessage> {
     const status = raft.status();
     // On a follower, `read-index` would ask the leader. That index does not prove that this member leads.
     if (status.role !== "leader" || status.term !== term) return settled(undefined);
-    raft.step({ kind: "read-index", id: this.#reads.openConfirmation(settled) });
+    raft.step({ kind: "read-index", id: this.#reads.registerReadIndexRequest(settled) });
   }
 
   #perform(effect: RaftEffect): void {
@@ -396,7 +396,7 @@ export class RaftActor implements Actor<RaftMessage> {
         return leadershipChanged(effect);
       case "loss-noticed":
         logWriter.tell({ kind: "promise", at: effect.lost });
-        return this.dependencies.lossNoticed(effect.lost);
+        return this.dependencies.onLogLossDetected(effect.lost);
       case "repaired":
         return this.dependencies.repaired(effect.last);
       case "ask-witness":

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { VirtualTime } from "@quorate/base";
-import { readSources, SourcesFile, withReport } from "./known-sources";
+import { readSources, SourcesFile, withAgentReport } from "./known-sources";
 
 const report = (name: string, revision: number | undefined, isConfirmed = true) => ({
   ...{ active: { name }, targetAddress: `/backups/${name}` },
@@ -11,7 +11,7 @@ const report = (name: string, revision: number | undefined, isConfirmed = true) 
 });
 const after = (...reports: ReturnType<typeof report>[]) =>
   reports
-    .reduce<Parameters<typeof withReport>[0]>((known, one) => withReport(known, "prod", one), [])
+    .reduce<Parameters<typeof withAgentReport>[0]>((known, one) => withAgentReport(known, "prod", one), [])
     .map(({ agent, revision }) => `${agent} ${revision}`);
 
 describe("the backups that a member remembers", () => {
@@ -29,9 +29,9 @@ describe("the backups that a member remembers", () => {
   });
 
   it("name the history of their revision", () => {
-    const known = withReport([], "prod", { ...report("a", 30), histories: { own: "c1" } });
+    const known = withAgentReport([], "prod", { ...report("a", 30), histories: { own: "c1" } });
     const next = (isConfirmed: boolean) =>
-      withReport(known, "prod", { ...report("a", 20, isConfirmed), histories: { own: "c1-r1" } });
+      withAgentReport(known, "prod", { ...report("a", 20, isConfirmed), histories: { own: "c1-r1" } });
     expect(next(false)).toMatchObject([{ revision: 30, history: "c1" }]);
     expect(next(true)).toMatchObject([{ revision: 20, history: "c1-r1" }]);
   });

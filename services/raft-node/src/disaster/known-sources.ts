@@ -12,9 +12,9 @@
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import {
-  KNOWN_TARGET,
+  KNOWN_TARGET_SCHEMA,
   parseBackupMemoryQuery,
-  S3_FILES,
+  S3_FILES_SCHEMA,
   type KnownTarget,
   type S3Files,
 } from "@quorate/backup";
@@ -49,7 +49,7 @@ const KNOWN_BACKUPS = z.object({
   /** The cluster name under which the backups are stored. */
   cluster: BOUNDED_STRING,
   encryptionKeyFile: BOUNDED_STRING.optional(),
-  s3Files: S3_FILES.optional(),
+  s3Files: S3_FILES_SCHEMA.optional(),
   /** The last revision that is known to be backed up in this target. */
   revision: z.int().optional(),
   /**
@@ -64,10 +64,10 @@ const SOURCES_JSON = {
     backups: z.array(KNOWN_BACKUPS).readonly(),
     /** The targets in which a process has seen backups, the newest first. */
     seen: z
-      .array(KNOWN_TARGET.extend({ cluster: BOUNDED_STRING }))
+      .array(KNOWN_TARGET_SCHEMA.extend({ cluster: BOUNDED_STRING }))
       .readonly()
       .optional(),
-    witnessFiles: S3_FILES.optional(),
+    witnessFiles: S3_FILES_SCHEMA.optional(),
   }),
 };
 
@@ -100,7 +100,7 @@ export function readSources(directory: string): KnownSources {
  * beside a stale surviving member has no such backup, and must not hide the backups that hold the missing
  * writes.
  */
-export function withReport(
+export function withAgentReport(
   knownBackups: readonly KnownBackups[],
   cluster: string,
   report: AgentReport,
@@ -159,7 +159,7 @@ export class SourcesFile implements AsyncDisposable {
    */
   recordAgentReport(json: string): void {
     try {
-      const backups = withReport(
+      const backups = withAgentReport(
         this.#sources.backups,
         this.options.cluster,
         parseStoredJson(json, AGENT_REPORT, "the report"),

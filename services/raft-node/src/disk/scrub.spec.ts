@@ -93,14 +93,14 @@ describe("Scrub", () => {
     const time = new VirtualTime();
     const reports: ScrubReport[] = [];
     const began: number[] = [];
-    const begin = (): ScrubPass => {
+    const createPass = (): ScrubPass => {
       began.push(time.now());
       let left = steps;
       return { step: () => ((left -= 1) >= 0 ? { rows: 2, bytes: 100 } : undefined) };
     };
     const scrub = new Scrub(
       { database: "state", intervalMs: DAY_MS },
-      { begin, bytes: () => bytes, reports: { tell: (report) => reports.push(report) }, clock: time },
+      { createPass, estimateBytes: () => bytes, reports: { tell: (report) => reports.push(report) }, clock: time },
     );
     return { time, reports, began, scrub };
   }

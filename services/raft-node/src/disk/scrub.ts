@@ -50,9 +50,9 @@ export class Scrub {
   constructor(
     private readonly options: ScrubOptions,
     private readonly dependencies: {
-      readonly begin: () => ScrubPass;
+      readonly createPass: () => ScrubPass;
       /** Returns an estimate of the bytes in one pass. */
-      readonly bytes: () => number;
+      readonly estimateBytes: () => number;
       readonly reports: ActorRef<ScrubReport>;
       readonly clock: Clock;
     },
@@ -80,7 +80,7 @@ export class Scrub {
 
   #step(): void {
     if (this.#isPaused) return this.#beginPass();
-    this.#pass ??= this.dependencies.begin();
+    this.#pass ??= this.dependencies.createPass();
     const amountRead = this.#pass.step();
     if (amountRead === undefined) return this.#endPass();
     this.#rowsRead += amountRead.rows;
@@ -98,7 +98,7 @@ export class Scrub {
   }
 
   get #pauseMs(): number {
-    const steps = 1 + this.dependencies.bytes() / STEP_BYTES_PLANNED;
+    const steps = 1 + this.dependencies.estimateBytes() / STEP_BYTES_PLANNED;
     return Math.max(PAUSE_MIN_MS, this.options.intervalMs / 2 / steps);
   }
 

@@ -58,7 +58,7 @@ function seen(
     membership,
     copy: { lineage: { clusterId: membership.clusterId, ancestors: [] }, last: { term: 3, index: 20 } },
     healthOf: (id) => ({ ...WELL, ...health[Number(id)] }),
-    isDisputed: false,
+    hasHashDispute: false,
     now: NOW,
     limits: LIMITS,
     ...more,
@@ -126,7 +126,7 @@ describe("a member that comes back without data", () => {
     ["its former self answers", seen(three, { 3: ILL }), "still answers"],
     ["its former self has just fallen silent", seen(three, { 3: silent(2999) }), "is gone"],
     ["the others are no healthy majority", seen(three, { 2: ILL, 3: GONE }), "no majority"],
-    ["the members' data differ", seen(three, { 3: GONE }, { isDisputed: true }), "differ"],
+    ["the members' data differ", seen(three, { 3: GONE }, { hasHashDispute: true }), "differ"],
     [
       "a change is unfinished",
       seen(applied(three, { kind: "replace", id: idOf(2), by: memberOf(4) }), { 3: GONE }),
@@ -285,7 +285,7 @@ describe("a machine with a new name", () => {
 
   it.each<readonly [string, HealInput, Partial<Applicant>]>([
     ["that runs", seen(three), {}],
-    ["without --auto-heal", seen(three, { 3: GONE }, { limits: { ...LIMITS, admitsNoOthers: true } }), {}],
+    ["without --auto-heal", seen(three, { 3: GONE }, { limits: { ...LIMITS, admitsOnlyReplacements: true } }), {}],
     ["under the name of a third one", seen(three, { 3: GONE }), { name: "m2" }],
   ])("can't take the peer URL of a voter %s", (_, situation, applicant) => {
     expect(asks(situation, { ...atAddress, ...applicant })).toEqual(refused("url-taken", "same peer URL"));

@@ -62,7 +62,7 @@ export interface HealLimits {
    * If set, a process is admitted to the cluster only as the replacement of the member that it was before. No
    * process can add itself as a further member.
    */
-  readonly admitsNoOthers?: boolean;
+  readonly admitsOnlyReplacements?: boolean;
 }
 
 export interface MemberHealth {
@@ -93,7 +93,7 @@ export interface HealInput {
   /** Returns the site of a member. Default: no site is known. */
   readonly siteOf?: (member: MemberId) => string | undefined;
   /** True if the members' hashes differ, and no majority agrees. */
-  readonly isDisputed: boolean;
+  readonly hasHashDispute: boolean;
   /** The wall-clock time in milliseconds since 1970. */
   readonly now: number;
   readonly limits: HealLimits;
@@ -252,7 +252,7 @@ function evaluateApplicant(applicant: Applicant, input: HealInput): AdmissionVer
       ? roleForNewcomer(applicant, input)
       : inheritedRole(formerMember, applicant, membership);
   if ("kind" in role) return refusedVerdict(role);
-  if (formerMember === undefined && limits.admitsNoOthers === true) return refusedVerdict({ kind: "needs-auto-heal" });
+  if (formerMember === undefined && limits.admitsOnlyReplacements === true) return refusedVerdict({ kind: "needs-auto-heal" });
   for (const member of formerMembers) {
     const { unresponsiveMs, stableMs } = healthOf(member.id);
     // A member that runs steadily is not lost, so an applicant with its name or peer URL is refused. If the
@@ -329,7 +329,7 @@ function findFormerMembers(applicant: Applicant, input: HealInput): ClusterMembe
   const otherNamedOwner = urlOwners.find((holder) => hasOtherName(holder, name));
   const mayTakeOverUrl =
     mayReplaceOtherMember(applicant) &&
-    limits.admitsNoOthers !== true &&
+    limits.admitsOnlyReplacements !== true &&
     sameNameMembers.every((member) => urlOwners.includes(member));
   if (otherNamedOwner !== undefined && !mayTakeOverUrl) return urlConflictRefusal(otherNamedOwner, input);
   const formerMembers = urlOwners.length > 0 ? urlOwners : sameNameMembers;
@@ -563,7 +563,7 @@ function evaluateLeaveRequest(
 function findReasonToWait(input: HealInput): WaitVerdict | undefined {
   const { configuration } = input.membership;
   if (isJoint(configuration)) return waitBecause("another change of the members is not finished");
-  if (input.isDisputed) return waitBecause("the members' data differ, and no majority agrees");
+  if (input.hasHashDispute) return waitBecause("the members' data differ, and no majority agrees");
   // Half of the voters suffice if the cluster has a witness (an external tie-breaker). The new set of voters
   // has no witness at first, but needs none: the healthy half plus one healthy replacement is a majority.
   if (couldBeQuorum(configuration, (id) => input.healthOf(id).isHealthy)) return undefined;

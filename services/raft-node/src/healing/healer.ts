@@ -33,7 +33,7 @@ import { HealthTracker, LogStalls, type MemberObservation } from "./health-track
 
 export interface HealerOptions extends Pick<
   HealLimits,
-  "spareAfterMs" | "replacementsPerHourMax" | "admitsNoOthers"
+  "spareAfterMs" | "replacementsPerHourMax" | "admitsOnlyReplacements"
 > {
   readonly memberId: MemberId;
   readonly clusterIdentity: ClusterIdentity;
@@ -59,7 +59,7 @@ export interface HealerDependencies {
   readonly membership: Membership;
   readonly isServing: () => boolean;
   /** Whether this member is stopped at an entry that it can't apply. */
-  readonly isHeld: () => boolean;
+  readonly isStoppedAtFailedEntry: () => boolean;
   /** Whether this member's log certainly lacks an entry. */
   readonly lacks: (entry: LogEnd) => boolean;
   readonly timeline?: { healed(text: string): void; healingWaits(why: string): void };
@@ -131,14 +131,14 @@ export class Healer {
     const {
       spareAfterMs,
       replacementsPerHourMax,
-      admitsNoOthers = false,
+      admitsOnlyReplacements = false,
       electionTimeoutMs,
     } = options;
     const lostAfterMs = LOST_AFTER_ELECTION_TIMEOUTS * electionTimeoutMs;
     this.#limits = {
       spareAfterMs,
       replacementsPerHourMax,
-      admitsNoOthers,
+      admitsOnlyReplacements,
       lostAfterMs,
       stableAfterMs: STABLE_AFTER_ELECTION_TIMEOUTS * electionTimeoutMs,
     };
@@ -260,7 +260,7 @@ export class Healer {
     );
     // Unresponsiveness is measured only while health surveys run. So surveys begin as soon as a voter is
     // suspected, before a new machine asks to replace that voter.
-    return isVoterSuspected && (hasSpare || this.#limits.admitsNoOthers !== true);
+    return isVoterSuspected && (hasSpare || this.#limits.admitsOnlyReplacements !== true);
   }
 
   /** Sends this member's site and leader priority to the other members, if that is due. */
@@ -321,11 +321,11 @@ export class Healer {
   };
 
   async #buildReport(membersToPing: readonly MemberId[]): Promise<SurveyReport> {
-    const { view, isServing, isHeld } = this.dependencies;
+    const { view, isServing, isStoppedAtFailedEntry } = this.dependencies;
     const pings = await Promise.all(membersToPing.map((member) => this.#requestReport(member, [], PING_TIMEOUT_MS)));
     const respondingMembers = membersToPing.filter((_, index) => pings[index] !== undefined);
     const { memberId, clusterIdentity, incarnation, peerUrls, initialMembers } = this.options;
-    const isStuck = isHeld() || this.#logStalls.isStalled(memberId);
+    const isStuck = isStoppedAtFailedEntry() || this.#logStalls.isStalled(memberId);
     const applied = view().position.index;
     const hasRun = hasRunByMember(this.#membership);
     return {
@@ -421,7 +421,7 @@ export class Healer {
       },
       healthOf: (member) => this.#health.healthOf(member),
       siteOf: (member) => this.#placements.siteOf(member),
-      isDisputed: this.#hasCorruptAlarm(0n),
+      hasHashDispute: this.#hasCorruptAlarm(0n),
       now: this.dependencies.wallClock(),
       limits: this.#limits,
     };

@@ -167,7 +167,7 @@ export class ApplyFailureHandler {
     if (!this.#recordAttemptIfDue(`report ${memberId} ${index} ${attempt}`)) return;
     const bytes = encodeApplyReport(report);
     const proposal = ownProposal(view().raft.term, [{ kind: "apply-report", bytes }], () => undefined);
-    raft.tell({ ...proposal, passesBacklog: true });
+    raft.tell({ ...proposal, bypassesBacklogLimit: true });
   }
 
   #recordAttemptIfDue(action: string): boolean {

@@ -167,7 +167,7 @@ export class CorruptionMonitor {
    * Returns the removed members that still have a CORRUPT alarm. Such an alarm refuses no writes, but stays
    * until the leader or an operator disarms it.
    */
-  removedWithAlarm(): bigint[] {
+  removedMembersWithAlarm(): bigint[] {
     return this.#corruptAlarmMemberIds().filter((id) => this.#removedMembers.includes(id as MemberId));
   }
 
@@ -216,7 +216,7 @@ export class CorruptionMonitor {
     const isOverdue = clock.now() - disputedSince >= HASH_DISPUTE_TIMEOUT_MS;
     if (verdict.kind === "minority" || isOverdue) {
       const why = `states differ at log index ${this.#comparison.disputedIndex}: their effect hashes are not equal`;
-      this.#comparison.close();
+      this.#comparison.closeDispute();
       return this.handleVerdict(verdict, why);
     }
     if (!shouldRequestHashes) return;

@@ -87,7 +87,7 @@ export class EffectComparison {
   }
 
   /** Forgets the current hash mismatch. If a member still differs, its next report opens a new dispute. */
-  close(): void {
+  closeDispute(): void {
     this.#dispute = undefined;
   }
 

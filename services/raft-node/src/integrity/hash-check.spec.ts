@@ -81,7 +81,7 @@ describe("HashCheck", () => {
   it("reports nothing while all hashes are equal", () => {
     const bench = new Bench();
     bench.run(130_000);
-    expect([bench.check.rounds, bench.verdicts]).toEqual([2, []]);
+    expect([bench.check.completedChecks, bench.verdicts]).toEqual([2, []]);
   });
 
   it.each<[string, keyof Responses]>([
@@ -107,7 +107,7 @@ describe("HashCheck", () => {
     const bench = new Bench();
     Object.assign(bench.responses.get(B)!, { history: 99, compactRevision: 4 });
     bench.run(61_000);
-    expect([bench.check.rounds, bench.verdicts]).toEqual([1, []]);
+    expect([bench.check.completedChecks, bench.verdicts]).toEqual([1, []]);
   });
 
   it("logs that the members agree only if it has compared two", () => {
@@ -131,7 +131,7 @@ describe("HashCheck", () => {
     bench.role = "follower";
     bench.responses.get(B)!.state = 99;
     bench.run(130_000);
-    expect([bench.check.rounds, bench.verdicts]).toEqual([0, []]);
+    expect([bench.check.completedChecks, bench.verdicts]).toEqual([0, []]);
   });
 
   it("keeps a member that differs from serving, and no other", () => {

@@ -60,7 +60,7 @@ export class HashCheck {
   }
 
   /** The number of hash comparisons completed since this member started. */
-  get rounds(): number {
+  get completedChecks(): number {
     return this.#completedChecks;
   }
 

@@ -16,20 +16,20 @@ describe("ExpiredLeases", () => {
     const leases = new ExpiredLeases();
     leases.applied(at(7), [expired(1), { kind: "ended", id: 2n as LeaseId, sequence: 1 }]);
     leases.applied(at(9), [expired(3)]);
-    expect(leases.after(0)).toEqual({
+    expect(leases.expiredAfter(0)).toEqual({
       leases: [
         { id: 1n, revision: 101, index: 7 },
         { id: 3n, revision: 103, index: 9 },
       ],
       forgottenUpTo: 0,
     });
-    expect(leases.after(7).leases.map(({ id }) => id)).toEqual([3n]);
+    expect(leases.expiredAfter(7).leases.map(({ id }) => id)).toEqual([3n]);
   });
 
   it("says up to where it has forgotten them", () => {
     const leases = new ExpiredLeases();
     for (let index = 1; index <= 10_001; index += 1) leases.applied(at(index), [expired(index)]);
-    const { leases: left, forgottenUpTo } = leases.after(0);
+    const { leases: left, forgottenUpTo } = leases.expiredAfter(0);
     expect([left[0]!.index, left.length, forgottenUpTo]).toEqual([5002, 5000, 5001]);
   });
 });

@@ -25,7 +25,7 @@ export class ExpiredLeases {
   }
 
   /** Returns the leases that expired after the log entry `index`. */
-  after(index: number): ExpiredLeaseList {
+  expiredAfter(index: number): ExpiredLeaseList {
     return {
       leases: this.#leases.filter((lease) => lease.index > index),
       forgottenUpTo: this.#forgottenUpToIndex,

@@ -6,7 +6,7 @@ describe("LeaseLimit", () => {
     const told: (boolean | string)[] = [];
     const logger = { ...SILENT_LOGGER, warn: () => void told.push("warning") };
     const limit = new LeaseLimit(
-      { advised: 10, max: 100 },
+      { advisedLeasesMax: 10, max: 100 },
       { logger, notifyGateways: (isFull) => told.push(isFull) },
     );
     for (const leases of [1, 11, 99, 100, 101, 99, 98]) limit.check(leases);

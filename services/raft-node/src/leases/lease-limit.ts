@@ -5,7 +5,7 @@ export interface LeaseLimitOptions {
    * How many leases fit into the configured memory limit. More leases are allowed with a warning, because the
    * process can survive them.
    */
-  readonly advised: number;
+  readonly advisedLeasesMax: number;
   /** How many leases fit into the memory of the container or machine. */
   readonly max: number;
 }
@@ -31,17 +31,17 @@ export class LeaseLimit {
    * "limit reached" notice that isn't repeated, so a lost notice does no lasting harm.
    */
   check(leaseCount: number): void {
-    const { advised, max } = this.options;
+    const { advisedLeasesMax, max } = this.options;
     const { logger, notifyGateways } = this.dependencies;
     const isFull = leaseCount >= max;
     if (this.#isFull || isFull) {
       this.#isFull = isFull;
       notifyGateways(isFull);
     }
-    if (leaseCount < advised / 2) this.#hasWarned = false;
-    if (this.#hasWarned || leaseCount < 0.75 * advised) return;
+    if (leaseCount < advisedLeasesMax / 2) this.#hasWarned = false;
+    if (this.#hasWarned || leaseCount < 0.75 * advisedLeasesMax) return;
     this.#hasWarned = true;
-    logger.warn(`there are ${leaseCount} leases, and the memory limit has room for ${advised}`, {
+    logger.warn(`there are ${leaseCount} leases, and the memory limit has room for ${advisedLeasesMax}`, {
       remedy: "raise the limit of all members, or let keys share leases",
     });
   }

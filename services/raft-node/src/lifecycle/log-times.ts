@@ -12,7 +12,7 @@
  */
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
-import { LOGGED_START, appendStart, type LoggedStart } from "@quorate/backup";
+import { LOGGED_START_SCHEMA, appendStart, type LoggedStart } from "@quorate/backup";
 import { replaceFileAsync } from "@quorate/files";
 import type { LogEnd } from "@quorate/lineage";
 import { ANCHOR_FILE } from "@quorate/member-directory";
@@ -32,7 +32,7 @@ const LOG_TIMES_JSON = {
   schema: z.object({
     directoryId: z.string(),
     times: z.array(LOG_TIME),
-    starts: z.array(LOGGED_START).default([]),
+    starts: z.array(LOGGED_START_SCHEMA).default([]),
   }),
 };
 
@@ -56,7 +56,7 @@ export function withLogTime(
 }
 
 /** Returns the earliest time at which the log is known to have contained this entry. */
-export function writtenBy(times: readonly LogTime[], { term, index }: LogEnd): number | undefined {
+export function findWriteTimeBound(times: readonly LogTime[], { term, index }: LogEnd): number | undefined {
   return times.find((time) => term <= time.term && index <= time.index)?.by;
 }
 

@@ -11,7 +11,7 @@ import { readIdentityFromDatabases } from "../startup/stored-identity";
 import { newestWrite } from "../timeline/revision-spans";
 import { readTimeline } from "../timeline/timeline-file";
 import type { TimelineContents } from "../timeline/timeline-store";
-import { anchorChangedAt, readLogTimes, writtenBy, type LogTime } from "./log-times";
+import { anchorChangedAt, readLogTimes, findWriteTimeBound, type LogTime } from "./log-times";
 
 export const LOG_START = { term: 0, index: 0 };
 
@@ -60,7 +60,7 @@ export function summarizeOwnData(
   const upperBound = isLastWriteInTimeline ? latest : Math.max(latest, anchoredAt);
   // Don't go below the timeline's earliest time for the write, because this member's clock may be behind the
   // leader's.
-  const boundFromStarts = Math.max(earliest, (lastWrite && writtenBy(logTimes, lastWrite)) ?? Infinity);
+  const boundFromStarts = Math.max(earliest, (lastWrite && findWriteTimeBound(logTimes, lastWrite)) ?? Infinity);
   const wroteAt = Math.min(upperBound, boundFromStarts);
   return {
     last,

@@ -69,7 +69,7 @@ export interface RunningMemberHost extends Pick<LifecycleHost, "flags" | "write"
    */
   announceClone?(peerUrl: string): void;
   /** Whether a clone (a cluster started from a copy of the same data) has announced itself recently. */
-  isCalledByClone?(): boolean;
+  hasCloneAnnouncedItself?(): boolean;
   /** Sends this cluster's report about its own state to the member of another cluster at this peer URL. */
   sendSideReport?(peerUrl: string, report: SideReport): void;
 }
@@ -250,7 +250,7 @@ export class RivalClusterMonitor implements Disposable {
    * serving. As long as the new cluster has no client writes, the recovery can cancel itself. A single write
    * from a client that knows the addresses of both clusters would cause a split brain instead.
    */
-  async awaitPredecessor(): Promise<void> {
+  async fenceWhileOldClusterRuns(): Promise<void> {
     const { host, clock } = this.dependencies;
     if (!isUnusedSinceRecovery(this.#writesAndRecord)) return;
     const brokerProbes = await host.probeBrokers?.(this.#peerUrls());
@@ -291,7 +291,7 @@ export class RivalClusterMonitor implements Disposable {
     const isSteady =
       hasLeader &&
       !seesOtherCluster &&
-      host.isCalledByClone?.() !== true &&
+      host.hasCloneAnnouncedItself?.() !== true &&
       this.dependencies.mayBeReplaced?.() !== true;
     const isMissingRestoredMembers = this.dependencies.isMissingRestoredMembers?.() === true;
     const isRoutineCheck =
@@ -420,7 +420,7 @@ export class RivalClusterMonitor implements Disposable {
       lineage: this.#lineage,
       writes: this.dependencies.writes(),
       members: status().members,
-      isDialedByClone: host.isCalledByClone?.(),
+      isDialedByClone: host.hasCloneAnnouncedItself?.(),
       otherRestores: this.#lastReview.otherRestores,
       otherBrokersSeenMs: clock.now() - (this.#otherBrokersSeenSince ?? clock.now()),
     };

@@ -51,7 +51,7 @@ export class LogWriterActor implements Actor<LogWriterMessage> {
     if (intervalMs === undefined) return;
     new Scrub(
       { database: "log", intervalMs },
-      { ...dependencies, begin: () => new LogPass(storage), bytes: () => storage.sizeBytes() },
+      { ...dependencies, createPass: () => new LogPass(storage), estimateBytes: () => storage.sizeBytes() },
     );
   }
 

@@ -20,7 +20,7 @@ function start(self: number, given: Partial<ScaleInDependencies>) {
     status: () => ({ memberId: id(self), leader: id(0), members: cluster.members }),
     files: filesOf(5),
     replicas: undefined,
-    remove: async ({ id: member, ifSilent }) => {
+    requestRemoval: async ({ id: member, ifSilent }) => {
       (ifSilent ? seen.silent : seen.leaving).add(NAMES[Number(member) - 1]!);
       return cluster.verdict;
     },

@@ -19,7 +19,7 @@ export interface ScaleInDependencies {
    * Asks the leader, without retrying, to remove a member. The leader removes no voter that the majority
    * needs.
    */
-  readonly remove: (request: {
+  readonly requestRemoval: (request: {
     readonly id: Member["id"];
     readonly ifSilent: boolean;
   }) => Promise<AdmissionVerdict>;
@@ -63,7 +63,7 @@ export class ScaleIn implements AsyncDisposable {
    */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isDisposed = true;
-    const { status, remove, clock, logger } = this.dependencies;
+    const { status, requestRemoval, clock, logger } = this.dependencies;
     const { memberId: id } = status();
     const deadline = clock.now() + LEAVE_TIMEOUT_MS;
     // Check the member list too. The leader's response may be lost, because the other members disconnect from
@@ -75,7 +75,7 @@ export class ScaleIn implements AsyncDisposable {
     while (isMember()) {
       await this.#refreshReplicas();
       if (!isSurplus(this.name, this.#replicas)) return;
-      const verdict = await remove({ id, ifSilent: false });
+      const verdict = await requestRemoval({ id, ifSilent: false });
       if (verdict.kind === "granted") return;
       if (verdict.kind !== "wait" || clock.now() >= deadline)
         return logger.warn(`this pod ends for good, but its member could not leave: ${verdict.why}`);
@@ -84,11 +84,11 @@ export class ScaleIn implements AsyncDisposable {
   }
 
   async #run(): Promise<void> {
-    const { remove, clock, logger } = this.dependencies;
+    const { requestRemoval, clock, logger } = this.dependencies;
     for (let hasWarned = false; !this.#isDisposed; await pause(CHECK_INTERVAL_MS, clock)) {
       try {
         await Promise.all(
-          (await this.#findMembersWithoutPod()).map(({ id }) => remove({ id, ifSilent: true })),
+          (await this.#findMembersWithoutPod()).map(({ id }) => requestRemoval({ id, ifSilent: true })),
         );
         hasWarned = false;
       } catch (error) {

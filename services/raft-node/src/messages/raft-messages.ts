@@ -40,7 +40,7 @@ export type RaftMessage =
        * If set, the proposal is accepted even if too many entries wait to be applied, because those entries
        * may be waiting for this proposal.
        */
-      readonly passesBacklog?: true;
+      readonly bypassesBacklogLimit?: true;
       readonly expectedTerm: Term;
       readonly data: Uint8Array;
       readonly requester: Requester;

@@ -33,7 +33,7 @@ export class RelayServer {
    * @returns The id under which the applier must answer. `undefined` if too many requests are pending, or if
    *   the request has no reply subject.
    */
-  admit(replySubject: string | undefined, createHeaders?: () => Headers): number | undefined {
+  registerRequest(replySubject: string | undefined, createHeaders?: () => Headers): number | undefined {
     if (replySubject === undefined || this.#pendingReplies.size >= this.options.requestsMax) return undefined;
     const id = this.#nextId;
     this.#nextId += 1;

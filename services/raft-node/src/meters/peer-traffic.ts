@@ -18,7 +18,7 @@ export class PeerTraffic {
     return this.#peers;
   }
 
-  of(member: MemberId): PeerCounts {
+  countsFor(member: MemberId): PeerCounts {
     let counts = this.#peers.get(member);
     if (counts === undefined) {
       counts = { sentBytes: 0, receivedBytes: 0, failures: 0 };

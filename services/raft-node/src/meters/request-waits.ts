@@ -1,4 +1,4 @@
-import { type Clock, Histogram, LATENCY_SECONDS } from "@quorate/base";
+import { type Clock, Histogram, LATENCY_BUCKETS_SECONDS } from "@quorate/base";
 import type { LogIndex } from "@quorate/raft";
 import type { TraceContext } from "@quorate/telemetry";
 import type { Headers } from "@quorate/transport";
@@ -8,7 +8,7 @@ import type { RequestSteps } from "./request-span";
 export type WaitHistograms = Readonly<Record<MemberStep, Histogram>>;
 
 export function waitHistograms(): WaitHistograms {
-  const entries = MEMBER_STEPS.map((step) => [step, new Histogram(LATENCY_SECONDS)]);
+  const entries = MEMBER_STEPS.map((step) => [step, new Histogram(LATENCY_BUCKETS_SECONDS)]);
   return Object.fromEntries(entries) as WaitHistograms;
 }
 

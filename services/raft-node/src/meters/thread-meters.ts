@@ -1,4 +1,4 @@
-import { DISK_SECONDS, Histogram } from "@quorate/base";
+import { DISK_BUCKETS_SECONDS, Histogram } from "@quorate/base";
 import type { ApplyResult, CommittedEntry, StateMachine } from "@quorate/state-machine";
 
 /** The names of the counters and gauges that the applier updates. */
@@ -22,7 +22,7 @@ export type AppliedCount = (typeof COUNTER_NAMES)[number];
 
 export type CountedKeys = Pick<StateMachine, "keyCount" | "liveBytes">;
 
-const HISTOGRAM_CELLS = Histogram.cellCount(DISK_SECONDS);
+const HISTOGRAM_CELLS = Histogram.cellCount(DISK_BUCKETS_SECONDS);
 /**
  * How many recent fsync durations are kept. Their median soon reflects a change in the disk's speed, but
  * ignores a single slow fsync.
@@ -53,8 +53,8 @@ export class ThreadMeters {
       byteOffset += cells.byteLength;
       return cells;
     };
-    this.syncSeconds = new Histogram(DISK_SECONDS, allocateCells(HISTOGRAM_CELLS));
-    this.commitSeconds = new Histogram(DISK_SECONDS, allocateCells(HISTOGRAM_CELLS));
+    this.syncSeconds = new Histogram(DISK_BUCKETS_SECONDS, allocateCells(HISTOGRAM_CELLS));
+    this.commitSeconds = new Histogram(DISK_BUCKETS_SECONDS, allocateCells(HISTOGRAM_CELLS));
     this.#counts = allocateCells(COUNTER_NAMES.length);
     this.#logBytes = allocateCells(1);
     this.#recentSyncsMs = allocateCells(RECENT_SYNC_COUNT);

@@ -7,7 +7,7 @@ export interface MeasuredNode {
   /** The metrics that only the member can measure, as text. */
   metrics(): string;
   /** How many leaders the member has seen. */
-  leaders(): number;
+  leaderChanges(): number;
 }
 
 /**
@@ -42,7 +42,7 @@ export function createEndpointMetrics(node: () => MeasuredNode | undefined): Met
     "etcd_server_leader_changes_seen_total",
     "New leaders that the member has seen.",
     () => {
-      return node()?.leaders();
+      return node()?.leaderChanges();
     },
   );
   registerMemberMetrics(registry, status);

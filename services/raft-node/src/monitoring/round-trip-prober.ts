@@ -1,7 +1,7 @@
 import {
   Histogram,
   minOf,
-  ROUND_TRIP_SECONDS,
+  ROUND_TRIP_BUCKETS_SECONDS,
   type Clock,
   type Timer,
   setAlignedInterval,
@@ -31,7 +31,7 @@ interface PeerProbeStats {
   readonly seconds: Histogram;
   failures: number;
   /** How many probes in a row have failed since the peer's last response. */
-  misses: number;
+  consecutiveFailures: number;
   /** The last round-trip times, in milliseconds. */
   recentMs: readonly number[];
   probedAt: number;
@@ -81,12 +81,12 @@ export class RoundTripProber implements Disposable {
   /** The ids of the current members that this member can't reach. */
   get unreachableIds(): string[] {
     return this.members
-      .filter(({ id }) => this.#peers.get(id)!.misses >= MISSES_UNTIL_UNREACHABLE)
+      .filter(({ id }) => this.#peers.get(id)!.consecutiveFailures >= MISSES_UNTIL_UNREACHABLE)
       .map(({ id }) => id);
   }
 
   /** The shortest recent round-trip time to each responsive member, in milliseconds. */
-  get timesMs(): Record<string, number> {
+  get roundTripMsByPeer(): Record<string, number> {
     return Object.fromEntries(this.responsiveIds.map((id) => [id, minOf(this.#peers.get(id)!.recentMs)]));
   }
 
@@ -121,8 +121,8 @@ export class RoundTripProber implements Disposable {
     // The broker's permissions let raft-nodes send each other maintenance requests. An empty request is
     // refused at once, and that response is enough for a probe.
     transport.request(subjects.node(member, "maintenance"), new Uint8Array(0), { timeoutMs }, ({ kind }) => {
-      peer.misses = kind === "answer" ? 0 : peer.misses + 1;
-      if (peer.misses > 0) return void (peer.failures += 1);
+      peer.consecutiveFailures = kind === "answer" ? 0 : peer.consecutiveFailures + 1;
+      if (peer.consecutiveFailures > 0) return void (peer.failures += 1);
       const tookMs = clock.now() - probedAt;
       peer.seconds.observe(tookMs / 1000);
       peer.recentMs = [...peer.recentMs, tookMs].slice(-RECENT_ROUND_TRIP_COUNT);
@@ -133,9 +133,9 @@ export class RoundTripProber implements Disposable {
     let peer = this.#peers.get(id);
     if (peer === undefined) {
       peer = {
-        seconds: new Histogram(ROUND_TRIP_SECONDS),
+        seconds: new Histogram(ROUND_TRIP_BUCKETS_SECONDS),
         failures: 0,
-        misses: 0,
+        consecutiveFailures: 0,
         recentMs: [],
         probedAt: -Infinity,
       };
@@ -151,6 +151,6 @@ export class RoundTripProber implements Disposable {
   }
 }
 
-function isPeerResponsive({ misses, recentMs }: PeerProbeStats): boolean {
-  return misses === 0 && recentMs.length > 0;
+function isPeerResponsive({ consecutiveFailures, recentMs }: PeerProbeStats): boolean {
+  return consecutiveFailures === 0 && recentMs.length > 0;
 }

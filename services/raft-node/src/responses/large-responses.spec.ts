@@ -74,7 +74,7 @@ class Bench {
 
   ask(response: bigint, index: number, neededFrom = index): { totalBytes?: number; content?: Uint8Array } {
     const seen: { totalBytes?: number; content?: Uint8Array } = {};
-    this.responses.requestPart({ response, index, neededFrom }, (response) =>
+    this.responses.handlePartRequest({ response, index, neededFrom }, (response) =>
       Object.assign(seen, decodeResponsePart(response)),
     );
     this.time.advance(100);
@@ -114,7 +114,7 @@ describe("a response of a member", () => {
     const sizes: unknown[] = [];
     for (let asked = 0; asked < 2; asked += 1) {
       const request = { response: 5n, index: 0, neededFrom: 0, isSizeOnly: true };
-      bench.responses.requestPart(request, (response) =>
+      bench.responses.handlePartRequest(request, (response) =>
         sizes.push(decodeResponsePart(response)!.totalBytes),
       );
       bench.time.advance(100);
@@ -190,7 +190,7 @@ describe("the large responses of a member", () => {
   it("are read and encoded only as far as the gateway has asked for them", () => {
     const bench = new Bench();
     const result = bench.unreadDeletion();
-    bench.responses.requestPart({ response: 5n, index: 0, neededFrom: 0 }, undefined);
+    bench.responses.handlePartRequest({ response: 5n, index: 0, neededFrom: 0 }, undefined);
     bench.time.advance(100);
     expect(bench.encodedParts).toBe(0);
     expect(bench.ask(5n, 0).totalBytes).toBeGreaterThan(5 * MIB);
@@ -209,7 +209,7 @@ describe("the large responses of a member", () => {
     state.apply([state.entry({ kind: "compact", request: { revision: 7 as Revision, physical: false } })]);
     expect(bench.ask(5n, 0).content?.length).toBe(PART_BYTES);
     bench.time.advance(RESPONSE_PIN_MS.idle - 1000);
-    bench.responses.requestPart({ response: 5n, index: 0, neededFrom: 0 }, undefined);
+    bench.responses.handlePartRequest({ response: 5n, index: 0, neededFrom: 0 }, undefined);
     expect(bench.parts.neededRevision).toBe(6);
     bench.time.advance(1000);
     expect(bench.parts.neededRevision).toBe(Infinity);

@@ -69,7 +69,7 @@ export class LargeResponses {
    *
    * @param send Sends the part. `undefined` if the gateway only reports which parts it still needs.
    */
-  requestPart(
+  handlePartRequest(
     { response: id, index, neededFrom, isSizeOnly }: ResponsePartRequest,
     send: SendPart | undefined,
   ): void {

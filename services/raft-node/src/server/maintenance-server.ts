@@ -43,7 +43,7 @@ export function createMaintenanceServer(
       void transport.publish(reply, encodeRefusalResponse(reason, { term, leader }));
     const request = tryDecode(decodeMaintenanceRequest, payload);
     if (request === undefined) return refuse("malformed");
-    const id = server.admit(reply);
+    const id = server.registerRequest(reply);
     if (id === undefined) return refuse("overloaded");
     applier.tell({ kind: "maintenance", id, raftTerm: term, ...request });
   });

@@ -75,7 +75,7 @@ export interface NodeServerDependencies {
   readonly directPeers: () => readonly MemberId[];
   /** Returns this member's metrics as text. */
   readonly metrics: () => string;
-  readonly expiredLeases: Pick<ExpiredLeases, "after">;
+  readonly expiredLeases: Pick<ExpiredLeases, "expiredAfter">;
   readonly timeline?: { respond(json: string): string } | undefined;
   /** Handles a gateway's request for one part of a large response, and passes the part to `send`. */
   readonly responsePart: (request: ResponsePartRequest, send?: (bytes: Uint8Array) => void) => void;
@@ -305,7 +305,7 @@ export class NodeServer {
       case "backups":
         return { backups: backupMemory?.(query.query) };
       case "expired-leases":
-        return { expired: expiredLeases.after(query.after) };
+        return { expired: expiredLeases.expiredAfter(query.after) };
       case "leave-note":
         this.storeStatusReport(query.note);
         return {};
@@ -341,7 +341,7 @@ export class NodeServer {
    */
   #proposalHeaders(gateway: bigint, { headers, appliedAfterMs }: RequestWaits): Headers | undefined {
     if (appliedAfterMs !== undefined) this.#batchLimit.recordLatency(appliedAfterMs);
-    const batchCostLimit = this.#batchLimit.costFor(gateway, this.dependencies.clock.now());
+    const batchCostLimit = this.#batchLimit.costLimitFor(gateway, this.dependencies.clock.now());
     return batchCostLimit < BATCH_COST.max ? { ...headers, ...batchCostHeaders(batchCostLimit) } : headers;
   }
 

@@ -62,7 +62,7 @@ function healed(membership: Membership, lost = ""): Membership {
       unresponsiveMs: id === lostId ? 9 : undefined,
       stableMs: 9,
     }),
-    isDisputed: false,
+    hasHashDispute: false,
     now: 0,
     limits: { lostAfterMs: 1, stableAfterMs: 1, spareAfterMs: 1, replacementsPerHourMax: 2 },
   });

@@ -40,7 +40,7 @@ export function createSnapshotServer(
     const request = tryDecode(decodeSnapshotChunkRequest, payload);
     if (requesterId === undefined || request?.clusterId !== clusterId) return;
     const { clusterId: _, ...chunkRequest } = request;
-    const id = server.admit(reply, startReadTimer(clock));
+    const id = server.registerRequest(reply, startReadTimer(clock));
     if (id !== undefined) applier.tell({ kind: "snapshot-read", id, to: requesterId, ...chunkRequest });
   });
   return server;
@@ -56,7 +56,7 @@ export function createBackupServer(
     const request = tryDecode(decodeBackupRequest, payload);
     if (request === undefined) return;
     if (request.kind === "close") return applier.tell({ ...request, kind: "backup-close" });
-    const id = server.admit(reply, startReadTimer(clock));
+    const id = server.registerRequest(reply, startReadTimer(clock));
     if (id !== undefined) applier.tell({ ...request, kind: "backup-read", id });
   });
   return server;

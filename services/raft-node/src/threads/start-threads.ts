@@ -163,7 +163,7 @@ export function startApplier(
       firstResponseId: BigInt(randomInt(2 ** 32)) << 32n,
       scrubIntervalMs: options.scrubIntervalMs,
       voidEntry: options.voidEntry,
-      responsePoolBytes: budget.keptResponseBytes,
+      responsePoolBytes: budget.responsePoolBytes,
       inMemoryResponseBytes: budget.wholeResponseBytes,
       applyStepBytes: budget.applyStepBytes,
       applyResponseBytes: budget.applyResponseBytes,

@@ -1,5 +1,5 @@
 import {
-  EVENT_TEXT_MAX,
+  EVENT_TEXT_LENGTH_MAX,
   mergeEventRecords,
   TIMED_REVISIONS_MAX,
   type EventRecord,
@@ -75,7 +75,7 @@ export class TimelineStore {
     const previousEvents = new Set(this.events);
     const oldVersions = this.#eventVersions;
     const lastChange = this.#changeCounter;
-    const truncatedEvents = events.map((event) => ({ ...event, text: event.text.slice(0, EVENT_TEXT_MAX) }));
+    const truncatedEvents = events.map((event) => ({ ...event, text: event.text.slice(0, EVENT_TEXT_LENGTH_MAX) }));
     this.events = mergeEventRecords([...this.events, ...truncatedEvents]);
     this.#eventVersions = new Map(
       this.events.map((event) => {

@@ -1,4 +1,4 @@
-import { authVersionOf, NO_AUTH, encodeAuth, type AuthState } from "@quorate/auth";
+import { authVersionOf, INITIAL_AUTH_STATE, encodeAuth, type AuthState } from "@quorate/auth";
 import { type ActorRef, binaryStringToBytes, Deque, EMPTY_BYTES } from "@quorate/base";
 import type { RevisionTraces } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
@@ -42,7 +42,7 @@ export class FeedSource {
   readonly #historyRequests = new Deque<HistoryMessage>();
   readonly #users = new EncodedUsers();
   /** The auth version of the last batch. */
-  #authVersion = authVersionOf(NO_AUTH);
+  #authVersion = authVersionOf(INITIAL_AUTH_STATE);
 
   constructor(
     private readonly dependencies: {

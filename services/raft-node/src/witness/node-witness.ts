@@ -134,7 +134,7 @@ export class NodeWitness {
       address,
       configuration,
       hasLeader: leader !== undefined,
-      leading: leaderWitnessState,
+      leaderWitnessStatus: leaderWitnessState,
       changeFailure,
       observationOf: (witnessKey) => {
         const observation = this.client.lastObservation(witnessKey);

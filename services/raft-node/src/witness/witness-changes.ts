@@ -167,7 +167,7 @@ export class WitnessChanges {
     return outcome;
   }
 
-  #recordFailedChange({ address, needsTest }: WitnessPlan, error: unknown): void {
+  #recordFailedChange({ address, needsStoreTest }: WitnessPlan, error: unknown): void {
     const { clock, logger } = this.dependencies;
     const why = messageOf(error);
     if (this.failure === undefined)
@@ -177,15 +177,15 @@ export class WitnessChanges {
     // Don't retry with this store: if it only sometimes lets two claims win, it would eventually pass the
     // test by chance.
     if (error instanceof TwoWinnersError) this.#rejectedStore = { address, why };
-    const backoff = BACKOFF[needsTest || this.#hasUntestedVoters ? "test" : "renewal"];
+    const backoff = BACKOFF[needsStoreTest || this.#hasUntestedVoters ? "test" : "renewal"];
     this.#nextAttemptAt = clock.now() + backOffMs(backoff, this.#consecutiveFailures);
   }
 
-  async #applyPlan({ address, needsTest, needsObject }: WitnessPlan): Promise<WitnessChangeOutcome> {
+  async #applyPlan({ address, needsStoreTest, needsObject }: WitnessPlan): Promise<WitnessChangeOutcome> {
     const { membership, logger } = this.dependencies;
     const storeAndVoters = (): string => `${address} ${membership().configuration.incoming.join()}`;
     const plannedStoreAndVoters = storeAndVoters();
-    if ((needsTest || this.#hasUntestedVoters) && address !== "" && this.#testedStoreAndVoters !== plannedStoreAndVoters) {
+    if ((needsStoreTest || this.#hasUntestedVoters) && address !== "" && this.#testedStoreAndVoters !== plannedStoreAndVoters) {
       await this.#testWitnessStore(address);
       this.#testedStoreAndVoters = plannedStoreAndVoters;
     }
@@ -202,7 +202,7 @@ export class WitnessChanges {
     if (outcome !== "applied") return "busy";
     let text = "the witness is renewed";
     if (address === "") text = "the witness is removed";
-    else if (needsTest) text = "the witness is set";
+    else if (needsStoreTest) text = "the witness is set";
     logger.info(text, { address });
     this.#rejectedStore = undefined;
     this.#testedStoreAndVoters = undefined;

@@ -15,7 +15,7 @@ export interface WitnessPlan {
   /** The address of the witness's object store. An empty address removes the witness. */
   readonly address: string;
   /** True if the voters haven't used this store together yet, so that they must test it first. */
-  readonly needsTest: boolean;
+  readonly needsStoreTest: boolean;
   readonly needsObject: boolean;
 }
 
@@ -34,9 +34,9 @@ export function planWitness(
   const needsObject = address !== "" && incoming.length % 2 === 0;
   const hasObject = incomingObject !== undefined && splitObjectAddress(incomingObject).store === address;
   if (address !== (witnessSetting?.address ?? "") || needsObject !== hasObject)
-    return { address, needsTest: address !== "", needsObject };
+    return { address, needsStoreTest: address !== "", needsObject };
   const shouldRenewObject = hasObject && (isHurried || witnessStatus?.isRenewalDue === true);
-  return shouldRenewObject ? { address, needsTest: false, needsObject } : undefined;
+  return shouldRenewObject ? { address, needsStoreTest: false, needsObject } : undefined;
 }
 
 /** Returns true if witness objects that the voters no longer use may be deleted, because no voter can still need them. */

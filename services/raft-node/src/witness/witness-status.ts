@@ -10,7 +10,7 @@ export interface WitnessKnowledge {
   readonly configuration: Configuration;
   readonly hasLeader: boolean;
   /** Raft's view of the witness. It is set only on the leader. */
-  readonly leading: RaftStatus["witness"];
+  readonly leaderWitnessStatus: RaftStatus["witness"];
   /** Why the leader has failed to give the voters a new witness object, if it has. */
   readonly changeFailure: string | undefined;
   readonly observationOf: (
@@ -31,7 +31,7 @@ export function computeWitnessStatus(knowledge: WitnessKnowledge): WitnessFacts 
 function computeWitnessState({
   address,
   configuration,
-  leading,
+  leaderWitnessStatus,
   changeFailure,
   observationOf,
 }: WitnessKnowledge): WitnessFacts {
@@ -39,13 +39,13 @@ function computeWitnessState({
   // During a joint configuration there are two witness objects. If half of the voters has claimed the outgoing object, that half serves alone until the change ends. But the change may have ended without this voter knowing, so a claim on the incoming object takes precedence.
   for (const witnessKey of [incomingObject, outgoingObject].filter((key) => key !== undefined)) {
     const { object: storedObject, failure = changeFailure } = observationOf(witnessKey) ?? {};
-    const claimingVoters = leading?.claims.get(witnessKey) ?? (storedObject?.kind === "claimed" ? storedObject.half : undefined);
+    const claimingVoters = leaderWitnessStatus?.claims.get(witnessKey) ?? (storedObject?.kind === "claimed" ? storedObject.half : undefined);
     if (claimingVoters !== undefined) return { address, object: witnessKey, state: "claimed", half: claimingVoters.map(hexId), failure };
   }
   if (incomingObject === undefined)
     return { address, state: incoming.length % 2 === 0 ? "none" : "idle", failure: changeFailure };
   const { object: storedObject, failure = changeFailure } = observationOf(incomingObject) ?? {};
   const state = storedObject === undefined || failure !== undefined ? "unknown" : storedObject.kind;
-  const isChanging = state === "open" && (isJoint(configuration) || leading?.isChangeFinished === false);
+  const isChanging = state === "open" && (isJoint(configuration) || leaderWitnessStatus?.isChangeFinished === false);
   return { address, object: incomingObject, state: isChanging ? "changing" : state, failure };
 }

@@ -68,7 +68,7 @@ export class HistoryReader {
   readNext(): void {
     const { follower, homeMember, clock } = this.dependencies;
     const defaultMember = this.#deferredCompactedResult === undefined ? follower.followed : homeMember;
-    this.#requests.cancelUnlessAt(this.#isTryingHomeMemberFirst ? homeMember : defaultMember);
+    this.#requests.cancelUnlessSentTo(this.#isTryingHomeMemberFirst ? homeMember : defaultMember);
     if (!this.#requests.isReady) return;
     const query = this.dependencies.nextQuery();
     if (query === undefined) {

@@ -53,7 +53,7 @@ export class HistoryRequests {
   }
 
   /** Abandons the read in progress, unless it was sent to `member`. */
-  cancelUnlessAt(member: MemberId | undefined): void {
+  cancelUnlessSentTo(member: MemberId | undefined): void {
     if (this.#inFlightRead?.member !== member) this.#inFlightRead = undefined;
   }
 

@@ -8,7 +8,7 @@ describe("eventStatus", () => {
   const subjects = new Subjects(parseClusterName("c1"));
   const published = 0 as Revision;
   const subjectFor = (request: string): string =>
-    eventStatus(utf8(request), "text/json", { subjects, published, areForbidden: false }).subject;
+    eventStatus(utf8(request), "text/json", { subjects, published, isPublishingForbidden: false }).subject;
 
   it.each([
     ["", "quorate.c1.event.>"],
@@ -22,7 +22,7 @@ describe("eventStatus", () => {
   });
 
   it("tells that there are no events while authentication is on", () => {
-    const status = eventStatus(utf8(""), "text/json", { subjects, published, areForbidden: true });
+    const status = eventStatus(utf8(""), "text/json", { subjects, published, isPublishingForbidden: true });
     expect(status).toMatchObject({
       event_subjects: "off",
       reason: expect.stringContaining("use a watch") as string,
@@ -37,7 +37,7 @@ describe("eventStatus", () => {
     ['{"key":"a/"}', { event_subjects: "off" }],
     ['{"key":"a/bc/","prefix":true}', { event_subjects: "off" }],
   ])("tells whether %s is among the chosen prefixes", (request, expected) => {
-    const publishing = { subjects, published, areForbidden: false, prefixes: [utf8("a/b/"), utf8("c/")] };
+    const publishing = { subjects, published, isPublishingForbidden: false, prefixes: [utf8("a/b/"), utf8("c/")] };
     const { event_subjects, only } = eventStatus(utf8(request), "text/json", publishing);
     expect({ event_subjects, only }).toEqual(expected);
   });

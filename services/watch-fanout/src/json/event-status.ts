@@ -22,7 +22,7 @@ export interface PublishingState {
   /** The revision up to which events have been published, or 0 if that is unknown. */
   readonly published: Revision;
   /** True if no changes may be published, because authentication is on and `--event-prefixes` isn't set. */
-  readonly areForbidden: boolean;
+  readonly isPublishingForbidden: boolean;
   readonly prefixes?: readonly Uint8Array[] | undefined;
 }
 
@@ -44,11 +44,11 @@ const OUTSIDE_PREFIXES_REASON = "only changes below --event-prefixes are publish
 export function eventStatus(
   payload: Uint8Array,
   encoding: JsonEncoding,
-  { subjects, published, areForbidden, prefixes }: PublishingState,
+  { subjects, published, isPublishingForbidden, prefixes }: PublishingState,
 ): EventStatus {
   const range = parseRange(payload, encoding);
   const subject = range === undefined ? subjects.anyEvent : toEventSubject(range, subjects);
-  if (areForbidden) return { event_subjects: "off", reason: AUTH_ON_REASON, subject };
+  if (isPublishingForbidden) return { event_subjects: "off", reason: AUTH_ON_REASON, subject };
   const revisionField = published === 0 ? {} : { published_revision: `${published}` };
   const enabledStatus = { event_subjects: "on", ...revisionField, subject } as const;
   if (prefixes === undefined || (range !== undefined && hasAnyPrefix(prefixes, range.key))) return enabledStatus;

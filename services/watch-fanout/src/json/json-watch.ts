@@ -42,7 +42,7 @@ export class JsonWatch {
   }
 
   /** Whether the watch has reached its byte limit, so that the subscriber must request a new watch for the remaining events. */
-  get isFull(): boolean {
+  get hasReachedByteLimit(): boolean {
     return this.#sentBytes >= this.options.watchBytes;
   }
 

@@ -82,7 +82,7 @@ export class JsonWatches {
   }
 
   /** Returns true if this stream id lies in the range reserved for JSON watches. Other subscribers may not use these ids, because the ids are easy to guess. */
-  reserves(stream: StreamId): boolean {
+  isReservedStreamId(stream: StreamId): boolean {
     return BigInt.asUintN(64, stream - this.source) <= RESERVED_STREAM_ID_COUNT;
   }
 
@@ -144,7 +144,7 @@ export class JsonWatches {
       }
       if (item.kind === "compacted") return this.close(hub, stream);
     }
-    if (!watch.isFull) return this.dependencies.tell({ kind: "json-sent", stream, sequence });
+    if (!watch.hasReachedByteLimit) return this.dependencies.tell({ kind: "json-sent", stream, sequence });
     this.#send(
       activeWatch,
       watch.endedMessage("this watch has sent its share: ask for the rest, from next_revision on"),

@@ -4,7 +4,7 @@ import { mvccpb, parseClusterName } from "@quorate/protocol";
 import { SILENT_LOGGER } from "@quorate/telemetry";
 import { WatchHub, type WatchEvent } from "@quorate/watch";
 import { Subjects } from "@quorate/wire";
-import { EVENT_STREAM, EventPublisher } from "./event-publisher";
+import { EVENT_PUBLISHER_STREAM_ID, EventPublisher } from "./event-publisher";
 
 const WINDOW_BYTES = 400;
 
@@ -25,7 +25,7 @@ class Bench {
         this.published.push(`${subject.slice("quorate.c1.event.".length)}@${headers?.["Quorate-Revision"]}`),
       () => (this.flushes += 1),
     );
-    this.publisher.hubOpened(at as Revision);
+    this.publisher.onHubOpened(at as Revision);
   }
 
   elect(held: boolean, published = 0): void {
@@ -50,7 +50,7 @@ class Bench {
 
   confirm(arrived = true): void {
     this.flushes -= 1;
-    this.publisher.flushed(this.hub, arrived);
+    this.publisher.onFlushed(this.hub, arrived);
     this.turn();
   }
 
@@ -195,6 +195,6 @@ describe("EventPublisher", () => {
     });
     bench.turn();
     expect(bench.takePublished()).toEqual(events(8, 10));
-    expect(bench.hub.has(EVENT_STREAM)).toBe(true);
+    expect(bench.hub.has(EVENT_PUBLISHER_STREAM_ID)).toBe(true);
   });
 });

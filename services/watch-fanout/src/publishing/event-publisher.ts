@@ -20,7 +20,7 @@ export type EventPublisherMessage =
   | { readonly kind: "flushed"; readonly isConfirmed: boolean };
 
 /** The id of the internal watch stream through which a fan-out receives the events that it publishes as NATS messages. Subscribers use other ids. */
-export const EVENT_STREAM = 0n as StreamId;
+export const EVENT_PUBLISHER_STREAM_ID = 0n as StreamId;
 const ONLY_WATCHER_NUMBER = 1 as WatcherNumber;
 const EVERY_KEY: KeyRange = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
 
@@ -61,7 +61,7 @@ export class EventPublisher {
   }
 
   /** Records the revision at which a new `WatchHub` starts. The first election of a publisher takes seconds, and the events from that time must still be published. */
-  hubOpened(revision: Revision): void {
+  onHubOpened(revision: Revision): void {
     if (this.#firstFollowedRevision === undefined || revision < this.#firstFollowedRevision)
       this.#firstFollowedRevision = revision;
   }
@@ -97,7 +97,7 @@ export class EventPublisher {
     this.#flush();
   }
 
-  flushed(hub: WatchHub | undefined, isConfirmed: boolean): void {
+  onFlushed(hub: WatchHub | undefined, isConfirmed: boolean): void {
     const flushedPosition = this.#positionBeingFlushed;
     this.#positionBeingFlushed = undefined;
     if (hub === undefined || !this.#isStreamOpen) return;
@@ -105,7 +105,7 @@ export class EventPublisher {
     // If the flush failed, close the stream. The next election result reopens it after the last confirmed revision.
     if (!isConfirmed) return this.#stopPublishing(hub);
     this.#publishedRevision = flushedPosition.revision;
-    hub.acknowledge(EVENT_STREAM, flushedPosition.sequence);
+    hub.acknowledge(EVENT_PUBLISHER_STREAM_ID, flushedPosition.sequence);
     if (this.#sentPosition.sequence > flushedPosition.sequence) this.#flush();
   }
 
@@ -115,15 +115,15 @@ export class EventPublisher {
     this.logger.info("publishing event subjects", { from: firstRevision });
     this.#isStreamOpen = true;
     this.#sentPosition = { sequence: 0, revision: startAfterRevision };
-    hub.open(EVENT_STREAM, this.windowBytes, true);
+    hub.open(EVENT_PUBLISHER_STREAM_ID, this.windowBytes, true);
     const spec = { range: EVERY_KEY, prevKv: false, noPut: false, noDelete: false };
-    hub.command(EVENT_STREAM, 1, [{ kind: "create", watcher: ONLY_WATCHER_NUMBER, spec, next: firstRevision, seen: 0 as Revision }]);
+    hub.command(EVENT_PUBLISHER_STREAM_ID, 1, [{ kind: "create", watcher: ONLY_WATCHER_NUMBER, spec, next: firstRevision, seen: 0 as Revision }]);
   }
 
   #stopPublishing(hub: WatchHub): void {
     if (!this.#isStreamOpen) return;
     this.logger.info("no longer publishing event subjects", { published: this.#publishedRevision });
-    hub.close(EVENT_STREAM);
+    hub.close(EVENT_PUBLISHER_STREAM_ID);
     this.hubLost();
   }
 

@@ -48,7 +48,7 @@ describe("large deliveries", () => {
   it("leave one read of history to each pause", () => {
     const { hub, pace, take, clock } = start(true);
     take();
-    pace.historyRead();
+    pace.onHistoryRead();
     expect(pace.mayReadHistory(hub)).toBe(false);
     clock.advance(100);
     take();

@@ -11,7 +11,7 @@ export class DeliveryPacer {
   #hasReadHistoryInPause = false;
 
   constructor(
-    private readonly turnBytes: number,
+    private readonly bytesPerTurn: number,
     private readonly dependencies: {
       readonly clock: Clock;
       readonly memory: MemoryPressure;
@@ -23,30 +23,30 @@ export class DeliveryPacer {
   take(hub: WatchHub): readonly WatchDelivery[] {
     const { clock, memory, scheduleTurn } = this.dependencies;
     const { takenBytes: takenBytesBefore } = hub.deliveryScheduler;
-    const deliveries = hub.takeDeliveries(this.#isPaused ? 0 : this.turnBytes);
+    const deliveries = hub.takeDeliveries(this.#isPaused ? 0 : this.bytesPerTurn);
     const newlyTakenBytes = hub.deliveryScheduler.takenBytes - takenBytesBefore;
     if (newlyTakenBytes === 0) return deliveries;
     memory.recordAllocation(newlyTakenBytes);
     if (memory.isUnderPressure) {
       this.#isPaused = true;
       clock.setTimer(
-        Math.ceil(((memory.isCritical ? MEMORY_PRESSURE_PAUSE_MS.full : MEMORY_PRESSURE_PAUSE_MS.short) * newlyTakenBytes) / this.turnBytes),
+        Math.ceil(((memory.isCritical ? MEMORY_PRESSURE_PAUSE_MS.full : MEMORY_PRESSURE_PAUSE_MS.short) * newlyTakenBytes) / this.bytesPerTurn),
         () => {
           this.#isPaused = false;
           this.#hasReadHistoryInPause = false;
           scheduleTurn();
         },
       );
-    } else if (hub.deliveryScheduler.hasLarge) scheduleTurn();
+    } else if (hub.deliveryScheduler.hasLargeDeliveries) scheduleTurn();
     return deliveries;
   }
 
   /** Returns whether more history may be read. While large deliveries are paused for lack of memory, only one read is allowed per pause, because further events would only queue up behind those deliveries. */
   mayReadHistory(hub: WatchHub): boolean {
-    return !(this.#isPaused && this.#hasReadHistoryInPause && hub.deliveryScheduler.hasLarge);
+    return !(this.#isPaused && this.#hasReadHistoryInPause && hub.deliveryScheduler.hasLargeDeliveries);
   }
 
-  historyRead(): void {
+  onHistoryRead(): void {
     this.#hasReadHistoryInPause = true;
   }
 }

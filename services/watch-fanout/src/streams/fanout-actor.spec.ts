@@ -2,7 +2,7 @@ import {
   authVersionOf,
   changeAuth,
   encodeAuth,
-  NO_AUTH,
+  INITIAL_AUTH_STATE,
   type AuthCommand,
   type AuthState,
 } from "@quorate/auth";
@@ -130,14 +130,14 @@ function start(clientMemory = new ClientMemory()) {
       },
       sendHeartbeat: () => undefined,
       refuse: (reply, { code, text }) => published.push(`refused ${reply}: ${code} ${text}`),
-      turnDone: () => undefined,
+      onTurnEnded: () => undefined,
     },
   );
   const position = { clusterId: 1n, memberId: 1n, term: 1, leader: 1n, revision, compactRevision };
   const follow = (changes: Partial<FeedPosition> = {}): void =>
     actor.receive({
       kind: "position",
-      position: { ...position, authVersion: authVersionOf(NO_AUTH), ...changes } as unknown as FeedPosition,
+      position: { ...position, authVersion: authVersionOf(INITIAL_AUTH_STATE), ...changes } as unknown as FeedPosition,
     });
   const open = (id: number, command: WatchCommand | null = create, application?: Application): void => {
     const stream = BigInt(id) as StreamId;
@@ -210,9 +210,9 @@ describe("FanoutActor", () => {
     const spec = { ...create.spec, range: { key: new Uint8Array(3_000_000), rangeEnd: undefined } };
     for (const id of [1, 2, 3]) open(id, { ...create, spec }, ANYBODY);
     expect(told()).toEqual(["refused opened3: 14 too many watches: ask again in a moment"]);
-    lead(NO_AUTH);
+    lead(INITIAL_AUTH_STATE);
     open(3, create, ANYBODY);
-    lead(NO_AUTH);
+    lead(INITIAL_AUTH_STATE);
     expect(told()).toEqual(expect.arrayContaining(["opened1", "opened2", "opened3"]));
   });
 
@@ -272,7 +272,7 @@ describe("FanoutActor", () => {
     actor.receive({
       kind: "revision",
       revision: 15 as Revision,
-      users: encodeAuth(NO_AUTH),
+      users: encodeAuth(INITIAL_AUTH_STATE),
       requestNumber: requested,
       isCurrent: true,
     });
@@ -281,7 +281,7 @@ describe("FanoutActor", () => {
   });
 
   describe("while authentication is on", () => {
-    const on = changed(NO_AUTH, ...READER);
+    const on = changed(INITIAL_AUTH_STATE, ...READER);
     const watch = (key: string, rangeEnd?: string): WatchCommand => ({
       ...create,
       spec: {
@@ -403,7 +403,7 @@ describe("FanoutActor", () => {
       const { follow, lead, open, ask, told } = start();
       open(1, create, ANYBODY);
       open(2);
-      lead(NO_AUTH);
+      lead(INITIAL_AUTH_STATE);
       expect(told()).toContain("opened1");
       follow({ isAuthEnabled: true });
       lead(on);
@@ -441,9 +441,9 @@ describe("FanoutActor", () => {
 
     it("publishes no event subject for a change right after authentication was turned on", () => {
       const { actor, follow, lead, told } = start();
-      follow({ authVersion: authVersionOf(NO_AUTH) });
+      follow({ authVersion: authVersionOf(INITIAL_AUTH_STATE) });
       actor.receive({ kind: "publisher-election", isElected: true, published: revision });
-      actor.receive(feedOf(11, authVersionOf(NO_AUTH)));
+      actor.receive(feedOf(11, authVersionOf(INITIAL_AUTH_STATE)));
       expect(told()).toEqual([expect.stringContaining(".event.")]);
       const authVersion = authVersionOf(on);
       actor.receive(feedOf(12, authVersion));
@@ -456,7 +456,7 @@ describe("FanoutActor", () => {
     it("begins no watch without a majority, unless the cluster has no users", () => {
       const { lead, login, open, told } = start();
       open(1, create, ANYBODY);
-      lead(NO_AUTH, revision, false);
+      lead(INITIAL_AUTH_STATE, revision, false);
       expect(told()).toEqual(["opened1", "to1"]);
       open(2, create, login(on, "ann"));
       lead(on, revision, false);
@@ -540,7 +540,7 @@ describe("FanoutActor", () => {
     open(7);
     const request = readJsonRequest(utf8('{"key":"a","start_revision":10}'), "text/json");
     actor.receive({ kind: "json-open", request, inbox: "inbox", application: ANYBODY });
-    lead(NO_AUTH);
+    lead(INITIAL_AUTH_STATE);
     told();
     const inJson = Number(SOURCE) + 1;
     for (const id of [0, inJson, 7]) ask(id, ANYBODY);
@@ -571,7 +571,7 @@ describe("the memory of watchers", () => {
     const memory = new ClientMemory({ advisedBytes: 4500, bytesMax: 4500 });
     const { actor, open, lead, told } = start(memory);
     for (const id of [1, 2]) open(id, create, ANYBODY);
-    lead(NO_AUTH);
+    lead(INITIAL_AUTH_STATE);
     expect(told()).toEqual([
       "opened1",
       expect.stringContaining("refused opened2: 8 quorate: too many watchers"),
@@ -602,7 +602,7 @@ describe("a fan-out that is cut off", () => {
     const { open, ask, lead, told, cutOff } = startCutOff();
     open(1, live, ANYBODY);
     open(2, live);
-    lead(NO_AUTH);
+    lead(INITIAL_AUTH_STATE);
     told();
     cutOff();
     ask(1, ANYBODY);
@@ -613,7 +613,7 @@ describe("a fan-out that is cut off", () => {
     expect(told()).toEqual([expect.stringMatching(/^refused opened3: 14 .*leader/), "opened4", "to4"]);
     cutOff(false);
     open(5, live, ANYBODY);
-    lead(NO_AUTH);
+    lead(INITIAL_AUTH_STATE);
     expect(told()).toEqual(["opened5", "to5"]);
   });
 
@@ -640,7 +640,7 @@ describe("a fan-out that is cut off", () => {
     const openJson = (): void =>
       actor.receive({ kind: "json-open", request, inbox: "inbox", application: ANYBODY });
     openJson();
-    lead(NO_AUTH);
+    lead(INITIAL_AUTH_STATE);
     told();
     cutOff();
     openJson();
@@ -652,13 +652,13 @@ describe("a fan-out that is cut off", () => {
     const { actor, clock, open, lead, told, delivered, cutOff } = startCutOff();
     cutOff();
     open(1, create, ANYBODY);
-    lead(NO_AUTH, revision, false);
+    lead(INITIAL_AUTH_STATE, revision, false);
     clock.advance(5000);
     cutOff();
     actor.nextHistoryQuery();
     actor.receive({
       kind: "history",
-      read: { ...historyOf(revision), withPrevious: false, authVersion: authVersionOf(NO_AUTH) },
+      read: { ...historyOf(revision), withPrevious: false, authVersion: authVersionOf(INITIAL_AUTH_STATE) },
     });
     told();
     expect(delivered).toHaveLength(1);

@@ -17,7 +17,7 @@ import { WatchPermissions } from "../watch-permissions";
 import type { JsonOpenMessage } from "../json/json-requests";
 import type { JsonWatchesMessage } from "../json/json-watches";
 import {
-  EVENT_STREAM,
+  EVENT_PUBLISHER_STREAM_ID,
   EventPublisher,
   type EventPublisherMessage,
   type PublisherElectionMessage,
@@ -73,7 +73,7 @@ export interface FanoutActorDependencies extends Omit<
   /** Posts a message to this actor's own mailbox. */
   readonly tell: (message: FanoutMessage) => void;
   /** Called after each run through the mailbox, so that a history read can start if a watcher now needs one. */
-  readonly turnDone: () => void;
+  readonly onTurnEnded: () => void;
 }
 
 /**
@@ -135,7 +135,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     if (this.#hub === undefined) return undefined;
     const { areOutdated, needConfirmation } = this.#permissions;
     if (areOutdated) return { requestNumber: 0, linearizable: false };
-    const requestNumber = this.#streams.waitingForLeader;
+    const requestNumber = this.#streams.newestRequestAwaitingLeader;
     return requestNumber === undefined && !needConfirmation
       ? undefined
       : { requestNumber: requestNumber ?? 0, linearizable: true };
@@ -170,7 +170,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
 
   /** The trace of a watcher that waits for history, if one is traced. */
   get historyTrace(): TraceContext | undefined {
-    return this.#spans.catchingUp;
+    return this.#spans.oldestCatchUpTrace;
   }
 
   get streamCount(): number {
@@ -228,16 +228,16 @@ export class FanoutActor implements Actor<FanoutMessage> {
         return this.#onRevision(message);
       case "open":
         this.#streams.open(message);
-        return this.#spans.created(message.open.stream, message.trace);
+        return this.#spans.onWatchersCreated(message.open.stream, message.trace);
       case "control":
         this.#streams.control(message);
-        return this.#spans.created(message.control.stream, message.trace);
+        return this.#spans.onWatchersCreated(message.control.stream, message.trace);
       case "publisher-election":
         return this.#onElection(message);
       case "flushed":
-        return this.#eventPublisher.flushed(this.#hub, message.isConfirmed);
+        return this.#eventPublisher.onFlushed(this.#hub, message.isConfirmed);
       case "json-open":
-        this.#spans.created(undefined, message.trace);
+        this.#spans.onWatchersCreated(undefined, message.trace);
         return this.#streams.openJson(message);
       case "json-sent":
       case "json-heartbeat":
@@ -262,7 +262,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     this.#spans.turnEnded(deliveries.length, (id) => this.#hub?.isBehind(id) ?? false);
     if (this.#hub?.isReplaying === true) this.#scheduleTurn();
     this.#streams.respondWithPositions();
-    this.dependencies.turnDone();
+    this.dependencies.onTurnEnded();
   }
 
   #scheduleTurn(): void {
@@ -280,7 +280,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     if (this.#hub === undefined) {
       this.dependencies.logger.info("serving watches", { revision });
       this.#hub = new WatchHub(this.options, position, this.dependencies.clientMemory);
-      this.#eventPublisher.hubOpened(revision);
+      this.#eventPublisher.onHubOpened(revision);
       return;
     }
     // A raft-node in the same process sends its position (its current revision) directly, but its events travel through the broker. So a position may arrive before its events. Events count as lost only if they are still missing when the next position arrives.
@@ -299,7 +299,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
   #onRevision(message: RevisionMessage): void {
     const { requestNumber, revision, isCurrent } = message;
     if (this.#permissions.update(message)) {
-      this.#streams.usersChanged();
+      this.#streams.onUsersChanged();
       if (this.areEventsForbidden) this.#eventPublisher.suppress(this.#hub, revision);
     }
     // As in etcd, a cluster without users serves watches even without a quorum, so an unconfirmed revision is enough.
@@ -331,7 +331,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
 
   #onHistoryRead(message: HistoryMessage): void {
     const { read } = message;
-    this.#pacer.historyRead();
+    this.#pacer.onHistoryRead();
     if ("compactRevision" in read) return this.#hub?.historyCompacted(read.compactRevision, read);
     // The chunk may come from a member that lags behind the node whose feed is followed. So its older auth version must not hide that the users and roles are outdated.
     if (!this.#permissions.areOutdated) this.#permissions.recordNodeVersion(read);
@@ -340,7 +340,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
 
   #deliver(delivery: WatchDelivery): void {
     const hub = this.#hub!;
-    if (delivery.stream === EVENT_STREAM) this.#eventPublisher.deliver(hub, delivery);
+    if (delivery.stream === EVENT_PUBLISHER_STREAM_ID) this.#eventPublisher.deliver(hub, delivery);
     else this.#streams.deliver(hub, delivery);
   }
 
@@ -360,7 +360,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
       }
       logger.error("a watch stream is ended after an error", { error });
       this.#runGuarded(undefined, () => this.#streams.close(id));
-      if (id === EVENT_STREAM) this.#eventPublisher.hubLost();
+      if (id === EVENT_PUBLISHER_STREAM_ID) this.#eventPublisher.hubLost();
     }
   }
 }

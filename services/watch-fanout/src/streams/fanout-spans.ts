@@ -9,12 +9,12 @@ export class FanoutSpans {
   constructor(private readonly tracer: Tracer) {}
 
   /** The trace context of the watcher that has been catching up for the longest time. */
-  get catchingUp(): TraceContext | undefined {
+  get oldestCatchUpTrace(): TraceContext | undefined {
     return this.#watcherSpans[0]?.span.context;
   }
 
   /** Starts a span for watchers that a traced request has created. A JSON watch has no stream id yet, so its span ends with the current actor turn. */
-  created(stream: StreamId | undefined, trace: TraceContext | undefined): void {
+  onWatchersCreated(stream: StreamId | undefined, trace: TraceContext | undefined): void {
     const span = this.#startSpan("watch-fanout create", trace, "server");
     if (span !== undefined) this.#watcherSpans.push({ stream, span });
   }

@@ -33,7 +33,7 @@ import {
 } from "../watch-permissions";
 import type { JsonOpenMessage } from "../json/json-requests";
 import { JsonWatches, type JsonWatchesDependencies, type JsonWatchesMessage } from "../json/json-watches";
-import { EVENT_STREAM } from "../publishing/event-publisher";
+import { EVENT_PUBLISHER_STREAM_ID } from "../publishing/event-publisher";
 import { RecentTraces } from "./recent-traces";
 import { startingAfter, WaitingRequests } from "./waiting-requests";
 
@@ -102,13 +102,13 @@ interface SubscriberStream {
   application: Application | undefined;
   lastSeenAt: number;
   /** True while the quota check for the stream's new watchers is in progress. */
-  isAdmitting?: boolean;
+  isCheckingQuota?: boolean;
 }
 
 interface CommandRequest {
   readonly id: StreamId;
   /** The sequence number of the first of `commands`. */
-  readonly first: number;
+  readonly firstCommandNumber: number;
   readonly commands: readonly WatchCommand[];
 }
 
@@ -177,8 +177,8 @@ export class SubscriberStreams {
   }
 
   /** The sequence number of the newest request that is waiting for the leader to report the current revision, users and roles. */
-  get waitingForLeader(): number | undefined {
-    return this.#requestsAwaitingLeader.newest;
+  get newestRequestAwaitingLeader(): number | undefined {
+    return this.#requestsAwaitingLeader.newestRequestNumber;
   }
 
   /** Counts the watchers of applications, by user. Gateways count their clients' watchers themselves. */
@@ -213,7 +213,7 @@ export class SubscriberStreams {
   }
 
   /** Called when the users or roles have changed. Ends the watches of applications that may no longer read their keys, and tells gateways to recheck their own clients' watches. */
-  usersChanged(): void {
+  onUsersChanged(): void {
     const { permissions } = this.dependencies;
     const hub = this.dependencies.hub();
     if (hub === undefined) return;
@@ -296,7 +296,7 @@ export class SubscriberStreams {
         this.dependencies.hub()?.acknowledge(id, ack);
         if (application?.token !== undefined && application.token !== stream.application?.token)
           this.#changeToken(id, stream, application);
-        this.#handleCommands({ id, first: firstCommandNumber, commands }, stream);
+        this.#handleCommands({ id, firstCommandNumber, commands }, stream);
       }
     }
     if (reply !== undefined && !close) this.#positionRequests.push({ id, stream, reply });
@@ -373,7 +373,7 @@ export class SubscriberStreams {
     hub()?.open(id, Math.max(min, Math.min(max, windowBytes)), parts, flow ?? ["", deliver]);
     this.#streams.set(id, { deliver, reply, needsSingleMessage, application, lastSeenAt: clock.now() });
     this.#openedWhileCutOff?.set(id, clock.now());
-    this.#executeCommands({ id, first: 1, commands }, revision);
+    this.#executeCommands({ id, firstCommandNumber: 1, commands }, revision);
     publish(reply, encodeWatchOpened(this.options.source));
   }
 
@@ -384,7 +384,7 @@ export class SubscriberStreams {
     const flow = permissions.flowOf(message.application, message.inbox);
     const { stream: id, create } = this.#jsonWatches.open(currentHub, message, clock.now(), flow);
     this.#openedWhileCutOff?.set(id, clock.now());
-    this.#executeCommands({ id, first: 1, commands: [create] }, revision);
+    this.#executeCommands({ id, firstCommandNumber: 1, commands: [create] }, revision);
   }
 
   /** Returns true if the fan-out is cut off from the leader, and all requested watchers start after the fan-out's latest revision. That is also the case when a subscriber reopens a stream that was ended because of the cut-off. */
@@ -399,7 +399,7 @@ export class SubscriberStreams {
   #checkNewStream(id: StreamId): Refusal | undefined {
     const hub = this.dependencies.hub();
     if (hub === undefined) return NO_NODE_REFUSAL;
-    if (id === EVENT_STREAM || this.#jsonWatches.reserves(id) || hub.has(id)) return STREAM_ID_IN_USE;
+    if (id === EVENT_PUBLISHER_STREAM_ID || this.#jsonWatches.isReservedStreamId(id) || hub.has(id)) return STREAM_ID_IN_USE;
     return this.#isAtStreamLimit ? TOO_MANY_STREAMS : undefined;
   }
 
@@ -434,18 +434,18 @@ export class SubscriberStreams {
 
   /** Handles the watch commands of a stream. If an application creates a watcher, the commands first wait for the leader's revision, users and roles. The application may have written through any gateway, and its user's permissions may have changed. */
   #handleCommands(request: CommandRequest, stream: SubscriberStream): void {
-    const { id, first, commands } = request;
+    const { id, firstCommandNumber, commands } = request;
     const ranges = stream.application === undefined ? [] : createdRanges(commands);
     if (ranges.length === 0) return this.#executeCommands(request);
     this.#runAfterLeaderResponds(id, ranges, (revision) => {
       // The subscriber resends its commands until they are confirmed. Skip such repeats, so that a watcher is counted against the quota only once.
-      if (this.#streams.get(id) !== stream || stream.isAdmitting === true) return;
+      if (this.#streams.get(id) !== stream || stream.isCheckingQuota === true) return;
       const executedCount = this.dependencies.hub()?.commandCountOf(id) ?? 0;
-      const newRanges = createdRanges(commands.slice(Math.max(0, executedCount + 1 - first)));
+      const newRanges = createdRanges(commands.slice(Math.max(0, executedCount + 1 - firstCommandNumber)));
       if (newRanges.length === 0) return this.#executeCommands(request, revision);
-      stream.isAdmitting = true;
+      stream.isCheckingQuota = true;
       this.#checkNewWatchers(id, { application: stream.application!, reply: stream.reply }, newRanges, (admissionRefusal) => {
-        stream.isAdmitting = false;
+        stream.isCheckingQuota = false;
         if (this.#streams.get(id) !== stream) return;
         // Close the stream on a refusal. The subscriber then reopens the stream, and gets the reason in the response.
         if (admissionRefusal !== undefined) this.close(id);
@@ -493,10 +493,10 @@ export class SubscriberStreams {
    *
    * @param revision The store's current revision. Watchers that want only new events start after this revision.
    */
-  #executeCommands({ id, first, commands }: CommandRequest, revision?: Revision): void {
+  #executeCommands({ id, firstCommandNumber, commands }: CommandRequest, revision?: Revision): void {
     const adjustedCommands =
       revision === undefined ? commands : commands.map((command) => startingAfter(command, revision));
-    this.dependencies.hub()?.command(id, first, adjustedCommands);
+    this.dependencies.hub()?.command(id, firstCommandNumber, adjustedCommands);
   }
 
   /** Finds the stream that a control message refers to. An application can't control a gateway's stream, even if it knows the stream's id. */

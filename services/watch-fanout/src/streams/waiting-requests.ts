@@ -18,7 +18,7 @@ export class WaitingRequests {
   #totalBytes = 0;
 
   /** The sequence number of the newest waiting request, or `undefined` if the queue is empty. */
-  get newest(): number | undefined {
+  get newestRequestNumber(): number | undefined {
     return this.#requests.at(-1)?.requestNumber;
   }
 

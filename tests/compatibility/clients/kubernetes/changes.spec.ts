@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-import { BackupRepository, chainTo, openBlobStore } from "@quorate/backup";
+import { BackupRepository, findChainToTarget, openBlobStore } from "@quorate/backup";
 import { randomInteger, seededPrng } from "@quorate/base";
 
 import { run, type ProcessResult } from "../../../harness/child-process";
@@ -177,7 +177,7 @@ async function compact(address: string, isSaved?: (revision: number) => Promise<
     const repository = new BackupRepository({ cluster: members.name, key: undefined }, { store });
     await compact(
       address,
-      async (revision) => chainTo((await repository.list()).manifests, "newest").revision >= revision,
+      async (revision) => findChainToTarget((await repository.list()).manifests, "newest").revision >= revision,
     );
     const asked = ["--kubernetes-namespace", "shop", "--since", new Date(since).toISOString()];
     const shown = await quorate("changes", ...asked, "--data-dir", dataDir);

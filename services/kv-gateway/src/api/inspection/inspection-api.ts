@@ -32,7 +32,7 @@ import type { CallOutcome } from "../../call/routed-call";
 import type { MaintenanceApi } from "../maintenance/maintenance-api";
 import { checkDecodable } from "../api-calls";
 import { mostUpToDateStatus, buildOverview } from "./overview";
-import { withAge } from "./queue-sampler";
+import { withOldestJobAge } from "./queue-sampler";
 import type { QuotaSampler } from "./quota-sampler";
 import { mergeEvents, mergeRevisionTimes } from "./timeline";
 import { LastSeenServices, brokerDisplayName } from "./last-seen-services";
@@ -135,13 +135,13 @@ export class InspectionApi {
       if ("code" in loggedIn) return done(toJsonOutcome(loggedIn));
       const refusal = loggedIn.access.checkRead(loggedIn.caller, range);
       if (refusal !== undefined) return done(toJsonOutcome(definiteFailure(refusal.code)));
-      this.measure(request, context.timeoutMs, (result) => done(toJsonOutcome(result)));
+      this.measureUsage(request, context.timeoutMs, (result) => done(toJsonOutcome(result)));
     });
     return undefined;
   };
 
   /** Queries a member for the space usage of a prefix, and adds how much each size has grown since earlier samples. The caller's permissions are not checked. */
-  measure(
+  measureUsage(
     request: { readonly prefix: Uint8Array; readonly from: Uint8Array },
     timeoutMs: number,
     done: (result: Usage | RequestFailure) => void,
@@ -181,7 +181,7 @@ export class InspectionApi {
     const queues = outcome.kind === "ok" ? (JSON.parse(decodeUtf8(outcome.bytes)) as CountedQueue[]) : [];
     const revisions = queues.flatMap(({ readyRevision }) => readyRevision ?? []);
     const times = revisions.length === 0 ? [] : mergeRevisionTimes(await this.#queryTimelines({ revisions }));
-    this.queues = queues.map((queue) => withAge(queue, times, wallClock()));
+    this.queues = queues.map((queue) => withOldestJobAge(queue, times, wallClock()));
   }
 
   #respondFromTimelines(
@@ -215,7 +215,7 @@ export class InspectionApi {
     const overview = buildOverview(this.#members, [...statuses, ...newMemberStatuses], wallClock());
     // If no member responds, the watch probe must fail too. That is not the fault of a watch fan-out, so no watch fault is reported.
     const watchFault = statuses.length === 0 ? undefined : await watchProbeResult;
-    const members = this.#lastSeenServices.members(overview.members, overview.time);
+    const members = this.#lastSeenServices.addUnresponsiveSince(overview.members, overview.time);
     const reports = [...statuses, ...newMemberStatuses].flatMap((status) => status.notes);
     const services = this.#lastSeenServices.services(reports, members, overview.time);
     const activity = this.#lastSeenServices.activity(reports, overview.time);

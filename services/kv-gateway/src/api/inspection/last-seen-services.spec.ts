@@ -45,7 +45,7 @@ describe("LastSeenServices", () => {
   it("dates a member's silence from the first overview that it missed", () => {
     const calls = new LastSeenServices();
     const since = (member: MemberOverview, time: number): unknown =>
-      calls.members([member], time)[0]!.silentSince;
+      calls.addUnresponsiveSince([member], time)[0]!.silentSince;
     expect([since(up, 0), since(down, 1000), since(down, 2000)]).toEqual([undefined, 1000, 1000]);
     expect([since(up, 3000), since(down, 4000), since(down, T)]).toEqual([undefined, 4000, T]);
   });
@@ -55,7 +55,7 @@ describe("LastSeenServices", () => {
     const notes = [note("machine", { silentMs: { 2: 700_000 } })];
     const leader = { memberId: 1n, leader: 1n, commitIndex: 1, appliedIndex: 1, alarms: [], notes };
     const overview = buildOverview(members as never, [leader as never], T);
-    const dated = new LastSeenServices().members(overview.members, T);
+    const dated = new LastSeenServices().addUnresponsiveSince(overview.members, T);
     expect(dated.map(({ silentSince }) => silentSince)).toEqual([undefined, T - 700_000]);
   });
 

@@ -13,7 +13,7 @@ import {
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 import type { StatusReportWithAge } from "@quorate/wire";
 import { parseNewestReports } from "./status-reports";
-import { isSameProcess, SeparateServices, type Presence } from "./separate-services";
+import { isSameProcess, SeparateServices, type ServicePresence } from "./separate-services";
 
 /** For each kind of service, the time without a status report after which the service counts as unresponsive. The overview lists the services in the order of these keys. An idle gateway reports only every ten seconds, and its report also covers its broker, so these two kinds get more time. */
 const UNRESPONSIVE_AFTER_MS: Readonly<Record<ServiceOverview["kind"], number>> = {
@@ -46,7 +46,7 @@ export class LastSeenServices {
   #lastOverviewAt = -Infinity;
 
   /** Adds `silentSince` to each unresponsive member for which the leader has reported no time. */
-  members(members: readonly MemberOverview[], time: number): MemberOverview[] {
+  addUnresponsiveSince(members: readonly MemberOverview[], time: number): MemberOverview[] {
     const previousUnresponsiveSince = time - this.#lastOverviewAt <= OVERVIEW_GAP_MS_MAX ? this.#unresponsiveSince : undefined;
     const unresponsive = members.filter(({ state }) => state === undefined);
     this.#unresponsiveSince = new Map(unresponsive.map(({ id }) => [id, previousUnresponsiveSince?.get(id) ?? time]));
@@ -138,7 +138,7 @@ function toServiceOverview({
   name,
   clientUrls = [],
   process: { host, version, startedAt },
-}: Presence): ServiceOverview {
+}: ServicePresence): ServiceOverview {
   return {
     kind,
     name,
@@ -151,7 +151,7 @@ function toServiceOverview({
 }
 
 /** Whether a presence report (a service's periodic heartbeat) belongs to the given service. The service's process is compared only if it is known: standby backup agents are known by name alone, from the active agent's report. */
-function isPresenceOfService(presence: Presence, { service, process }: SeenService): boolean {
+function isPresenceOfService(presence: ServicePresence, { service, process }: SeenService): boolean {
   return (
     presence.kind === service.kind &&
     presence.name === service.name &&
@@ -162,7 +162,7 @@ function isPresenceOfService(presence: Presence, { service, process }: SeenServi
 /** Lists the gateways, fan-outs, brokers and backup agents that appear in the status reports. */
 function listReportedServices(
   reports: readonly StatusReportWithAge[],
-  running: readonly Presence[],
+  running: readonly ServicePresence[],
   time: number,
 ): SeenService[] {
   const gateways = parseNewestReports("gateway", reports);

@@ -1,4 +1,4 @@
-import { SYSTEM } from "@quorate/auth";
+import { SYSTEM_CALLER } from "@quorate/auth";
 import { copyBytes, EMPTY_BYTES, pushAll, type Clock, type Timer, setAlignedTimer } from "@quorate/base";
 import { sortByUtilization, toQuotaGauges, keyText, type QuotaGauge } from "@quorate/inspection";
 import { decodeMessage, quorate, saturatingNumber, tryDecode } from "@quorate/protocol";
@@ -14,7 +14,7 @@ const { QuotaListRequest, QuotaListResponse } = quorate.api.v1;
 const PAGE_PAUSE_MS = 1000;
 /** While no quota exists and none is changed, the sampler waits this many pauses of `PAGE_PAUSE_MS` between two samples. */
 const PAUSES_BETWEEN_IDLE_SAMPLES = 30;
-const SAMPLER_CONTEXT = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM, mayLag: true } as const;
+const SAMPLER_CONTEXT = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM_CALLER, mayLag: true } as const;
 
 /** Reads the usage of all quotas periodically, for overviews and metrics. */
 export class QuotaSampler {
@@ -27,9 +27,9 @@ export class QuotaSampler {
   #timer: Timer | undefined;
   #isClosed = false;
 
-  /** @param list The method that serves QuotaList. */
+  /** @param listQuotas The method that serves QuotaList. */
   constructor(
-    private readonly list: ApiMethod,
+    private readonly listQuotas: ApiMethod,
     private readonly guard: Pick<QuotaGuard, "rates" | "watchers" | "changeCount">,
     private readonly clock: Clock,
   ) {}
@@ -56,7 +56,7 @@ export class QuotaSampler {
   /** Reads the quotas page by page. After a failure, the last sample is kept. */
   #readQuotaPage(from: Uint8Array, gauges: QuotaGauge[], pageCount: number): void {
     this.#remainingIdlePauses = 0;
-    this.list(QuotaListRequest.encode({ from, serializable: true }).finish(), SAMPLER_CONTEXT, (outcome) => {
+    this.listQuotas(QuotaListRequest.encode({ from, serializable: true }).finish(), SAMPLER_CONTEXT, (outcome) => {
       if (this.#isClosed) return;
       const page = outcome.kind === "ok" ? tryDecode(decodePage, outcome.bytes) : undefined;
       if (page === undefined) return this.#scheduleNextSample(pageCount);

@@ -10,7 +10,7 @@ import type { StatusReportWithAge } from "@quorate/wire";
 import { parseNewestReports, newestReports } from "./status-reports";
 
 /** The latest presence report (a periodic heartbeat) of a service that runs outside a member's process, with the report's age. */
-export type Presence = StatusReports["presence"] & { readonly ageMs: number; readonly ageSeconds: number };
+export type ServicePresence = StatusReports["presence"] & { readonly ageMs: number; readonly ageSeconds: number };
 
 const UNRESPONSIVE_AFTER_MS = 3.5 * PRESENCE_INTERVAL_MS;
 /** How long a dead process is still reported after a process with another name has started. The new process may replace the dead one, as in a Kubernetes Deployment, but it may also be an additional instance. */
@@ -21,10 +21,10 @@ const SERVICE_KIND_BY_REPORT = { gateway: "gateway", fanout: "fan-out", backups:
 
 /** The gateways, fan-outs and backup agents that run outside a member's process, as known from their presence reports (heartbeats). */
 export class SeparateServices {
-  readonly all: readonly Presence[];
-  readonly running: readonly Presence[];
+  readonly all: readonly ServicePresence[];
+  readonly running: readonly ServicePresence[];
   /** The services that stopped reporting without a graceful shutdown, and haven't been replaced. */
-  readonly dead: readonly Presence[];
+  readonly dead: readonly ServicePresence[];
 
   constructor(private readonly reports: readonly StatusReportWithAge[]) {
     // A service's final report, which says that it has stopped, may have the same age as the report before it. So look for `hasStopped` in all reports, not only in the newest.
@@ -81,17 +81,17 @@ export function isSameProcess(process: ProcessFacts, other: ProcessFacts | undef
   return process.host === other?.host && process.startedAt === other.startedAt && process.pid === other.pid;
 }
 
-function isRunning({ hasStopped, ageMs }: Presence): boolean {
+function isRunning({ hasStopped, ageMs }: ServicePresence): boolean {
   return !hasStopped && ageMs <= UNRESPONSIVE_AFTER_MS;
 }
 
 /** Returns the dead services that haven't been replaced. Each process that started later counts as the replacement of at most one process that exited. The likeliest pairs are matched first, so that the restart of one service doesn't hide the death of another. */
-function findUnreplacedDeadServices(all: readonly Presence[]): Presence[] {
-  const msSinceStart = ({ ageMs, uptimeMs }: Presence): number => ageMs + uptimeMs;
+function findUnreplacedDeadServices(all: readonly ServicePresence[]): ServicePresence[] {
+  const msSinceStart = ({ ageMs, uptimeMs }: ServicePresence): number => ageMs + uptimeMs;
   // `all` is sorted so that the most recent exit comes first.
   const unmatchedExits = new Set(all.filter((each) => !isRunning(each)));
   const unmatchedStarts = new Set(all.toSorted((a, b) => msSinceStart(b) - msSinceStart(a)));
-  const matchReplacements = (canReplace: (old: Presence, next: Presence) => boolean): Presence[] =>
+  const matchReplacements = (canReplace: (old: ServicePresence, next: ServicePresence) => boolean): ServicePresence[] =>
     [...unmatchedExits].filter((old) => {
       const next = [...unmatchedStarts].find(
         (each) => each.kind === old.kind && msSinceStart(each) < old.ageMs && canReplace(old, each),

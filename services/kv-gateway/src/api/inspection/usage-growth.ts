@@ -1,7 +1,7 @@
 import type { Usage, UsageEntry } from "@quorate/inspection";
 
 interface UsageSample {
-  readonly at: number;
+  readonly sampledAt: number;
   readonly usage: Usage;
 }
 
@@ -25,7 +25,7 @@ export class UsageGrowth {
   record(usage: Usage, now: number): void {
     const { name } = usage.total;
     const samples = this.#unexpiredSamples(name, now);
-    if (now - (samples.at(-1)?.at ?? -Infinity) >= SAMPLE_SPACING_MS) samples.push({ at: now, usage });
+    if (now - (samples.at(-1)?.sampledAt ?? -Infinity) >= SAMPLE_SPACING_MS) samples.push({ sampledAt: now, usage });
     this.#samples.delete(name);
     this.#samples.set(name, samples);
     const [leastRecentlyUsedPrefix] = this.#samples.keys();
@@ -37,12 +37,12 @@ export class UsageGrowth {
     const samples = [...this.#samples.keys()]
       .filter((prefix) => usage.total.name.startsWith(prefix))
       .flatMap((prefix) => this.#unexpiredSamples(prefix, now))
-      .sort((a, b) => a.at - b.at);
+      .sort((a, b) => a.sampledAt - b.sampledAt);
     const addGrowth = (entry: UsageEntry): UsageEntry => {
       for (const sample of samples) {
         const earlierSize = findEarlierSize(sample.usage, entry);
         if (earlierSize === undefined) continue;
-        const seconds = Math.round((now - sample.at) / 1000);
+        const seconds = Math.round((now - sample.sampledAt) / 1000);
         return {
           ...entry,
           growth: { keys: entry.keys - earlierSize.keys, bytes: entry.bytes - earlierSize.bytes, seconds },
@@ -54,7 +54,7 @@ export class UsageGrowth {
   }
 
   #unexpiredSamples(prefix: string, now: number): UsageSample[] {
-    return (this.#samples.get(prefix) ?? []).filter(({ at }) => now - at <= RETENTION_MS);
+    return (this.#samples.get(prefix) ?? []).filter(({ sampledAt }) => now - sampledAt <= RETENTION_MS);
   }
 }
 

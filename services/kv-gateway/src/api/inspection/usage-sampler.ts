@@ -18,7 +18,7 @@ export class UsageSampler {
 
   constructor(
     private readonly prefixDepth: number,
-    private readonly api: Pick<InspectionApi, "measure">,
+    private readonly api: Pick<InspectionApi, "measureUsage">,
     private readonly clock: Clock,
   ) {
     void this.#sample();
@@ -47,7 +47,7 @@ export class UsageSampler {
 
   #measure(prefix: string): Promise<Usage> {
     return new Promise((resolve, reject) =>
-      this.api.measure({ prefix: parseKeyText(prefix), from: EMPTY_BYTES }, SAMPLE_INTERVAL_MS, (result) =>
+      this.api.measureUsage({ prefix: parseKeyText(prefix), from: EMPTY_BYTES }, SAMPLE_INTERVAL_MS, (result) =>
         "code" in result ? reject(result) : resolve(result),
       ),
     );

@@ -100,7 +100,7 @@ describe("HistoryGuard", () => {
       refusal = sent[1];
       bench.storeSpace.revision = bench.newest.revision += 1;
       bench.guard.ended(sent[0], undefined);
-      bench.guard.valuesRewritten(
+      bench.guard.recordRewrittenValues(
         Object.assign(sent[0], { rewrittenBytes: LARGE.length, address: "127.0.0.1:1" }),
       );
       bench.storeSpace.freeBytes -= LARGE.length;

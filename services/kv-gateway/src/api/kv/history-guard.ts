@@ -147,7 +147,7 @@ export class HistoryGuard {
   }
 
   /** Accounts for the existing values that a write with `ignore_value` has stored again. The size of the request didn't include them. */
-  valuesRewritten(call: RoutedCall): void {
+  recordRewrittenValues(call: RoutedCall): void {
     const { storeSpace: space } = this.routing.tracker;
     if (space === undefined) return;
     const { rewrittenBytes: bytes } = call;

@@ -15,7 +15,7 @@ const HEALTH_PROBE_REQUEST = Uint8Array.from(etcdserverpb.RangeRequest.encode({ 
  *
  * @param range The Range method, including its permission check. The permission check must run after the learner check, because etcdctl counts "permission denied" as healthy.
  */
-export function refusingProbeAtLearner(
+export function withLearnerHealthCheck(
   range: ApiMethod,
   {
     queries,

@@ -22,9 +22,9 @@ export interface LeaseApiDependencies {
   /** The actor that sends lease queries to the leader, and retries them if needed. */
   readonly leaseReader: ActorRef<LeaseQueryCall>;
   /** Like `leaseReader`, for queries that list the keys of a lease. */
-  readonly leaseKeys: ActorRef<LeaseQueryCall>;
+  readonly leaseKeysReader: ActorRef<LeaseQueryCall>;
   /** Reads the state that the leader has applied, without waiting for further entries. */
-  readonly leaderState: ActorRef<ReadCall>;
+  readonly leaderStateReader: ActorRef<ReadCall>;
   readonly serializable: ActorRef<ReadCall>;
   readonly linearizable: ActorRef<ReadCall>;
   /** Returns a random positive 63-bit id. The sequence differs in every gateway and at each start. */
@@ -82,15 +82,15 @@ export class LeaseApi {
         outcome.kind === "failed" && outcome.failure.code === "timeout"
           ? done(outcome)
           : void this.#withAccess(access, context, done, renew);
-      return this.#withAccess(access, context, recheckRefusal, renew, this.dependencies.leaderState);
+      return this.#withAccess(access, context, recheckRefusal, renew, this.dependencies.leaderStateReader);
     });
 
   readonly timeToLive: ApiMethod = (bytes, context, done) =>
     this.dependencies.calls.runChecked(context, done, () => {
       const { id, keys } = decodeLeaseTimeToLiveRequest(bytes);
-      const { calls, leaseKeys, leaseReader } = this.dependencies;
+      const { calls, leaseKeysReader, leaseReader } = this.dependencies;
       const query = (): Abandonable =>
-        calls.send(keys ? leaseKeys : leaseReader, "time-to-live", bytes, context, done);
+        calls.send(keys ? leaseKeysReader : leaseReader, "time-to-live", bytes, context, done);
       // Any user may query the TTL without the keys. For that case check access to NO_LEASE, which has no keys, so that only the user's identity is checked.
       return this.#withAccess({ id: keys ? id : NO_LEASE, access: "read" }, context, done, query);
     });

@@ -13,9 +13,9 @@ export interface ContendRequest {
   readonly lease: LeaseId;
   readonly value: Uint8Array;
   /** If true and the lease already has a key in the queue of contenders, that key's value is replaced. */
-  readonly overwrites: boolean;
+  readonly overwritesValue: boolean;
   /** The failure to report if the contender's key is deleted. */
-  readonly lostFailure: FailureCode;
+  readonly keyLostFailure: FailureCode;
 }
 
 /** The result of winning a lock or an election: the contender that now holds the lock or is the leader. */
@@ -40,7 +40,7 @@ export interface ContendDependencies {
  * If the call fails or the caller disconnects, the key is deleted. As in etcd, this includes a key that an earlier call created, unless that key was already first in the queue. If the client has retried the call, the key is left for the retry.
  */
 export async function contend(
-  { name, lease, value, overwrites, lostFailure }: ContendRequest,
+  { name, lease, value, overwritesValue, keyLostFailure }: ContendRequest,
   { store, deletions, cleanUpInBackground }: ContendDependencies,
   caller: Caller,
 ): Promise<ContendResult> {
@@ -54,12 +54,12 @@ export async function contend(
   try {
     // A caller that left while its key was created must not hold the lock.
     if (existing === undefined) caller.signal.throwIfAborted();
-    if (overwrites && existing !== undefined && !equalBytes(existing.value, value)) {
+    if (overwritesValue && existing !== undefined && !equalBytes(existing.value, value)) {
       const { succeeded } = await store.write(proclaimPlan(contender, value), caller);
-      if (!succeeded) throw RecipeError.of(lostFailure);
+      if (!succeeded) throw RecipeError.of(keyLostFailure);
     }
     const header = isFirst ? joinHeader : await queue.untilFirst(queueEntry);
-    if (header === undefined) throw RecipeError.of(lostFailure);
+    if (header === undefined) throw RecipeError.of(keyLostFailure);
     return { contender, joinHeader, header };
   } catch (error) {
     if (caller.signal.reason !== REPLACED_BY_RETRY)

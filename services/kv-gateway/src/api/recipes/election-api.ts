@@ -44,7 +44,7 @@ export class ElectionApi {
       async (request, caller) => {
         const { name, value } = request;
         const lease = await ensureLease(signedId(request.lease) as LeaseId, store, caller);
-        const contendRequest = { name, lease, value, overwrites: true, lostFailure: "not-elected" } as const;
+        const contendRequest = { name, lease, value, overwritesValue: true, keyLostFailure: "not-elected" } as const;
         const { contender, joinHeader } = await contend(contendRequest, dependencies, caller);
         const { key, createRevision } = contender;
         const leader = { name, key, rev: createRevision, lease: wireId(lease) };

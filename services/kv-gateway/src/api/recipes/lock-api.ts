@@ -31,8 +31,8 @@ export class LockApi {
           name,
           lease,
           value: EMPTY_BYTES,
-          overwrites: false,
-          lostFailure: "session-expired",
+          overwritesValue: false,
+          keyLostFailure: "session-expired",
         } as const;
         const { contender, header } = await contend(contendRequest, dependencies, caller);
         return v3lockpb.LockResponse.encode({ header: wireHeader(header), key: contender.key }).finish();

@@ -118,7 +118,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
         // One HTTP/2 frame may hold thousands of small messages. If the handler has paused the stream, the remaining messages stay in the reader until the stream resumes.
         if (this.#isOpen && stream.isPaused && reader.isPartial) {
           if (this.#hasIncompleteMessage) this.#trackIncomplete(0);
-          return stream.callAgainOnResume();
+          return stream.emitEmptyDataOnResume();
         }
       }
       if (reader.isPartial) reader.compact();

@@ -2,7 +2,7 @@ import {
   authVersionOf,
   changeAuth,
   encodeAuth,
-  NO_AUTH,
+  INITIAL_AUTH_STATE,
   type AuthCommand,
   type AuthState,
 } from "@quorate/auth";
@@ -31,7 +31,7 @@ const ROOT: readonly AuthCommand[] = [
   { action: "user-grant-role", name: "root", role: "root" },
 ];
 const ON = changed(
-  NO_AUTH,
+  INITIAL_AUTH_STATE,
   ...ROOT,
   { action: "role-add", name: "reader" },
   {
@@ -143,7 +143,7 @@ describe("a new watch", () => {
   });
 
   it.each([
-    ["authentication was turned on", NO_AUTH, ON, NOBODY, "user name is empty"],
+    ["authentication was turned on", INITIAL_AUTH_STATE, ON, NOBODY, "user name is empty"],
     ["authentication was turned off", ON, changed(ON, { action: "disable" }), NOBODY, "created"],
     ["the role was revoked", ON, REVOKED, ANN, "permission denied"],
     ["an older state was restored", REVOKED, ON, ANN, "created"],
@@ -161,7 +161,7 @@ describe("a new watch", () => {
   );
 
   it("needs a majority only if the cluster has users", () => {
-    const responses = [NO_AUTH, changed(NO_AUTH, ...ROOT), ON].map((state) => {
+    const responses = [INITIAL_AUTH_STATE, changed(INITIAL_AUTH_STATE, ...ROOT), ON].map((state) => {
       const bench = new Bench(state);
       bench.acknowledged = undefined;
       return bench.watch(ANN).got(1100);
@@ -170,7 +170,7 @@ describe("a new watch", () => {
   });
 
   it("shares its read with all others that wait, and no more requests are read meanwhile", async () => {
-    const bench = new Bench(NO_AUTH);
+    const bench = new Bench(INITIAL_AUTH_STATE);
     const { create, got } = bench.watch(NOBODY);
     for (let at = 1; at < 2000; at += 1) create();
     expect(bench.isPaused).toBe(true);
@@ -184,7 +184,7 @@ describe("a new watch", () => {
 
 describe("a batch of the client library", () => {
   it("is carried out for its user although the gateway didn't know yet that users are on", () => {
-    const bench = new Bench(NO_AUTH);
+    const bench = new Bench(INITIAL_AUTH_STATE);
     const { gateway, nodes } = bench.parts;
     bench.acknowledged = ON;
     const nameless = { ok: false, failure: { code: "user-name-empty", detail: "" } } as const;
@@ -206,7 +206,7 @@ describe("a batch of the client library", () => {
 
   describe.each([
     ["knows that users are on", ON],
-    ["still takes users for off", NO_AUTH],
+    ["still takes users for off", INITIAL_AUTH_STATE],
     ["has not read the users yet", undefined],
   ])("at a gateway that %s", (_view, known) => {
     it.each([
@@ -252,7 +252,7 @@ describe("the caller of Status", () => {
   }
 
   it.each([
-    ["off", NO_AUTH, NOBODY],
+    ["off", INITIAL_AUTH_STATE, NOBODY],
     ["on", ON, ANN],
   ])("is admitted without a read index while authentication is %s", (_state, state, context) => {
     const bench = benchAt(state);
@@ -260,7 +260,7 @@ describe("the caller of Status", () => {
   });
 
   it("is refused once the home member has applied a change that the gateway doesn't know", () => {
-    const bench = benchAt(NO_AUTH);
+    const bench = benchAt(INITIAL_AUTH_STATE);
     bench.acknowledged = ON;
     bench.parts.nodes[0].statusFields = { authVersion: authVersionOf(ON) };
     expect(bench.call("status", NOBODY)).toBe("user-name-empty");
@@ -273,7 +273,7 @@ describe("the caller of Status", () => {
   });
 
   it("is checked with a read index at a learner", () => {
-    const bench = benchAt(NO_AUTH);
+    const bench = benchAt(INITIAL_AUTH_STATE);
     for (const node of bench.parts.nodes) {
       const [home, ...others] = node.status().members;
       node.statusFields = { ...node.statusFields, members: [{ ...home!, role: "learner" }, ...others] };
@@ -335,7 +335,7 @@ describe("a gateway", () => {
   it.each(others)(
     "asks for the permission %s as soon as a majority has turned authentication on",
     (permission) => {
-      const bench = new Bench(NO_AUTH);
+      const bench = new Bench(INITIAL_AUTH_STATE);
       bench.acknowledged = ON;
       expect(bench.call(permission, NOBODY)).toBe("user-name-empty");
     },
@@ -349,7 +349,7 @@ describe("a gateway", () => {
 
   it("doesn't go back to the users of a member that lags", () => {
     const bench = new Bench(REVOKED);
-    bench.applied = NO_AUTH;
+    bench.applied = INITIAL_AUTH_STATE;
     bench.time.advance(5000);
     expect(bench.parts.gateway.users.access?.state.revision).toBe(REVOKED.revision);
   });

@@ -1,11 +1,11 @@
-import { changeAuth, NO_AUTH, type AuthCommand, type AuthState } from "@quorate/auth";
+import { changeAuth, INITIAL_AUTH_STATE, type AuthCommand, type AuthState } from "@quorate/auth";
 import { healthToken, userOfHealthToken } from "./health-token";
 
 const changed = (state: AuthState, command: AuthCommand): AuthState =>
   changeAuth(state, command) as AuthState;
 const state = ["ann", "bob"].reduce(
   (before, name) => changed(before, { action: "user-add", name, passwordHash: "hash", noPassword: false }),
-  NO_AUTH,
+  INITIAL_AUTH_STATE,
 );
 const token = healthToken(state, state.users.get("ann")!, 0);
 

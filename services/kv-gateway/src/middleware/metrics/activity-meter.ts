@@ -1,8 +1,8 @@
-import { type Clock, Histogram, LATENCY_SECONDS } from "@quorate/base";
+import { type Clock, Histogram, LATENCY_BUCKETS_SECONDS } from "@quorate/base";
 import {
   mergeLoads,
   mapRankings,
-  DELAYED_MS,
+  DELAY_THRESHOLD_MS,
   topLoads,
   ACTIVITY_HISTORY_SECONDS,
   keyText,
@@ -10,7 +10,7 @@ import {
   LATENCY_BUCKETS,
   latencyBucketOf,
   RANKING_WINDOW_SECONDS,
-  ROWS_MAX,
+  RANKING_ROWS_MAX,
   sumLoads,
   type Activity,
   type Load,
@@ -63,7 +63,7 @@ class SecondStatistics {
 /** Counts the clients' requests for each second. It needs no timer: a second is closed by the first request or report in a later second. */
 export class ActivityMeter implements CallListener {
   /** Histograms of waiting times in seconds. `queue` is from a request's arrival until it is sent to a member, and `member` is from then until its response. */
-  readonly waits = { queue: new Histogram(LATENCY_SECONDS), member: new Histogram(LATENCY_SECONDS) };
+  readonly waits = { queue: new Histogram(LATENCY_BUCKETS_SECONDS), member: new Histogram(LATENCY_BUCKETS_SECONDS) };
   /** The latencies of transactions, by etcd's request types. */
   readonly transactions = { Txn: new RequestDurations(), ReadonlyTxn: new RequestDurations() };
   readonly slowed = new SlowedClients();
@@ -131,7 +131,7 @@ export class ActivityMeter implements CallListener {
     const sentAt = call.attempt?.sentAt ?? now;
     this.waits.queue.observe((sentAt - startedAt) / 1000);
     this.waits.member.observe((now - sentAt) / 1000);
-    const waitedMs = sentAt - startedAt >= DELAYED_MS ? sentAt - startedAt : 0;
+    const waitedMs = sentAt - startedAt >= DELAY_THRESHOLD_MS ? sentAt - startedAt : 0;
     if (outcome?.kind === "failed") this.refusals.add(outcome.failure);
     const refusal = outcome?.kind === "failed" ? REFUSAL_CAUSE_BY_CODE[outcome.failure.code] : undefined;
     if (waitedMs === 0 && refusal === undefined) return;
@@ -205,7 +205,7 @@ export class ActivityMeter implements CallListener {
     };
     this.#rankingsBySecond = [{ at, total, rankings }, ...this.#rankingsBySecond].slice(0, RANKING_WINDOW_SECONDS);
     this.#completedSeconds = [second, ...this.#completedSeconds].slice(0, ACTIVITY_HISTORY_SECONDS);
-    if (slowest !== undefined) this.#slowRequests = [slowest, ...this.#slowRequests].slice(0, ROWS_MAX);
+    if (slowest !== undefined) this.#slowRequests = [slowest, ...this.#slowRequests].slice(0, RANKING_ROWS_MAX);
   }
 
   #hostOf(address: string): string {

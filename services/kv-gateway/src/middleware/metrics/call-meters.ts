@@ -1,4 +1,4 @@
-import { LATENCY_SECONDS, type Clock, type Histogram, type Instant } from "@quorate/base";
+import { LATENCY_BUCKETS_SECONDS, type Clock, type Histogram, type Instant } from "@quorate/base";
 import { GrpcCode, GO_CODE_NAMES } from "@quorate/grpc";
 import { rpcSchemaOf, type RpcSchema } from "@quorate/protocol";
 import { telemetryFailed, type Counter, type Labels, type MetricRegistry } from "@quorate/telemetry";
@@ -124,7 +124,7 @@ export class CallMeter {
     this.#latencyHistogram = registry.histogram(
       `${prefix}_handling_seconds`,
       "Latency of calls: time from the start of a call to its answer.",
-      LATENCY_SECONDS,
+      LATENCY_BUCKETS_SECONDS,
       labels,
     );
     this.#handledCounter(GrpcCode.OK); // shows the metric with 0 before the first call

@@ -1,4 +1,4 @@
-import { DISK_SECONDS, Histogram } from "@quorate/base";
+import { DISK_BUCKETS_SECONDS, Histogram } from "@quorate/base";
 import type { MetricRegistry } from "@quorate/telemetry";
 
 /** Maps a method name to etcd's request type in the duration metric. Txn is missing: its type depends on whether it only reads, which is known later, so `ActivityMeter` times transactions. */
@@ -17,8 +17,8 @@ const REQUEST_TYPES = new Map([
 /** The histograms of one request type in the metric `etcd_server_request_duration_seconds`. */
 export class RequestDurations {
   // etcd uses the same buckets as for disk latencies.
-  readonly #succeeded = new Histogram(DISK_SECONDS);
-  readonly #failed = new Histogram(DISK_SECONDS);
+  readonly #succeeded = new Histogram(DISK_BUCKETS_SECONDS);
+  readonly #failed = new Histogram(DISK_BUCKETS_SECONDS);
 
   observe(seconds: number, isSuccess: boolean): void {
     (isSuccess ? this.#succeeded : this.#failed).observe(seconds);

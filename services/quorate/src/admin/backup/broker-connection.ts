@@ -12,7 +12,7 @@ import { commandName } from "../../terminal/command-name";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { resolveClusterAddress } from "../../connection/cluster-resolver";
 import { withDiscoveredLogin } from "../../connection/connection";
-import { DeniedRequest } from "../../connection/denied-request";
+import { BrokerDenialGuard } from "../../connection/broker-denial-guard";
 import { brokerError } from "../../connection/unreachable-broker";
 
 /**
@@ -44,7 +44,7 @@ export class BrokerConnection implements AsyncDisposable {
     readonly transport: Transport,
     readonly cluster: string,
     /** Fails a pending request as soon as the broker reports that this user lacks the permission for it. */
-    readonly denied: DeniedRequest,
+    readonly denied: BrokerDenialGuard,
     readonly subjects: Subjects,
     private readonly inbox: string,
     private readonly timeoutMs: number,
@@ -58,7 +58,7 @@ export class BrokerConnection implements AsyncDisposable {
    */
   static async open(connectionFlags: ConnectionFlags, role: BrokerRole = "admin"): Promise<BrokerConnection> {
     const address = await resolveClusterAddress(connectionFlags, role === "backup" ? "backup" : "admin");
-    const denied = new DeniedRequest();
+    const denied = new BrokerDenialGuard();
     try {
       return await withDiscoveredLogin(address, async ({ servers, cluster, timeoutMs, flags }) => {
         const name = parseClusterName(cluster);
@@ -158,7 +158,7 @@ export class BrokerConnection implements AsyncDisposable {
  * notices, such as a reconnect, are ignored.
  */
 function reportIfDenied(
-  deniedRequest: DeniedRequest,
+  deniedRequest: BrokerDenialGuard,
   logFields: Readonly<Record<string, unknown>> | undefined,
 ): void {
   const notice = logFields?.["notice"] as TransportNotice | undefined;

@@ -8,7 +8,7 @@
  */
 import { tmpdir } from "node:os";
 import {
-  chainTo,
+  findChainToTarget,
   HistoryChoiceError,
   NoSuchBackupError,
   PointUnavailableError,
@@ -153,7 +153,7 @@ function earlierChain({ history }: OpenRestorePoint, revision: number): BackupCh
     (backup) => backup.kind !== "full" || backup.compactRevision < revision,
   );
   try {
-    return chainTo(candidateBackups, { revision });
+    return findChainToTarget(candidateBackups, { revision });
   } catch (error) {
     if (error instanceof NoSuchBackupError) return undefined;
     throw error;

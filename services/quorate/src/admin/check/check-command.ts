@@ -46,8 +46,8 @@ const CHECK_PLANNERS: Readonly<Record<CheckPlan["service"], (argv: readonly stri
     const plan = memberCheckPlan(options);
     // If the NATS port wasn't set explicitly and is busy, the member picks another port. So the default NATS
     // port isn't checked.
-    const listenAddresses = plan.listens.filter(({ url }) => !choosesNatsPort || url !== options.listenNatsUrl);
-    return { plan: { ...plan, listens: listenAddresses }, findings: [ok("options", "understood"), ...findings] };
+    const listenAddresses = plan.listenAddresses.filter(({ url }) => !choosesNatsPort || url !== options.listenNatsUrl);
+    return { plan: { ...plan, listenAddresses }, findings: [ok("options", "understood"), ...findings] };
   },
   "raft-node": createCheckPlanner(parseNodeOptions, nodeCheckPlan),
   "kv-gateway": createCheckPlanner(parseGatewayOptions, gatewayCheckPlan),

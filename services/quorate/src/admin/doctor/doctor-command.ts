@@ -22,7 +22,7 @@ import { clusterAdvice } from "../../connection/cluster-advice";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { resolveEndpointFlags, findInstallation } from "../../connection/cluster-resolver";
 import { withClient, type ConnectionInfo } from "../../connection/connection";
-import { homeStatus } from "../../connection/unresponsive-members";
+import { fetchHomeMemberStatus } from "../../connection/unresponsive-members";
 import { withEtcdctlVariables } from "../../endpoints/endpoint-settings";
 import { parseOutputFormat } from "../../output/output-format";
 import { brokerPingFindings } from "./broker-pings";
@@ -57,7 +57,7 @@ export function doctorCommand(): Command {
     .action(async (flags: OutputFlags) => {
       const format = parseOutputFormat(flags.writeOut);
       const findings = await withClient({ ...flags, healthIsEnough: true }, async (client, connection) => {
-        const status = await homeStatus(client);
+        const status = await fetchHomeMemberStatus(client);
         const overview = await fetchOverview(client);
         // A leader that has just lost its quorum still reports itself as leader, but serves no other request.
         const hasLeader =

@@ -3,7 +3,7 @@ import {
   type DatabaseReader,
   etcdAuthRows,
   etcdChanges,
-  etcdLeases,
+  readEtcdLeases,
   readSnapshotQuotas,
 } from "@quorate/etcd-data";
 import { signedId } from "@quorate/protocol";
@@ -37,7 +37,7 @@ export class EtcdContents implements ImportSource {
       revision = main;
     }
     this.revision = revision;
-    this.leases = etcdLeases(reader).map(({ id, ttlSeconds, remainingSeconds }) =>
+    this.leases = readEtcdLeases(reader).map(({ id, ttlSeconds, remainingSeconds }) =>
       importedLease(id, Number(ttlSeconds), Number(remainingSeconds || ttlSeconds)),
     );
     this.users = readEtcdUsers(reader);

@@ -4,8 +4,8 @@ import { join, resolve } from "node:path";
 import { BackupKey } from "@quorate/backup";
 import { findSecretPath } from "@quorate/broker";
 import { replaceFile, readSmallFile } from "@quorate/files";
-import { AdminFiles, ADMINISTRATOR, PLAN_FILE, type ClusterPlan } from "../../installation/admin-files";
-import { PORTS, SECRETS, urlOf } from "../../installation/layout";
+import { AdminFiles, ADMINISTRATOR_NAME, PLAN_FILE, type ClusterPlan } from "../../installation/admin-files";
+import { PORTS, SECRET_FILE_NAMES, urlOf } from "../../installation/layout";
 import { CommandError } from "../../terminal/command-error";
 import { shellQuote } from "../../terminal/command-name";
 import { writeBrokerConfig } from "../broker/broker-config-command";
@@ -65,7 +65,7 @@ export class ClusterDirectory {
    */
   get applications(): string[] {
     return this.#certificates.owners.flatMap(({ kind, name }) =>
-      kind === "clients" && name !== ADMINISTRATOR ? name : [],
+      kind === "clients" && name !== ADMINISTRATOR_NAME ? name : [],
     );
   }
 
@@ -79,7 +79,7 @@ export class ClusterDirectory {
   }
 
   get hasS3Credentials(): boolean {
-    return existsSync(join(this.#adminDir, SECRETS.s3));
+    return existsSync(join(this.#adminDir, SECRET_FILE_NAMES.s3));
   }
 
   /**
@@ -106,18 +106,18 @@ export class ClusterDirectory {
       if (!this.applications.includes(name))
         rmSync(findSecretPath(this.#natsSecretsDir, `client-${name}`), { force: true });
     writeFiles(this.#adminDir, { [PLAN_FILE]: `${JSON.stringify(plan, undefined, 2)}\n` });
-    this.#createMissingSecrets(plan, [...new Set([ADMINISTRATOR, ...this.applications, ...newApplications])]);
-    if (s3Credentials !== undefined) writeFiles(this.#adminDir, { [SECRETS.s3]: s3Credentials });
+    this.#createMissingSecrets(plan, [...new Set([ADMINISTRATOR_NAME, ...this.applications, ...newApplications])]);
+    if (s3Credentials !== undefined) writeFiles(this.#adminDir, { [SECRET_FILE_NAMES.s3]: s3Credentials });
     const credentialsDir = this.#natsSecretsDir;
     for (const member of plan.members) {
       const machineDir = join(this.path, "machines", member.name);
       writeFiles(
-        join(machineDir, SECRETS.tls),
+        join(machineDir, SECRET_FILE_NAMES.tls),
         readFiles(this.#certificates.directoryOf({ kind: "members", ...member })),
       );
-      writeFiles(join(machineDir, SECRETS.applications), readFiles(credentialsDir));
+      writeFiles(join(machineDir, SECRET_FILE_NAMES.applications), readFiles(credentialsDir));
       writeFiles(machineDir, {
-        ...readFiles(this.#adminDir, [SECRETS.backupKey, SECRETS.s3]),
+        ...readFiles(this.#adminDir, [SECRET_FILE_NAMES.backupKey, SECRET_FILE_NAMES.s3]),
         ...machineFiles(plan, member, this.hasS3Credentials),
       });
     }
@@ -135,7 +135,7 @@ export class ClusterDirectory {
    * NATS secrets would lock out the applications, and a new backup key couldn't decrypt the backups.
    */
   #requireOriginalSecrets(s3Credentials: string | undefined): void {
-    const s3CredentialsPath = join(this.#adminDir, SECRETS.s3);
+    const s3CredentialsPath = join(this.#adminDir, SECRET_FILE_NAMES.s3);
     if (
       s3Credentials !== undefined &&
       this.hasS3Credentials &&
@@ -145,13 +145,13 @@ export class ClusterDirectory {
     if (!this.hasHandedOutSecrets) return;
     const missingPaths = [
       ...(this.#certificates.hasAuthorities ? [] : [join(this.#adminDir, "certs", "authorities")]),
-      ...[join(this.#adminDir, SECRETS.backupKey), this.#natsSecretsDir].filter((path) => !existsSync(path)),
+      ...[join(this.#adminDir, SECRET_FILE_NAMES.backupKey), this.#natsSecretsDir].filter((path) => !existsSync(path)),
     ];
     if (missingPaths.length > 0)
       throw new CommandError(
         `Put back ${missingPaths.join(" and ")}. The machines can't work with a new secret in its place.`,
       );
-    const backupKeyPath = join(this.#adminDir, SECRETS.backupKey);
+    const backupKeyPath = join(this.#adminDir, SECRET_FILE_NAMES.backupKey);
     // The backup agent also accepts a key of 32 raw bytes. But this command copies the key file as text, so
     // the key must be hexadecimal.
     if (!isHexBackupKey(readSmallFile(backupKeyPath).toString()))
@@ -175,13 +175,13 @@ export class ClusterDirectory {
         cluster,
         out: join(this.#adminDir, "broker"),
         clients: clients.join(),
-        admins: ADMINISTRATOR,
+        admins: ADMINISTRATOR_NAME,
         admitsAdmins: true,
       },
       () => undefined,
     );
-    if (!existsSync(join(this.#adminDir, SECRETS.backupKey)))
-      writeFiles(this.#adminDir, { [SECRETS.backupKey]: `${randomBytes(32).toString("hex")}\n` });
+    if (!existsSync(join(this.#adminDir, SECRET_FILE_NAMES.backupKey)))
+      writeFiles(this.#adminDir, { [SECRET_FILE_NAMES.backupKey]: `${randomBytes(32).toString("hex")}\n` });
   }
 
   #environmentScript({ members }: ClusterPlan): string {

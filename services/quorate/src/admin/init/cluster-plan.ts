@@ -5,7 +5,7 @@ import { s3AddressProblem } from "@quorate/backup";
 import { messageOf } from "@quorate/base";
 import { addressProblem } from "@quorate/witness";
 import type { ClusterPlan, PlannedMember } from "../../installation/admin-files";
-import { LOCAL_BACKUPS } from "../../installation/layout";
+import { LOCAL_BACKUPS_DIRECTORY } from "../../installation/layout";
 import { usageError } from "../../terminal/command-error";
 import { parseClusterFlag } from "../broker/broker-config-command";
 
@@ -63,11 +63,11 @@ function chooseBackupTarget(
 ): string {
   if (localBackups === true && backupTarget !== undefined)
     throw usageError("Give either --backup-target or --local-backups.");
-  const target = localBackups === true ? LOCAL_BACKUPS : (backupTarget ?? earlierPlan?.backupTarget);
+  const target = localBackups === true ? LOCAL_BACKUPS_DIRECTORY : (backupTarget ?? earlierPlan?.backupTarget);
   if (target !== undefined) return target;
   throw usageError(
     "Say where the backups go: --backup-target s3://BUCKET/PREFIX, or --backup-target DIRECTORY on a share. " +
-      `With --local-backups they stay in ${LOCAL_BACKUPS} on the members' own disks${earlierPlan === undefined ? "" : ", as so far"}, and are lost with those.`,
+      `With --local-backups they stay in ${LOCAL_BACKUPS_DIRECTORY} on the members' own disks${earlierPlan === undefined ? "" : ", as so far"}, and are lost with those.`,
   );
 }
 

@@ -1,7 +1,7 @@
 import { join, normalize } from "node:path";
 import { Command } from "commander";
-import { AdminFiles, ADMINISTRATOR, type ClusterPlan } from "../../installation/admin-files";
-import { LOCAL_BACKUPS } from "../../installation/layout";
+import { AdminFiles, ADMINISTRATOR_NAME, type ClusterPlan } from "../../installation/admin-files";
+import { LOCAL_BACKUPS_DIRECTORY } from "../../installation/layout";
 import { usageError } from "../../terminal/command-error";
 import { shellQuote } from "../../terminal/command-name";
 import { repeatedList } from "../../terminal/repeated-list";
@@ -52,7 +52,7 @@ export function initCommand(): Command {
     )
     .option(
       "--local-backups",
-      `in place of --backup-target: keep the backups in ${LOCAL_BACKUPS} on the members' own disks, and lose them with those`,
+      `in place of --backup-target: keep the backups in ${LOCAL_BACKUPS_DIRECTORY} on the members' own disks, and lose them with those`,
     )
     .option(
       "--s3-credentials <file>",
@@ -84,9 +84,9 @@ export function writeCluster(flags: InitFlags, warn: (line: string) => void, s3C
   const earlierPlan = directory.readPlan();
   const clients = flags.clients ?? (directory.hasHandedOutSecrets ? undefined : APPLICATION_DEFAULT);
   const applications = clients?.split(",") ?? [];
-  if (applications.includes(ADMINISTRATOR))
-    throw usageError(`${ADMINISTRATOR} is the administrator. Give the application another name.`);
-  const clientNames = [ADMINISTRATOR, ...applications].join();
+  if (applications.includes(ADMINISTRATOR_NAME))
+    throw usageError(`${ADMINISTRATOR_NAME} is the administrator. Give the application another name.`);
+  const clientNames = [ADMINISTRATOR_NAME, ...applications].join();
   const owners = plannedOwners({ member: flags.member, clients: clientNames });
   plannedLogins({ clients: clientNames }); // validates the names, because broker user names are more restricted than certificate names
   const members = owners.flatMap((owner) =>
@@ -149,8 +149,8 @@ function planWarnings(
     memberCount % 2 === 0 &&
       witness === undefined &&
       `${memberCount} members tolerate no more failures than ${memberCount - 1}. Add a --member, or give --witness.`,
-    backupTarget === LOCAL_BACKUPS &&
-      `backups stay in ${LOCAL_BACKUPS} on the members' machines, and are lost with them. For disaster recovery, give --backup-target.`,
+    backupTarget === LOCAL_BACKUPS_DIRECTORY &&
+      `backups stay in ${LOCAL_BACKUPS_DIRECTORY} on the members' machines, and are lost with them. For disaster recovery, give --backup-target.`,
     ...[witness, backupTarget].map((address) => sandboxedDirectoryWarning(localDirectoryOf(address))),
     usesS3 &&
       !hasS3Credentials &&

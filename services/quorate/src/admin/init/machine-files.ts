@@ -3,11 +3,11 @@ import type { ClusterPlan, PlannedMember } from "../../installation/admin-files"
 import {
   DATA_DIRECTORY,
   dropInPath,
-  LOCAL_BACKUPS,
+  LOCAL_BACKUPS_DIRECTORY,
   MEMBER_UNITS,
   PORTS,
-  RESTORE_SETTINGS,
-  SECRETS,
+  RESTORE_SETTINGS_FILE,
+  SECRET_FILE_NAMES,
   urlOf,
 } from "../../installation/layout";
 import { shellQuote } from "../../terminal/command-name";
@@ -24,7 +24,7 @@ export function machineFiles(
 ): Record<string, string> {
   // Each cluster gets its own directory, so that the installation never overwrites handwritten files.
   const configDir = `/etc/quorate/${plan.cluster}`;
-  const s3Settings = { AWS_SHARED_CREDENTIALS_FILE: hasS3Credentials ? `${configDir}/${SECRETS.s3}` : undefined };
+  const s3Settings = { AWS_SHARED_CREDENTIALS_FILE: hasS3Credentials ? `${configDir}/${SECRET_FILE_NAMES.s3}` : undefined };
   const memberOverrideFiles = ["/etc/default/quorate", "/etc/quorate/member.env"];
   const agentOverrideFiles = [`/etc/quorate/backup-agent-${member.name}.env`];
   return {
@@ -40,7 +40,7 @@ export function machineFiles(
       agentOverrideFiles,
       writableDirectories(plan.backupTarget),
     ),
-    [RESTORE_SETTINGS]: `# The members that quorate restore gives to the cluster.\nMEMBERS="${peerList(plan.members)}"\n`,
+    [RESTORE_SETTINGS_FILE]: `# The members that quorate restore gives to the cluster.\nMEMBERS="${peerList(plan.members)}"\n`,
     "install.sh": installScript(member.name, configDir, writableDirectories(plan.witness, plan.backupTarget)),
   };
 }
@@ -50,7 +50,7 @@ function writableDirectories(...addresses: (string | undefined)[]): string[] {
   // directory.
   return addresses
     .flatMap((address) => localDirectoryOf(address) ?? [])
-    .filter((path) => path !== LOCAL_BACKUPS);
+    .filter((path) => path !== LOCAL_BACKUPS_DIRECTORY);
 }
 
 function peerUrlOf({ hosts }: PlannedMember): string {
@@ -68,7 +68,7 @@ function memberSettings(plan: ClusterPlan, member: PlannedMember, configDir: str
   const otherMembers = plan.members.filter(({ name }) => name !== member.name);
   const tlsFiles = MEMBER_FILES.map(([flag, file]): [string, string] => [
     `ETCD_${flag.slice(2).replaceAll("-", "_").toUpperCase()}`,
-    `${configDir}/${SECRETS.tls}/${file}`,
+    `${configDir}/${SECRET_FILE_NAMES.tls}/${file}`,
   ]);
   return {
     ETCD_NAME: member.name,
@@ -82,7 +82,7 @@ function memberSettings(plan: ClusterPlan, member: PlannedMember, configDir: str
     ETCD_INITIAL_ADVERTISE_PEER_URLS: peerUrlOf(member),
     ETCD_LISTEN_METRICS_URLS: `http://127.0.0.1:${PORTS.metrics}`,
     ETCD_LISTEN_NATS_URL: urlOf("tls", allInterfaces, PORTS.nats),
-    ETCD_NATS_CLIENTS: `${configDir}/${SECRETS.applications}`,
+    ETCD_NATS_CLIENTS: `${configDir}/${SECRET_FILE_NAMES.applications}`,
     ...Object.fromEntries(tlsFiles),
     ETCD_CLIENT_CERT_AUTH: "true",
     // Skipping this check is safe, because the peer CA signs only members. It is needed because members
@@ -103,7 +103,7 @@ function agentSettings({ cluster, backupTarget }: ClusterPlan, configDir: string
     QUORATE_BROKER_CREDENTIALS: `${DATA_DIRECTORY}/broker/backup.nkey`,
     QUORATE_TARGET: backupTarget,
     QUORATE_CONTINUOUS: "true",
-    QUORATE_ENCRYPTION_KEY_FILE: `${configDir}/${SECRETS.backupKey}`,
+    QUORATE_ENCRYPTION_KEY_FILE: `${configDir}/${SECRET_FILE_NAMES.backupKey}`,
   };
 }
 
@@ -150,15 +150,15 @@ fi
 drop_in=${dropInPath("$unit")}
 # Each cluster has a key of its own, and the installed one may be its last copy. After a rotation, the new file has it in a later line.
 keys_in() { sed 's/#.*//' "$1" 2>/dev/null | grep -aoiE '[0-9a-f]{64}'; }
-has_key_of() { cmp -s ${SECRETS.backupKey} "$1" || keys_in ${SECRETS.backupKey} | grep -qixF "$(keys_in "$1" | head -n 1)"; }
-if { [ -e "$drop_in" ] || [ -e ${configDir}/${SECRETS.backupKey} ]; } && ! has_key_of ${configDir}/${SECRETS.backupKey}; then
+has_key_of() { cmp -s ${SECRET_FILE_NAMES.backupKey} "$1" || keys_in ${SECRET_FILE_NAMES.backupKey} | grep -qixF "$(keys_in "$1" | head -n 1)"; }
+if { [ -e "$drop_in" ] || [ -e ${configDir}/${SECRET_FILE_NAMES.backupKey} ]; } && ! has_key_of ${configDir}/${SECRET_FILE_NAMES.backupKey}; then
   echo "This machine belongs to a cluster with other secrets. Use the directory that quorate init wrote for that cluster." >&2
   echo "To give the machine to a new cluster, move $drop_in, the old cluster's directory in /etc/quorate, and ${DATA_DIRECTORY} away." >&2
   exit 1
 fi
 
 mkdir -p /etc/quorate
-for directory in . ${SECRETS.tls} ${SECRETS.applications}; do
+for directory in . ${SECRET_FILE_NAMES.tls} ${SECRET_FILE_NAMES.applications}; do
   install -d -m 750 -g quorate "${configDir}/$directory"
   for file in "$directory"/*; do
     [ -f "$file" ] || continue

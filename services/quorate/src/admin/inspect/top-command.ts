@@ -1,7 +1,7 @@
 import { pause, printable, maxOf } from "@quorate/base";
 import { QuorateError, type QuorateClient } from "@quorate/client";
 import {
-  ROWS_MAX,
+  RANKING_ROWS_MAX,
   LOAD_ORDERS,
   type LoadOrder,
   loadText,
@@ -45,7 +45,7 @@ export function topCommand(): Command {
     )
     .action(async (flags: TopFlags) => {
       const isJson = wantsJson(flags);
-      const rowsMax = wholeNumber("--limit", flags.limit, { min: 1, max: ROWS_MAX });
+      const rowsMax = wholeNumber("--limit", flags.limit, { min: 1, max: RANKING_ROWS_MAX });
       const fetchLines = async (client: QuorateClient): Promise<string[]> => {
         const overview = await client.inspection.overview().catch(explainIfEtcd);
         if (overview.details === undefined)

@@ -3,7 +3,7 @@ import type { Alarm, CallOptions, QuorateClient } from "@quorate/client";
 import { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { fieldLines, jsonLine, table, type OutputFormat, textLines } from "../../output/output-format";
-import { NO_HEADER, printCall, type Renderer } from "../../connection/printed-call";
+import { EMPTY_HEADER, printCall, type Renderer } from "../../connection/printed-call";
 
 /** `quorate alarm list` and `quorate alarm disarm`. */
 export function alarmCommand(render: Renderer<readonly Alarm[]> = renderAlarms): Command {
@@ -13,7 +13,7 @@ export function alarmCommand(render: Renderer<readonly Alarm[]> = renderAlarms):
   const disarm = clusterCommand("disarm")
     .description("deactivate all alarms, and show them")
     .action((flags: OutputFlags) =>
-      printCall(flags, disarmAll, (alarms, format) => render(alarms, format, NO_HEADER)),
+      printCall(flags, disarmAll, (alarms, format) => render(alarms, format, EMPTY_HEADER)),
     );
   return new Command("alarm")
     .description("show and deactivate alarms of the cluster")

@@ -1,5 +1,5 @@
 import { CommandError } from "../../terminal/command-error";
-import { countOf } from "../../terminal/whole-number";
+import { parsePositiveCount } from "../../terminal/whole-number";
 import { STARTED_AT, parseTimeFlag, type ParsedTime } from "../restore/time-flag";
 
 /** A point in the past, given as a revision or as a time. */
@@ -11,7 +11,7 @@ export type Moment = { readonly revision: number } | ParsedTime;
  * @throws {CommandError} The value is invalid, or in the future.
  */
 export function parseMoment(text: string, now = STARTED_AT, flag = "--as-of"): Moment {
-  if (/^\d+$/.test(text.trim())) return { revision: countOf(flag, text.trim()) };
+  if (/^\d+$/.test(text.trim())) return { revision: parsePositiveCount(flag, text.trim()) };
   const moment = parseTimeFlag(flag, text, now, "a revision, ");
   // Reject a future time. A wrong time zone would otherwise silently select the current state, and the
   // command would find nothing to do.

@@ -14,7 +14,7 @@ import { RESTORED_REVISION_MAX, revisionAfterFailover } from "@quorate/restore";
 import { Command } from "commander";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { confirm } from "../../terminal/confirm";
-import { countOf } from "../../terminal/whole-number";
+import { parsePositiveCount } from "../../terminal/whole-number";
 import { HISTORY_HELP } from "../restore/restore-flags";
 import { keepSide, makeNewCluster } from "./carry-out-plan";
 import { becomeOwnerOfAll, resolveDataDirectories, readDirectory, witnessFilesOf } from "./directories";
@@ -111,7 +111,7 @@ async function recover(flags: RecoverFlags): Promise<void> {
     return printLines(
       setExpectedVoters(
         directories.map(dataDirectoryHandle),
-        countOf("--voters", flags.voters),
+        parsePositiveCount("--voters", flags.voters),
         flags.dryRun === true,
       ),
     );
@@ -143,7 +143,7 @@ class RecoveryRunner {
       bumpRevision:
         flags.bumpRevision === undefined
           ? undefined
-          : countOf("--bump-revision", flags.bumpRevision, RESTORED_REVISION_MAX),
+          : parsePositiveCount("--bump-revision", flags.bumpRevision, RESTORED_REVISION_MAX),
     };
     const revisionAfterRecovery = (newestRevision: number): number => revisionAfterFailover(newestRevision, Date.now());
     let gatheredInput: Pick<RecoveryInput, "responses" | "confirmedPlan"> = { responses: {} };

@@ -52,7 +52,7 @@ function refusalText(refusal: RecoveryRefusal, hasKeepFlag: boolean): string {
         `--key (for raft-nodes: --nats-url and --broker-credentials). To go on without it, give --use ${shellQuote(refusal.chosen)}.`
       );
     case "unreadable-copies":
-      return explicitChoiceText(refusal.fixes.join(" "), refusal.chosen);
+      return explicitChoiceText(refusal.instructionsToRead.join(" "), refusal.chosen);
     case "unreadable-witness":
       return explicitChoiceText(
         "The witness can't be read, so another voter may have more, or still serve. Repair the access to it, or stop the other voters.",

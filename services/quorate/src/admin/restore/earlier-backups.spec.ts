@@ -1,7 +1,7 @@
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { BackupKey, BackupRepository, chainTo, DirectoryBlobStore, readChain } from "@quorate/backup";
+import { BackupKey, BackupRepository, findChainToTarget, DirectoryBlobStore, readChain } from "@quorate/backup";
 import { restoreState, hashInScratchDirectory } from "@quorate/restore";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-earlier-"));
@@ -22,7 +22,7 @@ describe.each([
     const { manifests, problems } = await repository.list();
     expect([manifests.length, problems]).toEqual([2, []]);
     for (const [revision, hash] of Object.entries(HASHES)) {
-      const { chain } = chainTo(manifests, { revision: Number(revision) });
+      const { chain } = findChainToTarget(manifests, { revision: Number(revision) });
       const backups = chain.map((manifest) => ({ kind: manifest.kind, chunks: repository.read(manifest) }));
       const expected = chain.at(-1)!.hashKv;
       const request = { scratchDirectory: root, backups, revision: Number(revision), expected };
@@ -42,7 +42,7 @@ describe("backups with the key of tokens", () => {
     cpSync(join(__dirname, "testdata/format-1/with-users"), place, { recursive: true });
     await using store = await DirectoryBlobStore.open(place);
     const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
-    const { chain } = chainTo((await repository.list()).manifests, { revision });
+    const { chain } = findChainToTarget((await repository.list()).manifests, { revision });
     const chunks: Uint8Array[] = [];
     for await (const chunk of repository.read(chain.at(-1)!)) chunks.push(Uint8Array.from(chunk));
     const [, tokenKey] = /"tokenKey":"(\w{64})"/.exec(Buffer.concat(chunks).toString())!;
@@ -66,7 +66,7 @@ describe("backups of format 2", () => {
     cpSync(join(__dirname, "testdata/format-2"), place, { recursive: true });
     await using store = await DirectoryBlobStore.open(place);
     const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
-    const { chain } = chainTo((await repository.list()).manifests, { revision });
+    const { chain } = findChainToTarget((await repository.list()).manifests, { revision });
     expect(chain).toHaveLength(length);
     const backups = chain.map((manifest) => ({ kind: manifest.kind, chunks: repository.read(manifest) }));
     expect(await restoreState({ directory, backups, revision })).toMatchObject({ hash });
@@ -88,7 +88,7 @@ describe("backups of format 3", () => {
     cpSync(join(__dirname, "testdata/format-3"), place, { recursive: true });
     await using store = await DirectoryBlobStore.open(place);
     const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
-    const point = chainTo((await repository.list()).manifests, { revision });
+    const point = findChainToTarget((await repository.list()).manifests, { revision });
     expect(point.chain.map(({ formatVersion }) => formatVersion)).toEqual(Array(length).fill(3));
     const backups = readChain(repository, point);
     expect(await hashInScratchDirectory({ scratchDirectory: root, backups, revision })).toBe(hash);

@@ -6,7 +6,7 @@ import { printable } from "@quorate/base";
 import { listDataDirectory } from "@quorate/options";
 import { readableMember, type InstalledMember } from "../../connection/installation";
 import { becomeServiceUser } from "../../connection/service-user";
-import { LOCAL_BACKUPS } from "../../installation/layout";
+import { LOCAL_BACKUPS_DIRECTORY } from "../../installation/layout";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { commandName } from "../../terminal/command-name";
 import { timeText } from "../../terminal/time-text";
@@ -81,8 +81,8 @@ export async function openKnownPoint(flags: RestoreFlags, isInstalled: boolean):
   if (restorePoint.request.target !== "newest" || !isPerMachineTarget(flags.from)) return restorePoint;
   await restorePoint[Symbol.asyncDispose]();
   throw restoreRefusalError(
-    `Each machine has a ${LOCAL_BACKUPS} of its own, with the backups from when its agent was active. Another one may have later backups: ` +
-      `compare \`${commandName()} backup list --from ${LOCAL_BACKUPS}\` on all, and restore where the revision is highest`,
+    `Each machine has a ${LOCAL_BACKUPS_DIRECTORY} of its own, with the backups from when its agent was active. Another one may have later backups: ` +
+      `compare \`${commandName()} backup list --from ${LOCAL_BACKUPS_DIRECTORY}\` on all, and restore where the revision is highest`,
     [toAlternative(restorePoint, withPointFlags)],
   );
 }
@@ -92,8 +92,8 @@ export async function openKnownPoint(flags: RestoreFlags, isInstalled: boolean):
  * `quorate init --local-backups` sets up such a cluster.
  */
 function isPerMachineTarget(from: string): boolean {
-  const member = resolve(from) === LOCAL_BACKUPS ? readableMember() : undefined;
-  return member?.backups?.target === LOCAL_BACKUPS && (member.members?.includes(",") ?? true);
+  const member = resolve(from) === LOCAL_BACKUPS_DIRECTORY ? readableMember() : undefined;
+  return member?.backups?.target === LOCAL_BACKUPS_DIRECTORY && (member.members?.includes(",") ?? true);
 }
 
 /**

@@ -17,7 +17,7 @@ import {
   withInitialMemberIds,
 } from "@quorate/member-directory";
 import { parseClusterName } from "@quorate/protocol";
-import { countOf } from "../../terminal/whole-number";
+import { parsePositiveCount } from "../../terminal/whole-number";
 import type { RestoreFlags } from "./restore-flags";
 import { CLUSTER_DEFAULT } from "../../connection/cluster-file";
 
@@ -181,7 +181,7 @@ function raftNodeLayout(flags: RestoreFlags, chooseClusterId: ChooseClusterId): 
 /** The layout for `quorate dev`, with the data of all members. */
 function devLayout(flags: RestoreFlags): RestoreLayout {
   const cluster = parseClusterNameFlag("--cluster", flags.cluster ?? CLUSTER_DEFAULT);
-  const memberCount = flags.members === undefined ? MEMBERS_DEFAULT : countOf("--members", flags.members);
+  const memberCount = flags.members === undefined ? MEMBERS_DEFAULT : parsePositiveCount("--members", flags.members);
   if (memberCount > MEMBERS_MAX) throw usageError(`--members must be at most ${MEMBERS_MAX}`);
   const topology = { ...newTopology({ cluster, members: memberCount }), initialized: true };
   const members = topology.members.map(({ name, memberId }) => ({

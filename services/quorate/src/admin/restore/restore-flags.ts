@@ -1,7 +1,7 @@
 import type { RememberedBackup, RestoreRequest, S3Files } from "@quorate/backup";
 import { RESTORED_REVISION_MAX } from "@quorate/restore";
 import { usageError } from "../../terminal/command-error";
-import { countOf } from "../../terminal/whole-number";
+import { parsePositiveCount } from "../../terminal/whole-number";
 import { parseTimeFlag } from "./time-flag";
 
 export const HISTORY_HELP =
@@ -75,7 +75,7 @@ export function parseRestoreTarget({
   if ([backup, toRevision, toTime].filter((flag) => flag !== undefined).length > 1)
     throw usageError("--backup, --to-revision and --to-time exclude each other");
   if (backup !== undefined) return { backup };
-  if (toRevision !== undefined) return { revision: countOf("--to-revision", toRevision) };
+  if (toRevision !== undefined) return { revision: parsePositiveCount("--to-revision", toRevision) };
   return toTime === undefined ? "newest" : { time: parseTimeFlag("--to-time", toTime).time };
 }
 
@@ -92,7 +92,7 @@ export function parseBumpRevision({ bumpRevision, markCompacted, keepRevisions }
       "--bump-revision and --mark-compacted belong together. Otherwise watchers and caches could mistake new revisions for those that they saw " +
         "before the restore",
     );
-  return bumpRevision === undefined ? 0 : countOf("--bump-revision", bumpRevision, RESTORED_REVISION_MAX);
+  return bumpRevision === undefined ? 0 : parsePositiveCount("--bump-revision", bumpRevision, RESTORED_REVISION_MAX);
 }
 
 /**

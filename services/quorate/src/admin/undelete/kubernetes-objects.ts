@@ -38,9 +38,9 @@ export interface KubernetesObject extends RegistryKey {
    */
   readonly isBeingDeleted: boolean;
   /** True for Endpoints and EndpointSlices that a Kubernetes controller fills with the addresses of pods. */
-  readonly listsPods: boolean;
+  readonly isControllerManagedEndpoints: boolean;
   /** For a PersistentVolume, the UID of the claim bound to it. For a PersistentVolumeClaim, the name of the volume bound to it. */
-  readonly binding: string | undefined;
+  readonly volumeBinding: string | undefined;
   /** For a Service, the addresses that no other Service may have, such as `cluster IP 10.0.0.7` and `node port 30080`. */
   readonly addresses: readonly string[];
   /** True for a Job or a run-to-completion Pod that is not known to have finished. */
@@ -81,11 +81,11 @@ export function kubernetesObjectOf(
     uid,
     owners,
     isBeingDeleted: textAt(json, "metadata", "deletionTimestamp") !== undefined,
-    listsPods:
+    isControllerManagedEndpoints:
       path === "endpointslices"
         ? owners.length > 0
         : path === "services/endpoints" && isControllerManaged(json),
-    binding: readVolumeBinding(path, json),
+    volumeBinding: readVolumeBinding(path, json),
     addresses: path === "services/specs" ? listServiceAddresses(valueAt(json, "spec")) : [],
     isUnfinished: path === "jobs" ? !hasJobFinished(json) : path === "pods" && (isEncrypted || isUnfinishedBatchPod(json)),
   };

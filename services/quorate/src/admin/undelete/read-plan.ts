@@ -26,7 +26,7 @@ import type { ValueSpool } from "./value-spool";
 export interface PlanReadRequest extends UndoRequest {
   readonly selection: KeySelection;
   /** With `--plan`: the cluster's revision when that earlier plan was made. */
-  readonly earlierPlanAt: number | undefined;
+  readonly earlierPlanRevision: number | undefined;
 }
 
 /** An undo plan, with what was learned while the past and the live keys were compared. */
@@ -34,21 +34,21 @@ export interface DetailedUndoPlan extends UndoPlan {
   /** The revision to which the keys go back. */
   readonly pastRevision: number;
   /** True if the time given with `--as-of` couldn't be mapped to an exact revision: revisions after `pastRevision` may also be older than that time. */
-  readonly isInexact: boolean;
+  readonly isRevisionInexact: boolean;
   /** The cluster's revision when the plan was made. The undo doesn't write keys that have changed after this revision. */
   readonly plannedAt: number;
   /** The revision just before the undo's first write. Writes of an earlier, interrupted attempt count too. */
-  readonly revisionBefore: number;
+  readonly revisionBeforeUndo: number;
   /** The number of keys that still have their old values. */
-  readonly unchanged: number;
+  readonly unchangedKeyCount: number;
   /** The number of keys that exist now but didn't exist at `pastRevision`. An undo doesn't delete them. */
-  readonly newer: number;
+  readonly newerKeyCount: number;
   /** True if the revision of the plan named by `--plan` has been compacted. It is then unknown which keys were deleted after that plan was made. */
-  readonly missesDeletions: boolean;
+  readonly areLaterDeletionsUnknown: boolean;
   /** The steps that an earlier, interrupted attempt at the same plan has already written. */
-  readonly resumed: readonly UndoStep[];
+  readonly alreadyWrittenSteps: readonly UndoStep[];
   /** The prefixes given with `--replace` or `--rerun` that match none of the old keys. */
-  readonly unmatched: readonly string[];
+  readonly unmatchedPrefixes: readonly string[];
 }
 
 /** The size limits of one undo. They are needed because the keys stay in memory until they are written, and the values stay in a {@link ValueSpool}. */
@@ -68,7 +68,7 @@ export async function readPlan(
   client: Client,
   spool: ValueSpool,
 ): Promise<DetailedUndoPlan> {
-  const { selection, earlierPlanAt, onlyMissing } = request;
+  const { selection, earlierPlanRevision, onlyMissing } = request;
   const steps: UndoStep[] = [];
   const alreadyWrittenSteps: UndoStep[] = [];
   const earlierRestoredKeys = new Set<string>();
@@ -85,19 +85,19 @@ export async function readPlan(
     // Read the cluster's current revision only after the first page of old keys has arrived. A page from a backup may take so long that a revision read earlier would have been compacted by then.
     if (liveRevision === 0) {
       liveRevision = (await currentHeader(selection, client)).revision;
-      if ((earlierPlanAt ?? 0) > liveRevision)
+      if ((earlierPlanRevision ?? 0) > liveRevision)
         throw new CommandError(
           "That plan was made for another cluster, or before a restore. Leave --plan out.",
         );
-      if (earlierPlanAt !== undefined) keysDeletedAfterPlan = await readKeysDeletedAfter(earlierPlanAt, selection, client);
+      if (earlierPlanRevision !== undefined) keysDeletedAfterPlan = await readKeysDeletedAfter(earlierPlanRevision, selection, client);
     }
     pastRevision = page.revision;
     // A user who has reviewed the plan in a dry run has accepted the revision that the plan goes back to, so that revision counts as exact.
-    const isPastRevisionAccepted = onlyMissing || (earlierPlanAt !== undefined && !request.isUnreviewed);
+    const isPastRevisionAccepted = onlyMissing || (earlierPlanRevision !== undefined && !request.isUnreviewed);
     latestCandidateRevision = isPastRevisionAccepted ? pastRevision : (page.latestRevision ?? liveRevision);
     const revisionBounds = {
-      plannedAt: earlierPlanAt ?? liveRevision,
-      uncertainUntil: latestCandidateRevision > pastRevision ? latestCandidateRevision : undefined,
+      plannedAt: earlierPlanRevision ?? liveRevision,
+      latestCandidateRevision: latestCandidateRevision > pastRevision ? latestCandidateRevision : undefined,
     };
     const reads = page.keyValues.map(async (pastKeyValue): Promise<KeyVersions> => ({
       ...revisionBounds,
@@ -105,7 +105,7 @@ export async function readPlan(
         ? { live: undefined }
         : await readLiveVersions(pastKeyValue, liveRevision, revisionBounds.plannedAt, request, client)),
       past: pastKeyValue,
-      wasDeletedLater: keysDeletedAfterPlan?.has(binaryString(pastKeyValue.key)) === true,
+      wasDeletedAfterPlan: keysDeletedAfterPlan?.has(binaryString(pastKeyValue.key)) === true,
     }));
     for (const versions of await Promise.all(reads)) {
       const step = stepFor(versions, request);
@@ -116,7 +116,7 @@ export async function readPlan(
         past: spool.store(step.past),
         live: step.live && spool.store(step.live),
       };
-      if (spooledStep !== undefined && spooledStep.writtenAt === undefined) {
+      if (spooledStep !== undefined && spooledStep.writtenAtRevision === undefined) {
         steps.push(spooledStep);
         counts.bytes += versions.past.value.length;
         continue;
@@ -137,7 +137,7 @@ export async function readPlan(
   const newerKeyCount = onlyMissing ? 0 : (await countKeys(selection, liveRevision, client)) - counts.existing;
   const undoContext = {
     ...(await readUndoContext(steps, client)),
-    proven: await findProvenSteps(steps, past, latestCandidateRevision),
+    provenSteps: await findProvenSteps(steps, past, latestCandidateRevision),
     deletedCronJobs: await deletedCronJobs(steps, pastRevision, client),
     restored: earlierRestoredKeys,
     pastRevision,
@@ -145,14 +145,14 @@ export async function readPlan(
   return {
     ...planUndo(steps, undoContext, request),
     pastRevision,
-    isInexact: latestCandidateRevision > pastRevision,
-    plannedAt: earlierPlanAt ?? liveRevision,
-    revisionBefore: minOf([liveRevision, ...alreadyWrittenSteps.map(({ writtenAt }) => writtenAt! - 1)]),
-    unchanged: counts.unchanged,
-    newer: newerKeyCount,
-    missesDeletions: earlierPlanAt !== undefined && keysDeletedAfterPlan === undefined,
-    resumed: alreadyWrittenSteps,
-    unmatched: unmatchedPrefixes,
+    isRevisionInexact: latestCandidateRevision > pastRevision,
+    plannedAt: earlierPlanRevision ?? liveRevision,
+    revisionBeforeUndo: minOf([liveRevision, ...alreadyWrittenSteps.map(({ writtenAtRevision }) => writtenAtRevision! - 1)]),
+    unchangedKeyCount: counts.unchanged,
+    newerKeyCount,
+    areLaterDeletionsUnknown: earlierPlanRevision !== undefined && keysDeletedAfterPlan === undefined,
+    alreadyWrittenSteps,
+    unmatchedPrefixes,
   };
 }
 

@@ -15,11 +15,11 @@ const OBJECT_LOSS_ADVICE =
 
 /** Describes how a restored Kubernetes object was lost after the undo wrote it. Returns `undefined` if the key still holds the same object. */
 export function describeObjectLoss(
-  { writtenAt = Infinity, object }: UndoStep,
+  { writtenAtRevision = Infinity, object }: UndoStep,
   current: KeyValue | undefined,
 ): string | undefined {
   if (current === undefined) return "was deleted again";
-  if (current.createRevision > writtenAt) return "was replaced by a new object";
+  if (current.createRevision > writtenAtRevision) return "was replaced by a new object";
   return kubernetesObjectOf(current, object?.prefix)?.isBeingDeleted === true
     ? "is being deleted"
     : undefined;

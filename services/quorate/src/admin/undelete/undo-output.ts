@@ -158,7 +158,7 @@ function differencesJsonOf(step: UndoStep, view: PlanView): JsonObject {
 }
 
 export function planSummaryLines(plan: DetailedUndoPlan, { source }: PastKeys, { name }: PlanView): string[] {
-  const { pastRevision, isInexact, steps, unchanged, newer, missesDeletions } = plan;
+  const { pastRevision, isRevisionInexact, steps, unchangedKeyCount, newerKeyCount, areLaterDeletionsUnknown } = plan;
   const stepsWith = (action: UndoAction): UndoStep[] => steps.filter((step) => step.action === action);
   const summaryLine = (matchingSteps: readonly UndoStep[], text: string): string[] =>
     matchingSteps.length === 0 ? [] : [`${keyCountText(matchingSteps.length)} ${text} (${listKeyNames(matchingSteps)})`];
@@ -172,7 +172,7 @@ export function planSummaryLines(plan: DetailedUndoPlan, { source }: PastKeys, {
   );
   if (name !== undefined)
     lines.unshift(
-      `Back to revision ${pastRevision}, from the ${source}: ${keyCountText(creates.length)} to create, ${overwrites.length} to overwrite, ${unchanged} unchanged.`,
+      `Back to revision ${pastRevision}, from the ${source}: ${keyCountText(creates.length)} to create, ${overwrites.length} to overwrite, ${unchangedKeyCount} unchanged.`,
     );
   else if (source === "backups")
     lines.unshift(
@@ -196,7 +196,7 @@ export function planSummaryLines(plan: DetailedUndoPlan, { source }: PastKeys, {
   return [
     ...lines,
     ...summaryLine(
-      writes.filter(({ leaseNeed }) => leaseNeed === "ended"),
+      writes.filter(({ leaseHandling }) => leaseHandling === "ended"),
       "whose lease has ended will be written without a lease. Such keys stay until they are deleted.",
     ),
     ...summaryLine(
@@ -204,12 +204,12 @@ export function planSummaryLines(plan: DetailedUndoPlan, { source }: PastKeys, {
       "may have had a later value by then, because that time is not known exactly. --yes alone doesn't overwrite them.",
     ),
     ...summaryLine(
-      isInexact ? creates : [],
+      isRevisionInexact ? creates : [],
       `to create may have been changed or deleted between revision ${pastRevision} and then, because that time is not known exactly.`,
     ),
-    ...(missesDeletions && creates.length > 0
+    ...(areLaterDeletionsUnknown && creates.length > 0
       ? ["The history was compacted after the plan, so keys that were deleted since then come back too."]
       : []),
-    ...(newer > 0 ? [`${keyCountText(newer)} didn't exist then, and won't be deleted.`] : []),
+    ...(newerKeyCount > 0 ? [`${keyCountText(newerKeyCount)} didn't exist then, and won't be deleted.`] : []),
   ];
 }

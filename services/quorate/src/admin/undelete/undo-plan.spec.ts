@@ -81,7 +81,7 @@ function planOf(past: readonly KeyValue[], live: readonly KeyValue[] = [], optio
     object: kubernetesObjectOf(one)!,
   }));
   const surroundings = {
-    ...{ pastRevision: PAST_REVISION, restored: new Set<string>(), proven: new Set<UndoStep>() },
+    ...{ pastRevision: PAST_REVISION, restored: new Set<string>(), provenSteps: new Set<UndoStep>() },
     endedLeases: new Set([0x2an]),
     deletedCronJobs: new Map<string, Uint8Array>(),
     services: objects.filter(({ keyText }) => keyText.includes("/services/specs/")),
@@ -491,7 +491,7 @@ describe("any key", () => {
       stored("plain/near", { modRevision: 11, version: 2 }),
     ];
     const actions = (isUnseen: boolean) =>
-      actionsOf(past, live, { uncertainUntil: 12, isUnreviewed: isUnseen });
+      actionsOf(past, live, { latestCandidateRevision: 12, isUnreviewed: isUnseen });
     expect([actions(true), actions(false)]).toEqual([
       ["overwrite", "uncertain"],
       ["overwrite", "overwrite"],
@@ -508,7 +508,7 @@ describe("any key", () => {
       ["leased", false],
     ]);
     expect(planOf(past, [], { onlyMissing: true }).steps).toMatchObject([
-      { action: "create", leaseNeed: "ended" },
+      { action: "create", leaseHandling: "ended" },
       { action: "leased" },
     ]);
   });
@@ -542,7 +542,7 @@ describe("any key", () => {
 });
 
 it("the check after an undo finds an object that is gone, replaced or marked", () => {
-  const written = { ...planOf([WEB[0]!]).steps[0]!, writtenAt: 50 };
+  const written = { ...planOf([WEB[0]!]).steps[0]!, writtenAtRevision: 50 };
   const found = [
     { createRevision: 51 },
     { metadata: { deletionTimestamp: "now" } },

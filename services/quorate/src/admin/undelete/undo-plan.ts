@@ -29,7 +29,7 @@ export interface LiveObject {
 export interface UndoContext extends OtherOwners {
   readonly endedLeases: ReadonlySet<bigint>;
   /** The steps that were uncertain only because the time given with `--as-of` matches several revisions, and whose keys turned out to have the same value at all of these revisions. */
-  readonly proven: ReadonlySet<UndoStep>;
+  readonly provenSteps: ReadonlySet<UndoStep>;
   /** For each deleted CronJob that may repeat a run, the value that it had at its deletion, if the history still has that value. */
   readonly deletedCronJobs: ReadonlyMap<string, Uint8Array>;
   /** The existing Kubernetes Services of all namespaces. They are read only if the undo writes a Service. `undefined` if the user may not read them. */
@@ -57,7 +57,7 @@ export function planUndo(
   request: UndoRequest,
 ): UndoPlan {
   const adjustedSteps = initialSteps.map((step): UndoStep => {
-    const isUncertain = step.isUncertain === true && !context.proven.has(step);
+    const isUncertain = step.isUncertain === true && !context.provenSteps.has(step);
     const cronJobAtDeletion = step.action === "rerun" ? context.deletedCronJobs.get(step.past.keyText) : undefined;
     const continuesSchedule = cronJobAtDeletion !== undefined && !mayRepeatRun(step.past.value, request.time, cronJobAtDeletion);
     const actionIfCertain = continuesSchedule ? "create" : step.action;

@@ -46,9 +46,9 @@ export interface UndoStep {
   /** True if the key may already have had a newer value than `past` at the time given with `--as-of`. */
   readonly isUncertain?: boolean;
   /** How the key's lease is handled. "optional": the key is restored even if its lease has expired. "ended": the optional lease has expired, so the key is written without a lease. */
-  readonly leaseNeed?: "optional" | "ended" | undefined;
+  readonly leaseHandling?: "optional" | "ended" | undefined;
   /** The revision at which the undo has written the key. */
-  readonly writtenAt?: number;
+  readonly writtenAtRevision?: number;
 }
 
 /** The options of an undo that the planner needs. */
@@ -76,9 +76,9 @@ export interface KeyVersions {
   readonly first?: KeyValue | undefined;
   readonly planned?: KeyValue | undefined;
   /** True if the key was deleted after the plan was made. This includes a key that was missing at that time, and was then written and deleted again. */
-  readonly wasDeletedLater?: boolean;
+  readonly wasDeletedAfterPlan?: boolean;
   /** Set if the `--as-of` time doesn't map to an exact revision: the last revision that may still be older than that time. */
-  readonly uncertainUntil?: number | undefined;
+  readonly latestCandidateRevision?: number | undefined;
 }
 
 /** The Kubernetes resources that have no `status` to preserve, so that their objects can be overwritten even if they are encrypted. */
@@ -88,7 +88,7 @@ const LISTED_KEYS_MAX = 10;
 
 /** Decides what an undo does with one key. Returns `undefined` if the key still has its old value. If an interrupted attempt at the same plan has already written the key, the returned step has `writtenAtRevision` set. */
 export function stepFor(versions: KeyVersions, request: UndoRequest): UndoStep | undefined {
-  const { past, live, plannedAt, planned, uncertainUntil } = versions;
+  const { past, live, plannedAt, planned, latestCandidateRevision } = versions;
   if (
     live !== undefined &&
     (request.onlyMissing || (live.modRevision <= plannedAt && hasSameContent(live, past)))
@@ -99,7 +99,7 @@ export function stepFor(versions: KeyVersions, request: UndoRequest): UndoStep |
   if (live === undefined) {
     const leaseHandling =
       request.onlyMissing && object === undefined && !isLockKey(past) ? "optional" : undefined;
-    return { ...baseStep, action: actionForMissingKey(versions, object, request), leaseNeed: leaseHandling };
+    return { ...baseStep, action: actionForMissingKey(versions, object, request), leaseHandling };
   }
   const changedAfterPlan =
     live.modRevision > plannedAt && !(object && planned && hasSameContent(live, planned, object));
@@ -109,14 +109,14 @@ export function stepFor(versions: KeyVersions, request: UndoRequest): UndoStep |
   // A Kubernetes controller may have changed the object after an earlier attempt restored it, so the object's mod revision need not be the revision of that attempt's write.
   const writtenAtRevision = object ? Math.max(live.createRevision, plannedAt + 1) : live.modRevision;
   if (hasSameContent(live, past, object))
-    return changedAfterPlan ? { ...baseStep, action: "create", writtenAt: writtenAtRevision } : undefined;
+    return changedAfterPlan ? { ...baseStep, action: "create", writtenAtRevision } : undefined;
   if (object && !isRecreated && live.createRevision > plannedAt)
-    return { ...baseStep, action: "create", writtenAt: writtenAtRevision };
+    return { ...baseStep, action: "create", writtenAtRevision };
 
   const liveObject = object && kubernetesObjectOf(live, object.prefix);
   const isForced = request.replaced.some((keyPrefix) => past.keyText.startsWith(keyPrefix));
   const stepWithAction = (action: UndoAction): UndoStep => ({ ...baseStep, action, liveObject, isRecreated, isForced });
-  if (liveObject && (ALWAYS_MANAGED.includes(liveObject.path) || liveObject.listsPods))
+  if (liveObject && (ALWAYS_MANAGED.includes(liveObject.path) || liveObject.isControllerManagedEndpoints))
     return stepWithAction("managed");
   // The object was recreated before the plan was made, so the plan skipped it. Changes after the plan therefore don't matter.
   if (object && isRecreated && !isForced && live.createRevision <= plannedAt) return stepWithAction("anew");
@@ -126,16 +126,16 @@ export function stepFor(versions: KeyVersions, request: UndoRequest): UndoStep |
   if (object && !isForced && (versionToWrite === undefined || isHarmful(object, liveObject!)))
     return stepWithAction("harmful");
   if ((isRecreated || versionToWrite === undefined) && wouldRerun(past, object, request)) return stepWithAction("rerun");
-  const isUncertain = uncertainUntil !== undefined && !isUnchangedUntil(uncertainUntil, past, live);
+  const isUncertain = latestCandidateRevision !== undefined && !isUnchangedUntil(latestCandidateRevision, past, live);
   return { ...stepWithAction("overwrite"), past: versionToWrite ?? past, isUncertain };
 }
 
 function actionForMissingKey(
-  { past, wasDeletedLater }: KeyVersions,
+  { past, wasDeletedAfterPlan }: KeyVersions,
   object: KubernetesObject | undefined,
   request: UndoRequest,
 ): UndoAction {
-  if (wasDeletedLater === true) return "changed";
+  if (wasDeletedAfterPlan === true) return "changed";
   // A lock key is restored only when a deletion is undone. In that case the key's owner still has its lease, and gets its position in the lock's queue back.
   if (isLockKey(past) && !request.onlyMissing) return "leased";
   return wouldRerun(past, object, request) ? "rerun" : "create";
@@ -205,7 +205,7 @@ export function isRecreatedObject(
  * Returns true if overwriting a live object would mark it for deletion, or unbind a volume from its claim.
  */
 function isHarmful(past: KubernetesObject, live: KubernetesObject): boolean {
-  return (past.isBeingDeleted && !live.isBeingDeleted) || (!!live.binding && live.binding !== past.binding);
+  return (past.isBeingDeleted && !live.isBeingDeleted) || (!!live.volumeBinding && live.volumeBinding !== past.volumeBinding);
 }
 
 /** Returns true if the key has changed exactly once since the version `past`, and that change came after `revision`. */
@@ -228,7 +228,7 @@ function isLockKey({ keyText, lease }: KeyValue): boolean {
 
 export function withEndedLeases(step: UndoStep, endedLeaseIds: ReadonlySet<bigint>): UndoStep {
   if (!isWrite(step) || !endedLeaseIds.has(step.past.lease)) return step;
-  return step.leaseNeed === undefined ? { ...step, action: "leased" } : { ...step, leaseNeed: "ended" };
+  return step.leaseHandling === undefined ? { ...step, action: "leased" } : { ...step, leaseHandling: "ended" };
 }
 
 export function isWrite({ action }: UndoStep): boolean {

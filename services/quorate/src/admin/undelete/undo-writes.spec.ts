@@ -101,7 +101,7 @@ describe("the writes of an undo", () => {
 
   it("write a key of a deletion without the lease that has ended meanwhile", async () => {
     const { stored, run } = cluster([
-      { ...create(keyValue("leased", { lease: 7n })), leaseNeed: "optional" },
+      { ...create(keyValue("leased", { lease: 7n })), leaseHandling: "optional" },
     ]);
     expect([await run(), stored.get("leased")?.lease]).toEqual([{ leased: "create" }, 0n]);
   });

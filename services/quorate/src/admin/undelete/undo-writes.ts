@@ -15,7 +15,7 @@ import {
   withEndedLeases,
   type UndoStep,
 } from "./undo-step";
-import { NESTING, type WriteOrder } from "./write-order";
+import { NESTED_TXN_SHAPE, type WriteOrder } from "./write-order";
 
 const FLAT_TXN_KEYS_MAX = 128;
 /** The pause between two stages of an undo. It lets the caches of Kubernetes' controllers receive the objects that the previous stage wrote. */
@@ -36,17 +36,17 @@ export async function writeUndo(
 ): Promise<UndoStep[]> {
   const writer = new UndoWriter(order, client);
   for (const stage of order.stages) {
-    if (writer.done.length > 0) await pause(CACHE_SYNC_MS);
+    if (writer.finishedSteps.length > 0) await pause(CACHE_SYNC_MS);
     for (const steps of stage) {
       await writer.write(steps);
       onProgress?.(steps.length);
     }
   }
-  return writer.done;
+  return writer.finishedSteps;
 }
 
 class UndoWriter {
-  readonly done: UndoStep[] = [];
+  readonly finishedSteps: UndoStep[] = [];
   /** The steps whose Kubernetes objects turned out not to be restorable, because somebody deleted or replaced the objects after the plan was made. */
   readonly #lostSteps = new Set<UndoStep>();
   /** Maps a planned step to an updated copy, if the status of its Kubernetes object has changed since the plan was made. */
@@ -61,23 +61,23 @@ class UndoWriter {
     const steps = plannedSteps.filter((step) => !this.#skipIfOrphaned(step));
     if (steps.length === 0) return;
     try {
-      const { revision: writtenAt, written } = await this.#commit(steps);
+      const { revision: writtenAtRevision, written } = await this.#commit(steps);
       pushAll(
-        this.done,
-        steps.filter((_, index) => written[index]).map((step) => ({ ...step, writtenAt })),
+        this.finishedSteps,
+        steps.filter((_, index) => written[index]).map((step) => ({ ...step, writtenAtRevision })),
       );
       await this.write(await this.#selectStepsToRetry(steps.filter((_, index) => !written[index])));
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       if (error.code === "NOT_FOUND") {
         const endedLeaseIds = await endedLeases(
-          steps.filter(({ leaseNeed }) => leaseNeed !== "ended"),
+          steps.filter(({ leaseHandling }) => leaseHandling !== "ended"),
           this.client,
         );
         if (endedLeaseIds.size === 0) throw error;
         const leaseCheckedSteps = steps.map((step) => withEndedLeases(step, endedLeaseIds));
         pushAll(
-          this.done,
+          this.finishedSteps,
           leaseCheckedSteps.filter((step) => !isWrite(step)),
         );
         return await this.write(leaseCheckedSteps.filter(isWrite));
@@ -94,7 +94,7 @@ class UndoWriter {
   #skipIfOrphaned(step: UndoStep): boolean {
     if (this.order.owners.get(step)?.some((owner) => this.#lostSteps.has(owner)) !== true) return false;
     if (step.action === "create") this.#lostSteps.add(step);
-    this.done.push({ ...step, action: "orphan" });
+    this.finishedSteps.push({ ...step, action: "orphan" });
     return true;
   }
 
@@ -104,8 +104,8 @@ class UndoWriter {
     const unchangedCondition = (step: UndoStep) =>
       compare.modRevision(step.past.key, "=", this.#expectedRevision(step));
     const putOperation = (step: UndoStep) => {
-      const { past, leaseNeed } = this.#refreshedSteps.get(step) ?? step;
-      return operation.put(past.key, past.value, { lease: leaseNeed === "ended" ? 0n : past.lease });
+      const { past, leaseHandling } = this.#refreshedSteps.get(step) ?? step;
+      return operation.put(past.key, past.value, { lease: leaseHandling === "ended" ? 0n : past.lease });
     };
     // Retrying is safe, because the conditions on mod revisions keep a key from being written twice.
     const commit = (transaction: ReturnType<Client["txn"]>) =>
@@ -121,13 +121,13 @@ class UndoWriter {
       for (const dependant of stepAndOwners)
         for (const owner of this.order.owners.get(dependant) ?? [])
           if (inTransaction.has(owner)) stepAndOwners.add(owner);
-      const conditions = [...stepAndOwners].slice(0, NESTING.conditions).map(unchangedCondition);
+      const conditions = [...stepAndOwners].slice(0, NESTED_TXN_SHAPE.conditions).map(unchangedCondition);
       return operation.txn({ conditions, then: [putOperation(step)], otherwise: [] });
     });
-    const groupTxns = Array.from({ length: Math.ceil(perKeyTxns.length / NESTING.keys) }, (_, index) =>
+    const groupTxns = Array.from({ length: Math.ceil(perKeyTxns.length / NESTED_TXN_SHAPE.keys) }, (_, index) =>
       operation.txn({
         conditions: [],
-        then: perKeyTxns.slice(index * NESTING.keys, (index + 1) * NESTING.keys),
+        then: perKeyTxns.slice(index * NESTED_TXN_SHAPE.keys, (index + 1) * NESTED_TXN_SHAPE.keys),
         otherwise: [],
       }),
     );
@@ -151,10 +151,10 @@ class UndoWriter {
       const isWritten =
         current !== undefined &&
         (hasSameContent(current, step.past, step.object) ||
-          (step.leaseNeed === "ended" && hasOldValue) ||
+          (step.leaseHandling === "ended" && hasOldValue) ||
           (isSameObject && step.action === "create"));
-      this.done.push(
-        isWritten ? { ...step, writtenAt: current.modRevision } : { ...step, action: "changed" },
+      this.finishedSteps.push(
+        isWritten ? { ...step, writtenAtRevision: current.modRevision } : { ...step, action: "changed" },
       );
     });
     return steps.filter((step) => unchangedSteps.has(step));

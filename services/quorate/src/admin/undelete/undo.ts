@@ -91,7 +91,7 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
       replaced,
       rerun,
       kubernetesPrefix: namespace?.prefix,
-      earlierPlanAt: earlierPlan?.plannedAt,
+      earlierPlanRevision: earlierPlan?.plannedAt,
       onlyMissing: moment === undefined,
       isUnreviewed: earlierPlan?.isUnreviewed ?? flags.yes === true,
       time: Date.now(),
@@ -160,20 +160,20 @@ function requireArgumentsMatch(
   past: PastKeys,
   { flags, namespace, earlierPlan }: PastSelection,
 ): void {
-  const { pastRevision, steps, unchanged, unmatched } = plan;
+  const { pastRevision, steps, unchangedKeyCount, unmatchedPrefixes } = plan;
   if (earlierPlan !== undefined && pastRevision !== earlierPlan.pastRevision)
     throw new CommandError(
       `--as-of doesn't lead to revision ${earlierPlan.pastRevision} of that plan. Nothing was changed. Leave --plan out.`,
     );
-  if (steps.length + unchanged === 0 && past.deletions === undefined)
+  if (steps.length + unchangedKeyCount === 0 && past.deletions === undefined)
     throw new CommandError(
       namespace
         ? `No key below ${namespace.prefix} belonged to ${namespace.name} at revision ${pastRevision}. Check the name, or go further back. If the API server has another --etcd-prefix, give it as the key.`
         : `No such key existed at revision ${pastRevision}.${flags.prefix === true ? "" : " For all keys that begin with it, add --prefix."}`,
     );
-  if (unmatched.length > 0)
+  if (unmatchedPrefixes.length > 0)
     throw new CommandError(
-      `No key of this undo begins with ${unmatched[0]}. Nothing was changed. Check --replace and --rerun.`,
+      `No key of this undo begins with ${unmatchedPrefixes[0]}. Nothing was changed. Check --replace and --rerun.`,
     );
 }
 
@@ -231,9 +231,9 @@ async function carryOutAndCheck(
   );
   const retryHint = name === undefined ? "" : ` with: --plan ${name}`;
   if (writes.length > 0) printToStderr(`If this is interrupted, repeat it${retryHint || "."}`);
-  if (name !== undefined && (writes.some(({ live }) => live) || plan.resumed.length > 0))
+  if (name !== undefined && (writes.some(({ live }) => live) || plan.alreadyWrittenSteps.length > 0))
     printToStderr(
-      `To take this undo back: ${revertUndoCommand(originalArgs(), plan.revisionBefore, past.source === "snapshot")}`,
+      `To take this undo back: ${revertUndoCommand(originalArgs(), plan.revisionBeforeUndo, past.source === "snapshot")}`,
     );
   if (writes.some(({ live }) => !live))
     printToStderr(
@@ -241,9 +241,9 @@ async function carryOutAndCheck(
     );
   const finishedSteps = [...plan.steps.filter((step) => !isWrite(step)), ...(await writeWithProgress(plan, retryHint, client))];
   printToStderr(`${keyCountText(finishedSteps.filter(isWrite).length)} came back.`);
-  await checkResult([...plan.resumed, ...finishedSteps], client);
+  await checkResult([...plan.alreadyWrittenSteps, ...finishedSteps], client);
   // Skipping an object that a Kubernetes controller manages is normally no failure. But if the undo restored no key and found no key unchanged, every skipped key counts as a failure.
-  const unrestoredSteps = plan.unchanged === 0 && !finishedSteps.some(isWrite) ? finishedSteps : finishedSteps.filter(isNotRestored);
+  const unrestoredSteps = plan.unchangedKeyCount === 0 && !finishedSteps.some(isWrite) ? finishedSteps : finishedSteps.filter(isNotRestored);
   const failures = [
     ...[...Map.groupBy(unrestoredSteps, ({ action }) => action).values()].map(failureText),
     ...past.gaps,

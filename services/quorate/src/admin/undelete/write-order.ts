@@ -29,10 +29,10 @@ interface TxnLimit {
 }
 
 /** The maximum shape of a nested transaction: 56 parts, each with 64 per-key transactions, each with 8 conditions. The three levels share the 128 operations that a cluster allows by default (56 + 64 + 8). See `undo-writes.ts`. */
-export const NESTING = { parts: 56, keys: 64, conditions: 8 };
+export const NESTED_TXN_SHAPE = { parts: 56, keys: 64, conditions: 8 };
 /** The sizes of flat and of nested transactions, within the default limits of a cluster. */
 const FLAT_TXN_LIMIT: TxnLimit = { keys: 128, bytes: 1024 * 1024 };
-const NESTED_TXN_LIMIT: TxnLimit = { keys: NESTING.parts * NESTING.keys, bytes: 1.4 * 1024 * 1024 };
+const NESTED_TXN_LIMIT: TxnLimit = { keys: NESTED_TXN_SHAPE.parts * NESTED_TXN_SHAPE.keys, bytes: 1.4 * 1024 * 1024 };
 /** The bytes that each condition adds to a transaction request, in addition to the bytes of its key. */
 const CONDITION_OVERHEAD_BYTES = 32;
 

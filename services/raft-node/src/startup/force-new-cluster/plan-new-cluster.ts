@@ -1,4 +1,4 @@
-import { SYSTEM } from "@quorate/auth";
+import { SYSTEM_CALLER } from "@quorate/auth";
 import type { RecoveryIntent } from "@quorate/lifecycle";
 import { crcChainHash, type LogIndex, type Term, type HardState } from "@quorate/raft";
 import type { AppliedPosition, ClusterMember, MembershipChange } from "@quorate/state-machine";
@@ -151,7 +151,7 @@ type Entry = LogWrite["entries"][number];
 
 function encodeTokenKeyCommand(tokenKey: string): Uint8Array {
   const bytes = encodeAuthCommand({ action: "set-token-key", tokenKey, replaces: true });
-  return encodeCommandBatch([{ kind: "auth", bytes, caller: SYSTEM }]);
+  return encodeCommandBatch([{ kind: "auth", bytes, caller: SYSTEM_CALLER }]);
 }
 
 function createNextEntry(

@@ -7,7 +7,7 @@ const INBOX_SUBJECT_PATTERN = /^quorate\.[^.]+\.inbox\./;
  * Fails a command as soon as the broker denies one of its requests. The command would otherwise wait for a
  * response that never comes. A denied request has changed nothing.
  */
-export class DeniedRequest {
+export class BrokerDenialGuard {
   readonly #denial = Promise.withResolvers<never>();
 
   constructor() {
