@@ -87,7 +87,10 @@ class Bench {
       return (await this.changedBytes()) >= changedBytes;
     });
     this.note("worst RPO during the verifications, s", worstRpoSeconds(load.acknowledged, proxy).toFixed(2));
-    const [base, ...changes] = findChainToTarget(await this.backups(), "newest").chain as [Manifest, ...Manifest[]];
+    const [base, ...changes] = findChainToTarget(await this.backups(), "newest").chain as [
+      Manifest,
+      ...Manifest[],
+    ];
     this.note("verifications", `${verifications()}`);
     this.note("full backup, changes", `${mb(base.rowBytes)}, ${mb(totalSize(changes))}`);
     this.note("largest merged backup", mb(Math.max(...changes.map(({ rowBytes }) => rowBytes))));

@@ -11,7 +11,10 @@ export class AccessControl {
 
   constructor(readonly state: AuthState) {}
 
-  /** Checks that the caller is logged in as an existing user. Returns the error, or `undefined` if the login is valid or authentication is off. */
+  /**
+   * Checks that the caller is logged in as an existing user. Returns the error, or `undefined` if the login
+   * is valid or authentication is off.
+   */
   checkUser(caller: Caller | undefined): AccessError | undefined {
     return this.#check(caller, "user-not-found", () => true);
   }

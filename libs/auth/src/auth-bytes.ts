@@ -2,7 +2,10 @@ import { bytesToHex, decodeUtf8, utf8 } from "@quorate/base";
 import type { AuthState } from "./auth-state";
 import type { Access, KeyPermission, Role, User } from "./types";
 
-/** The stored form of users and roles. The form is JSON, so that an operator can read it with any tool. Keys are in hexadecimal. */
+/**
+ * The stored form of users and roles. The form is JSON, so that an operator can read it with any tool. Keys
+ * are in hexadecimal.
+ */
 interface StoredAuth {
   readonly format: number;
   readonly enabled: boolean;

@@ -21,7 +21,10 @@ export interface AuthState {
    * when the token key is replaced.
    */
   readonly revision: number;
-  /** The key, in hexadecimal, with which gateways sign tokens. The key is empty until authentication is first enabled. After a restore from a backup it is empty until the first login. */
+  /**
+   * The key, in hexadecimal, with which gateways sign tokens. The key is empty until authentication is first
+   * enabled. After a restore from a backup it is empty until the first login.
+   */
   readonly tokenKey: string;
   readonly users: ReadonlyMap<string, User>;
   readonly roles: ReadonlyMap<string, Role>;
@@ -36,7 +39,10 @@ export const INITIAL_AUTH_STATE: AuthState = {
   roles: new Map(),
 };
 
-/** Returns a number that grows with every change of the auth state. The auth revision alone is not enough, because enabling authentication doesn't increase it. */
+/**
+ * Returns a number that grows with every change of the auth state. The auth revision alone is not enough,
+ * because enabling authentication doesn't increase it.
+ */
 export function authVersionOf({ revision, isEnabled }: AuthState): number {
   return 2 * revision + Number(isEnabled);
 }
@@ -62,7 +68,10 @@ export function createAuthState(
   };
 }
 
-/** Applies a command to the users and roles. Returns the next state (the same object if nothing changes), or the error that etcd would return. */
+/**
+ * Applies a command to the users and roles. Returns the next state (the same object if nothing changes), or
+ * the error that etcd would return.
+ */
 export function changeAuth(state: AuthState, command: AuthCommand): AuthState | AuthError {
   const change = computeChange(state, command);
   if (typeof change === "string") return { code: change };
@@ -109,7 +118,8 @@ function setTokenKey(
 ): AuthChange {
   if (!state.isEnabled) return undefined;
   if (!replaces) return state.tokenKey === "" ? { tokenKey } : undefined;
-  // Members reject a token that is older than its user's `since` revision or than the auth revision. Raising both invalidates old tokens, even at gateways that still have the old signing key.
+  // Members reject a token that is older than its user's `since` revision or than the auth revision. Raising
+  // both invalidates old tokens, even at gateways that still have the old signing key.
   const revision = state.revision + 1;
   const users = [...state.users].map(([name, user]) => [name, { ...user, since: revision }] as const);
   return { tokenKey, revision, users: new Map(users) };
@@ -126,7 +136,8 @@ function changeUser(
     const { passwordHash, noPassword } = command;
     return withUser(state, { name, passwordHash, noPassword, roles: [], since: state.revision + 1 });
   }
-  // While authentication is on, the root user must keep the root role, so that somebody can still turn authentication off.
+  // While authentication is on, the root user must keep the root role, so that somebody can still turn
+  // authentication off.
   const isProtectedRoot = state.isEnabled && name === ROOT;
   if (isProtectedRoot && command.action === "user-delete") return "invalid-auth-management";
   if (isProtectedRoot && command.action === "user-revoke-role" && command.role === ROOT)
@@ -172,12 +183,19 @@ function changeRole(
   switch (command.action) {
     case "role-delete": {
       const users = [...state.users].map(([key, user]) => [key, withoutRole(user, name)] as const);
-      return { revision: state.revision + 1, roles: copyWithoutEntry(state.roles, name), users: new Map(users) };
+      return {
+        revision: state.revision + 1,
+        roles: copyWithoutEntry(state.roles, name),
+        users: new Map(users),
+      };
     }
     case "role-grant-permission": {
       const permission = command.permission!;
       const permissionsOfOtherRanges = role.permissions.filter((other) => !isSameRange(other, permission));
-      return withRole(state, { name, permissions: [...permissionsOfOtherRanges, permission].sort(compareRanges) });
+      return withRole(state, {
+        name,
+        permissions: [...permissionsOfOtherRanges, permission].sort(compareRanges),
+      });
     }
     case "role-revoke-permission": {
       const permissions = role.permissions.filter((other) => !isSameRange(other, command.range));

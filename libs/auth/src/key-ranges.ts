@@ -18,7 +18,10 @@ export class KeyRanges {
     this.#intervals = mergeIntervals(ranges.map(toInterval).filter((interval) => !isEmpty(interval)));
   }
 
-  /** True if every key of the range is in the set. As in etcd, the result is false for an empty range (one whose end is not above its start). */
+  /**
+   * True if every key of the range is in the set. As in etcd, the result is false for an empty range (one
+   * whose end is not above its start).
+   */
   covers(range: KeyRange): boolean {
     const requestedInterval = toInterval(range);
     if (isEmpty(requestedInterval)) return false;
@@ -53,7 +56,8 @@ function mergeIntervals(intervals: readonly Interval[]): readonly Interval[] {
   const mergedIntervals: Interval[] = [];
   for (const interval of [...intervals].sort((a, b) => compareBytes(a.start, b.start))) {
     const lastMerged = mergedIntervals.at(-1);
-    if (lastMerged === undefined || compareEnds(interval.start, lastMerged.end) > 0) mergedIntervals.push(interval);
+    if (lastMerged === undefined || compareEnds(interval.start, lastMerged.end) > 0)
+      mergedIntervals.push(interval);
     else if (compareEnds(interval.end, lastMerged.end) > 0)
       mergedIntervals[mergedIntervals.length - 1] = { start: lastMerged.start, end: interval.end };
   }

@@ -28,7 +28,10 @@ export interface User {
   readonly noPassword: boolean;
   /** The names of the user's roles, sorted. */
   readonly roles: readonly string[];
-  /** The auth revision from which this user's tokens are valid. It is set when the user is created, when the password changes, and when the token signing key is replaced. */
+  /**
+   * The auth revision from which this user's tokens are valid. It is set when the user is created, when the
+   * password changes, and when the token signing key is replaced.
+   */
   readonly since: number;
 }
 
@@ -41,7 +44,10 @@ export interface Caller {
    * users or roles. `undefined` means that the login survives such changes.
    */
   readonly revision: number | undefined;
-  /** For a login with a password: the auth revision at which that password became valid (`User.since`). `undefined` means that the login doesn't depend on the password. */
+  /**
+   * For a login with a password: the auth revision at which that password became valid (`User.since`).
+   * `undefined` means that the login doesn't depend on the password.
+   */
   readonly since: number | undefined;
 }
 
@@ -53,7 +59,10 @@ export type AuthCommand =
   /** Turns authentication on. `tokenKey` has random bytes in hexadecimal, with which gateways sign tokens. */
   | { readonly action: "enable"; readonly tokenKey: string }
   | { readonly action: "disable" }
-  /** Sets the key with which gateways sign tokens. If `replaces` is false, the key is set only if the cluster has no key yet. */
+  /**
+   * Sets the key with which gateways sign tokens. If `replaces` is false, the key is set only if the cluster
+   * has no key yet.
+   */
   | { readonly action: "set-token-key"; readonly tokenKey: string; readonly replaces: boolean }
   | {
       readonly action: "user-add";

@@ -7,19 +7,29 @@ type KeyRange = Pick<KeyPermission, "key" | "rangeEnd">;
 /** The login under which the watches of one watch stream were opened. */
 interface WatchLogin {
   readonly user: string;
-  /** The auth revision at which the user's password became valid (`User.since`), as of the last check. `undefined` if a client certificate identifies the user. */
+  /**
+   * The auth revision at which the user's password became valid (`User.since`), as of the last check.
+   * `undefined` if a client certificate identifies the user.
+   */
   readonly since: number | undefined;
-  /** The auth revision at the last permission check. `undefined` for etcd's "simple" tokens: such a token is tied to the password, so a password change ends its watches. */
+  /**
+   * The auth revision at the last permission check. `undefined` for etcd's "simple" tokens: such a token is
+   * tied to the password, so a password change ends its watches.
+   */
   readonly checkedRevision: number | undefined;
 }
 
-/** Authorizes the watches of one watch stream, in gateways and in watch fan-out processes. A new watch needs a login that is still valid. An open watch outlives its login, as in etcd, and ends only when its user loses the read permission. */
+/**
+ * Authorizes the watches of one watch stream, in gateways and in watch fan-out processes. A new watch needs a
+ * login that is still valid. An open watch outlives its login, as in etcd, and ends only when its user loses
+ * the read permission.
+ */
 export class WatchRights {
   #login: WatchLogin | undefined;
 
   /**
-   * @param identifyCaller Returns the stream's caller, or the reason why its token is now refused. It is called
-   *   only while authentication is on.
+   * @param identifyCaller Returns the stream's caller, or the reason why its token is now refused. It is
+   *   called only while authentication is on.
    */
   constructor(private readonly identifyCaller: (access: AccessControl) => Caller | AccessErrorCode) {}
 
@@ -58,7 +68,8 @@ export class WatchRights {
    */
   checkOpenWatch(access: AccessControl, ranges: readonly KeyRange[]): AccessErrorCode | undefined {
     if (!access.state.isEnabled) return undefined;
-    // No login is recorded if the watches began while authentication was off. They are then checked like new watches.
+    // No login is recorded if the watches began while authentication was off. They are then checked like new
+    // watches.
     if (this.#login === undefined) return this.checkNewWatch(access, ranges);
     this.#login = followPasswordChange(this.#login, access.state);
     const { user, since } = this.#login;
@@ -69,7 +80,9 @@ export class WatchRights {
 /**
  * Updates the login after a password change, so that watches opened with a JSON Web Token stay open.
  *
- * A password change gives the user a new `since` revision. So does deleting and re-creating the user, but then the new user must not inherit the watches. The two cases can be told apart because re-creation takes two more auth revisions: one before `since` (to delete the old user) and one after it (to grant a role).
+ * A password change gives the user a new `since` revision. So does deleting and re-creating the user, but
+ * then the new user must not inherit the watches. The two cases can be told apart because re-creation takes
+ * two more auth revisions: one before `since` (to delete the old user) and one after it (to grant a role).
  */
 function followPasswordChange(login: WatchLogin, { users, revision }: AuthState): WatchLogin {
   const since = users.get(login.user)?.since;

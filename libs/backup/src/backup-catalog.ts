@@ -32,7 +32,11 @@ interface CatalogViews {
   readonly problems: readonly BackupProblem[];
 }
 
-/** A backup agent's in-memory index of the backups in its backup target. A manifest is read once, and is reread only if a listing shows that the backup's blobs changed. So the number of requests for a new backup doesn't grow with the number of existing backups. */
+/**
+ * A backup agent's in-memory index of the backups in its backup target. A manifest is read once, and is
+ * reread only if a listing shows that the backup's blobs changed. So the number of requests for a new backup
+ * doesn't grow with the number of existing backups.
+ */
 export class BackupCatalog {
   readonly #entries = new Map<string, CatalogEntry>();
   #runningCluster: RunningCluster | undefined;
@@ -56,7 +60,11 @@ export class BackupCatalog {
     return this.#views.histories;
   }
 
-  /** Like `histories`, but includes the backups that are encrypted with other keys. Such backups can reveal that an unrelated cluster uses the same target, or that the cluster was rolled back before a key rotation. */
+  /**
+   * Like `histories`, but includes the backups that are encrypted with other keys. Such backups can reveal
+   * that an unrelated cluster uses the same target, or that the cluster was rolled back before a key
+   * rotation.
+   */
   get historiesIncludingOtherKeys(): readonly History<BackupRecord>[] {
     const views = this.#views;
     const backupsWithOtherKeys = views.problems.flatMap(({ unverified }) => unverified ?? []);
@@ -67,22 +75,34 @@ export class BackupCatalog {
     ));
   }
 
-  /** The backup history of the running cluster. Before `setRunningCluster` is called, this is the history that a restore would choose. */
+  /**
+   * The backup history of the running cluster. Before `setRunningCluster` is called, this is the history that
+   * a restore would choose.
+   */
   get ownHistory(): History<BackupRecord> | undefined {
     return this.#views.ownHistory;
   }
 
-  /** The usable backups of the running cluster, oldest first. Backups that it inherited from a cluster that it replaced are left out. */
+  /**
+   * The usable backups of the running cluster, oldest first. Backups that it inherited from a cluster that it
+   * replaced are left out.
+   */
   get backups(): readonly BackupRecord[] {
     return this.#views.backups;
   }
 
-  /** The newest backup that can be restored, because its chain of incremental backups is complete back to a full backup. */
+  /**
+   * The newest backup that can be restored, because its chain of incremental backups is complete back to a
+   * full backup.
+   */
   get newestRestorable(): BackupRecord | undefined {
     return this.#views.newestRestorable;
   }
 
-  /** The segments of the cluster's continuous backup that a merged backup has replaced. The getters `backups` and `histories` leave these segments out. */
+  /**
+   * The segments of the cluster's continuous backup that a merged backup has replaced. The getters `backups`
+   * and `histories` leave these segments out.
+   */
   get mergedSegments(): ReadonlySet<BackupRecord> {
     return this.#views.mergedSegments;
   }
@@ -95,7 +115,8 @@ export class BackupCatalog {
   /**
    * Lists the backup target, to find backups that other processes have added, changed or removed.
    *
-   * @param retriesUnreadable Whether to reread the backups that the store refused to deliver before. A listing may not show that the cause is gone.
+   * @param retriesUnreadable Whether to reread the backups that the store refused to deliver before. A
+   *   listing may not show that the cause is gone.
    * @returns The problems that are new.
    * @throws {BlobStoreError}
    */
@@ -146,7 +167,8 @@ export class BackupCatalog {
   }
 
   async #refresh(retriesUnreadable: boolean): Promise<readonly BackupProblem[]> {
-    // Only backups known before the listing may be dropped. A backup that this process adds during the listing may be missing from it.
+    // Only backups known before the listing may be dropped. A backup that this process adds during the
+    // listing may be missing from it.
     const idsBeforeListing = [...this.#entries.keys()];
     const isCachedAndUnchanged = (id: string, listedBackup: ListedBackup): boolean => {
       const entry = this.#entries.get(id);
@@ -160,7 +182,10 @@ export class BackupCatalog {
         entry.fingerprint = listingFingerprint(listedBackup);
       return entry.fingerprint === listingFingerprint(listedBackup);
     };
-    const { listing, manifests, problems } = await this.dependencies.repository.loadAll(() => false, isCachedAndUnchanged);
+    const { listing, manifests, problems } = await this.dependencies.repository.loadAll(
+      () => false,
+      isCachedAndUnchanged,
+    );
     const newProblems = problems.filter(({ id }) => this.#entries.get(id)?.problem === undefined);
     for (const id of idsBeforeListing) if (!listing.has(id)) this.#setOrDeleteEntry(id, undefined);
     const loadedEntries = new Map<string, CatalogEntry>(
@@ -190,7 +215,10 @@ export class BackupCatalog {
   }
 }
 
-function computeViews(entries: readonly CatalogEntry[], runningCluster: RunningCluster | undefined): CatalogViews {
+function computeViews(
+  entries: readonly CatalogEntry[],
+  runningCluster: RunningCluster | undefined,
+): CatalogViews {
   const records = entries.flatMap(({ record }) => record ?? []);
   const allProblems = entries.flatMap(({ problem }) => problem ?? []);
   const unusableIds = unusableBackupIds({ problems: allProblems });
@@ -212,7 +240,9 @@ function computeViews(entries: readonly CatalogEntry[], runningCluster: RunningC
     ownHistory,
     backups,
     newestRestorable: [...chainLinksById(backups).values()].at(-1)?.backup,
-    mergedSegments: new Set([...segmentsReplacedByMerges].filter(({ stream }) => ownStreamIds.has(stream?.id))),
+    mergedSegments: new Set(
+      [...segmentsReplacedByMerges].filter(({ stream }) => ownStreamIds.has(stream?.id)),
+    ),
     problems: allProblems
       .filter(({ manifest }) => manifest === undefined || !segmentsReplacedByMerges.has(manifest))
       .sort((a, b) => (a.id < b.id ? -1 : 1)),

@@ -10,7 +10,10 @@ const KEY_FILE_BYTES_MAX = 64 * 1024;
 const HEX_KEY = /^[0-9a-f]{64}$/i;
 /** The permission bits of the group and of other users. */
 const GROUP_AND_OTHER_BITS = 0o077;
-/** The permission bits that a key file must not have if root owns it. The file's group may read it, because Kubernetes mounts secrets that way for non-root users. */
+/**
+ * The permission bits that a key file must not have if root owns it. The file's group may read it, because
+ * Kubernetes mounts secrets that way for non-root users.
+ */
 const FORBIDDEN_BITS_IF_ROOT_OWNS = 0o037;
 
 /**
@@ -19,7 +22,9 @@ const FORBIDDEN_BITS_IF_ROOT_OWNS = 0o037;
  */
 export class BackupKey {
   readonly #bytes: Uint8Array;
-  /** The key id, which is a prefix of the key's SHA-256 hash. The id identifies the key without revealing it. */
+  /**
+   * The key id, which is a prefix of the key's SHA-256 hash. The id identifies the key without revealing it.
+   */
   readonly id: string;
 
   /**
@@ -80,7 +85,8 @@ export class BackupKey {
         `it ${verbPhrase} neither 32 bytes nor a line of 64 hexadecimal digits: openssl rand -hex 32 makes one`,
       );
     }
-    // Malformed lines are errors. If a mistyped new key in the first line were skipped, new backups would still be encrypted with the old key.
+    // Malformed lines are errors. If a mistyped new key in the first line were skipped, new backups would
+    // still be encrypted with the old key.
     const badLineIndex = lines.findIndex((line) => line !== "" && !HEX_KEY.test(line));
     if (badLineIndex >= 0)
       throw new KeyFileError(

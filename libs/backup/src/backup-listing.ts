@@ -29,7 +29,10 @@ export interface ListedBackup
 /** A directory with segments of a continuous backup, as a listing shows it. See `segment-directories.ts`. */
 export interface ListedDirectory {
   readonly name: string;
-  /** The directory's marker blobs. The markers that flag the directory as open come first, followed by the floor markers, which record its lowest sequence number. */
+  /**
+   * The directory's marker blobs. The markers that flag the directory as open come first, followed by the
+   * floor markers, which record its lowest sequence number.
+   */
   readonly markers: readonly BlobInfo[];
   /** The lowest sequence number that a backup in this directory can still have. */
   readonly floor: number;
@@ -43,13 +46,16 @@ export interface ClusterListing {
 }
 
 /**
- * Lists all backups of a cluster. A continuous backup writes small segments, which are merged into larger segments and finally into permanent backups. The three kinds are listed in that order, so a merge during the listing can't hide any change.
+ * Lists all backups of a cluster. A continuous backup writes small segments, which are merged into larger
+ * segments and finally into permanent backups. The three kinds are listed in that order, so a merge during
+ * the listing can't hide any change.
  *
  * @throws {BlobStoreError}
  */
 export async function listCluster(store: BlobStore, cluster: string): Promise<ClusterListing> {
   const markersByDirectory = new Map<string, BlobInfo[]>();
-  const getOrCreateMarkerList = (name: string): BlobInfo[] => markersByDirectory.getOrInsert(name.split("/")[2]!, []);
+  const getOrCreateMarkerList = (name: string): BlobInfo[] =>
+    markersByDirectory.getOrInsert(name.split("/")[2]!, []);
   for await (const blob of store.list(`${cluster}/${OPEN_MARKERS_DIRECTORY}/`, (refusal) =>
     getOrCreateMarkerList(refusal.blob),
   ))
@@ -67,16 +73,20 @@ export async function listCluster(store: BlobStore, cluster: string): Promise<Cl
       ([name, markers]) => listSegmentDirectory(store, cluster, name, markers),
     );
   const directories = [...(await listSegmentDirectories(false)), ...(await listSegmentDirectories(true))];
-  const permanentBackups = await inParallel(BACKUP_ID_PREFIXES, (prefix) => listBackups(store, `${cluster}/${prefix}`));
+  const permanentBackups = await inParallel(BACKUP_ID_PREFIXES, (prefix) =>
+    listBackups(store, `${cluster}/${prefix}`),
+  );
   const backups = new Map<string, ListedBackup>();
-  // The same backup id can appear twice, because an operator may have copied a segment out of its directory. A copy with a manifest is preferred.
+  // The same backup id can appear twice, because an operator may have copied a segment out of its directory.
+  // A copy with a manifest is preferred.
   for (const backup of [...permanentBackups.flat(), ...directories.flatMap((directory) => directory.backups)])
     if (backups.get(backup.id)?.manifest === undefined) backups.set(backup.id, backup);
   return { backups, directories };
 }
 
 /**
- * Lists one directory of continuous-backup segments. The listing starts at the directory's floor, which is the lowest sequence number still in use.
+ * Lists one directory of continuous-backup segments. The listing starts at the directory's floor, which is
+ * the lowest sequence number still in use.
  *
  * @throws {BlobStoreError}
  */
@@ -88,7 +98,8 @@ export async function listSegmentDirectory(
 ): Promise<ListedDirectory> {
   const prefix = `${cluster}/${segmentDirectoryPath(name)}`;
   const floorMarkers: BlobInfo[] = [];
-  for await (const blob of store.list(`${prefix}${FLOOR_MARKER_PREFIX}`, () => undefined)) floorMarkers.push(blob);
+  for await (const blob of store.list(`${prefix}${FLOOR_MARKER_PREFIX}`, () => undefined))
+    floorMarkers.push(blob);
   const floor = Number(floorMarkers.at(-1)?.name.slice(prefix.length + FLOOR_MARKER_PREFIX.length)) || 0;
   const backups = await listBackups(store, prefix, `${prefix}${formatSequenceNumber(floor)}`);
   return { name, markers: [...openMarkers, ...floorMarkers], floor, backups };
@@ -118,14 +129,21 @@ export async function listBackups(
   return [...backupsByPath.values()];
 }
 
-/** Whether the listing shows all blobs of a backup with the expected sizes, and flags none of them as possibly unreadable. */
+/**
+ * Whether the listing shows all blobs of a backup with the expected sizes, and flags none of them as possibly
+ * unreadable.
+ */
 export function hasAllBlobs(expectedSizes: PartSizes, listedBackup: ListedBackup): boolean {
   return BACKUP_PARTS.every(
-    (part) => listedBackup[part]?.bytes === expectedSizes[part] && listedBackup[part]?.mayBeUnreadable !== true,
+    (part) =>
+      listedBackup[part]?.bytes === expectedSizes[part] && listedBackup[part]?.mayBeUnreadable !== true,
   );
 }
 
-/** Returns a fingerprint of a backup's blobs. The fingerprint changes whenever the listing shows any change of these blobs. */
+/**
+ * Returns a fingerprint of a backup's blobs. The fingerprint changes whenever the listing shows any change of
+ * these blobs.
+ */
 export function listingFingerprint(listedBackup: ListedBackup): string {
   return BACKUP_PARTS.map((part) => listedBackup[part])
     .map((blob) => blob && `${blob.bytes} ${blob.modifiedAt} ${blob.mayBeUnreadable === true}`)

@@ -12,7 +12,10 @@ import { isBackupId } from "./manifest";
 export const BACKUP_PARTS = ["data", "lineage", "manifest"] as const;
 export type BackupPart = (typeof BACKUP_PARTS)[number];
 
-/** The possible first characters of a backup id, which begins with the year. Listing these prefixes finds all permanent backups, and skips the directory `pieces` with the continuous-backup segments. */
+/**
+ * The possible first characters of a backup id, which begins with the year. Listing these prefixes finds all
+ * permanent backups, and skips the directory `pieces` with the continuous-backup segments.
+ */
 export const BACKUP_ID_PREFIXES = ["1", "2"];
 export const OPEN_MARKERS_DIRECTORY = "open";
 export const SEGMENTS_DIRECTORY = "pieces";
@@ -34,7 +37,13 @@ export interface BackupName {
 
 /** Splits the name of a backup's blob or directory; `undefined` for any other name. */
 export function parseBackupName(name: string): BackupName | undefined {
-  const { cluster = "", path = "", number, id = "", last: lastComponent } = BLOB_NAME_PATTERN.exec(name)?.groups ?? {};
+  const {
+    cluster = "",
+    path = "",
+    number,
+    id = "",
+    last: lastComponent,
+  } = BLOB_NAME_PATTERN.exec(name)?.groups ?? {};
   const part = BACKUP_PARTS.find((partName) => partName === lastComponent);
   if (!isBackupId(id) || part !== lastComponent) return undefined;
   return { cluster, id, path, number: number === undefined ? undefined : Number(number), part };

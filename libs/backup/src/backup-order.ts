@@ -10,7 +10,10 @@ export interface ClockJump<B> {
 /** The clocks of two agents may differ by this many milliseconds. */
 const CLOCK_SKEW_MS_MAX = 60_000;
 
-/** Compares two backups of the same cluster, to sort the oldest first. Revisions count before timestamps, because clocks can jump. */
+/**
+ * Compares two backups of the same cluster, to sort the oldest first. Revisions count before timestamps,
+ * because clocks can jump.
+ */
 export function compareByAge(a: BackupRecord, b: BackupRecord): number {
   return (
     a.revision - b.revision ||
@@ -28,6 +31,8 @@ export function compareByAge(a: BackupRecord, b: BackupRecord): number {
 export function findClockJumps<B extends BackupRecord>(backups: readonly B[]): ClockJump<B>[] {
   return backups.flatMap((laterBackup, index) => {
     const earlierBackup = backups[index - 1];
-    return earlierBackup === undefined || earlierBackup.createdAt - laterBackup.createdAt <= CLOCK_SKEW_MS_MAX ? [] : [{ before: earlierBackup, after: laterBackup }];
+    return earlierBackup === undefined || earlierBackup.createdAt - laterBackup.createdAt <= CLOCK_SKEW_MS_MAX
+      ? []
+      : [{ before: earlierBackup, after: laterBackup }];
   });
 }

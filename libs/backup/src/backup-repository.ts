@@ -48,7 +48,10 @@ export interface RepositoryProgress {
   readonly phase: "write" | "verify";
   /** The number of stored bytes that this phase has processed so far. */
   readonly bytes: number;
-  /** The fraction of this phase that is done, from 0 to 1. The repository doesn't know the total size, so this field is set only by a caller that knows the size of the source. */
+  /**
+   * The fraction of this phase that is done, from 0 to 1. The repository doesn't know the total size, so this
+   * field is set only by a caller that knows the size of the source.
+   */
   readonly share?: number;
 }
 
@@ -69,9 +72,15 @@ export interface RepositoryContents {
   /** All manifests that could be read, including those of backups with a problem. */
   readonly manifests: readonly Manifest[];
   readonly problems: readonly RepositoryProblem[];
-  /** The ids of backups that have data but no manifest. Such a backup is being written or removed, has failed, or has lost its manifest. */
+  /**
+   * The ids of backups that have data but no manifest. Such a backup is being written or removed, has failed,
+   * or has lost its manifest.
+   */
   readonly unfinished: readonly string[];
-  /** The directories for continuous-backup segments that have an "open" marker blob, but show no sign of ever having held a segment. */
+  /**
+   * The directories for continuous-backup segments that have an "open" marker blob, but show no sign of ever
+   * having held a segment.
+   */
   readonly emptyDirectories?: readonly string[] | undefined;
 }
 
@@ -82,7 +91,9 @@ export interface StorageOptions {
    * Implies `awaitsMerge`.
    */
   readonly isUrgent?: boolean;
-  /** The backup will soon be merged and removed, so it goes into a directory for continuous-backup segments. */
+  /**
+   * The backup will soon be merged and removed, so it goes into a directory for continuous-backup segments.
+   */
   readonly awaitsMerge?: boolean;
   /** Selects the encryption key. The default is the first key of the key file. */
   readonly encryption?: Manifest["encryption"];
@@ -97,19 +108,28 @@ interface LoadResult {
   readonly problem?: RepositoryProblem | undefined;
 }
 
-/** Urgent backups normally skip verification by reading back. An urgent backup above this size is verified all the same, because it is late anyway. */
+/**
+ * Urgent backups normally skip verification by reading back. An urgent backup above this size is verified all
+ * the same, because it is late anyway.
+ */
 const URGENT_BYTES_MAX = 16 * 1024 * 1024;
 /** Progress is reported each time this many bytes of rows have been processed. */
 const PROGRESS_INTERVAL_BYTES = 1024 * 1024;
 /** The age at which the data of an unfinished backup is deleted. */
 const ORPHAN_DATA_AGE_MS = 24 * 60 * 60 * 1000;
 
-/** Reads and writes the backups of one cluster in one blob store. Each backup has a data blob and a manifest blob. The manifest is written last, so a backup is either complete or doesn't exist. */
+/**
+ * Reads and writes the backups of one cluster in one blob store. Each backup has a data blob and a manifest
+ * blob. The manifest is written last, so a backup is either complete or doesn't exist.
+ */
 export class BackupRepository {
   /** The encryption key. The key may be replaced while no method of the repository is running. */
   key: BackupKey | undefined;
   readonly #segmentDirectories: SegmentDirectories;
-  /** The last continuous-backup segment whose write failed. The repository remembers the segment's path, because `remove` needs the path and the caller doesn't know it. */
+  /**
+   * The last continuous-backup segment whose write failed. The repository remembers the segment's path,
+   * because `remove` needs the path and the caller doesn't know it.
+   */
   #lastFailedWrite: BackupRef | undefined;
 
   constructor(
@@ -140,7 +160,8 @@ export class BackupRepository {
     onProgress: (progress: RepositoryProgress) => void = () => undefined,
   ): Promise<Manifest> {
     const { id } = head;
-    if (!BACKUP_ID_PREFIXES.includes(id[0]!)) throw new BackupCorruptError(id, "the clock is past the year 2999");
+    if (!BACKUP_ID_PREFIXES.includes(id[0]!))
+      throw new BackupCorruptError(id, "the clock is past the year 2999");
     if (!(awaitsMerge ?? head.isUrgent))
       return await this.#write({ ...head, path: undefined }, chunks, getFinalFields, onProgress);
     return await this.#segmentDirectories.add(head, (path) =>
@@ -161,7 +182,8 @@ export class BackupRepository {
     const { id, path } = head;
     const key = keyOfBackup({ id, encryption }, this.key);
     const reportWritten = (): void => onProgress({ phase: "write", bytes: hashingStream.bytes });
-    // With a low rate limit, minutes can pass until the first frames are stored. Progress is therefore also reported as rows are consumed, so that watchdogs don't see a stall.
+    // With a low rate limit, minutes can pass until the first frames are stored. Progress is therefore also
+    // reported as rows are consumed, so that watchdogs don't see a stall.
     const hashingStream: HashingStream = new HashingStream(
       encodeData({ id, key }, withProgress(chunks, reportWritten)),
       reportWritten,
@@ -175,9 +197,11 @@ export class BackupRepository {
       data: { bytes: hashingStream.bytes, sha256: hashingStream.sha256 },
       encryption: key && { algorithm: "aes-256-gcm", keyId: key.id },
     };
-    // The manifest is decoded once as a check, as `list` would decode it, so that an invalid manifest is never written.
+    // The manifest is decoded once as a check, as `list` would decode it, so that an invalid manifest is
+    // never written.
     const encodedManifest = encodeManifest(manifest, key);
-    if (encodedManifest.length > MANIFEST_BYTES_MAX) throw new BackupCorruptError(id, "its manifest is too large");
+    if (encodedManifest.length > MANIFEST_BYTES_MAX)
+      throw new BackupCorruptError(id, "its manifest is too large");
     decodeManifest(id, encodedManifest, key);
     if (!isUrgent || hashingStream.bytes > URGENT_BYTES_MAX)
       await this.verify(manifest, (bytes) => onProgress({ phase: "verify", bytes }));
@@ -194,9 +218,12 @@ export class BackupRepository {
   }
 
   /**
-   * Lists all backups, grouped by the cluster history that they belong to. The result's field `covered` has the continuous-backup segments that were merged and wait for removal. The other fields leave these segments out.
+   * Lists all backups, grouped by the cluster history that they belong to. The result's field `covered` has
+   * the continuous-backup segments that were merged and wait for removal. The other fields leave these
+   * segments out.
    *
-   * @param wantsTimestamps Chooses the manifests that keep all their timestamps in memory. The timestamps of a month of continuous backup take hundreds of MiB. By default all are kept.
+   * @param wantsTimestamps Chooses the manifests that keep all their timestamps in memory. The timestamps of
+   *   a month of continuous backup take hundreds of MiB. By default all are kept.
    * @throws {BlobStoreError}
    */
   async list(wantsTimestamps: WantsTimestamps = () => true): Promise<
@@ -207,7 +234,9 @@ export class BackupRepository {
   > {
     const contents = await this.loadAll(wantsTimestamps);
     const mergedSegments = findCoveredBackups(contents.manifests, unusableBackupIds(contents));
-    const histories = groupIntoHistories(contents.manifests.filter((manifest) => !mergedSegments.has(manifest)));
+    const histories = groupIntoHistories(
+      contents.manifests.filter((manifest) => !mergedSegments.has(manifest)),
+    );
     const problems = contents.problems.filter(
       ({ manifest }) => manifest === undefined || !mergedSegments.has(manifest),
     );
@@ -222,7 +251,9 @@ export class BackupRepository {
   }
 
   /**
-   * Lists the store, and reads the manifests of the backups that the caller doesn't know yet. If a backup vanishes after the listing, a merged backup that the listing lacks may have replaced it. The store is then listed again, because otherwise the chain of incremental backups would seem to have a gap.
+   * Lists the store, and reads the manifests of the backups that the caller doesn't know yet. If a backup
+   * vanishes after the listing, a merged backup that the listing lacks may have replaced it. The store is
+   * then listed again, because otherwise the chain of incremental backups would seem to have a gap.
    *
    * @returns The loaded contents. Their field `listing` has all backups, including the known backups.
    * @throws {BlobStoreError}
@@ -242,20 +273,28 @@ export class BackupRepository {
         manifest || listingError ? [] : id,
       );
       for (const id of unfinishedIds) listing.delete(id);
-      const backupsToLoad = [...listing].filter(([id, listed]) => !attemptedIds.has(id) && !isKnown(id, listed));
+      const backupsToLoad = [...listing].filter(
+        ([id, listed]) => !attemptedIds.has(id) && !isKnown(id, listed),
+      );
       for (const [id] of backupsToLoad) attemptedIds.add(id);
       let failureCount = 0;
       const results = await inParallel(backupsToLoad, ([id, listed]) =>
         this.#load(listed, wantsTimestamps).catch((error: unknown): LoadResult => {
-          // A server may fail for only one object. The next listing shows whether the rest of the store works.
-          if (!(error instanceof BlobStoreError) || (failureCount += 1) >= CONCURRENT_REQUESTS_MAX) throw error;
+          // A server may fail for only one object. The next listing shows whether the rest of the store
+          // works.
+          if (!(error instanceof BlobStoreError) || (failureCount += 1) >= CONCURRENT_REQUESTS_MAX)
+            throw error;
           return { problem: { id, error: new BackupUnreadableError(id, error.message, error) } };
         }),
       );
       pushAll(loadResults, results);
       if (failureCount > 0 || results.some(({ manifest, problem }) => !manifest && !problem)) continue;
-      const manifests = loadResults.flatMap(({ manifest }) => manifest ?? []).filter(({ id }) => listing.has(id));
-      const problems = loadResults.flatMap(({ problem }) => problem ?? []).filter(({ id }) => listing.has(id));
+      const manifests = loadResults
+        .flatMap(({ manifest }) => manifest ?? [])
+        .filter(({ id }) => listing.has(id));
+      const problems = loadResults
+        .flatMap(({ problem }) => problem ?? [])
+        .filter(({ id }) => listing.has(id));
       return { listing, manifests, problems, unfinished: unfinishedIds, emptyDirectories };
     }
   }
@@ -298,9 +337,11 @@ export class BackupRepository {
   }
 
   /**
-   * Yields the data chunks of a backup, in order. Each chunk is checked, but the backup is known to be complete only when the iteration ends without an error. Don't use the data before that.
+   * Yields the data chunks of a backup, in order. Each chunk is checked, but the backup is known to be
+   * complete only when the iteration ends without an error. Don't use the data before that.
    *
-   * @param prefetchedData The result of {@link fetch}. By default the data are downloaded while they are read.
+   * @param prefetchedData The result of {@link fetch}. By default the data are downloaded while they are
+   *   read.
    * @throws {BackupCorruptError}
    * @throws {BackupKeyError}
    * @throws {BackupRemovedError}
@@ -358,12 +399,14 @@ export class BackupRepository {
     const backupLocation = backup.id === this.#lastFailedWrite?.id ? this.#lastFailedWrite : backup;
     await store.delete(this.#blobName(backupLocation, "manifest"));
     await store.delete(this.#blobName(backupLocation, "data"));
-    if ((backup.formatVersion ?? BACKUP_FORMAT) <= 2) await store.delete(this.#blobName(backupLocation, "lineage"));
+    if ((backup.formatVersion ?? BACKUP_FORMAT) <= 2)
+      await store.delete(this.#blobName(backupLocation, "lineage"));
     if (backupLocation.path !== undefined) this.#segmentDirectories.recordRemoval(backupLocation.path);
   }
 
   /**
-   * Updates the floor markers, which record the lowest sequence number in use in each segment directory. Later listings then skip the range of the removed backups.
+   * Updates the floor markers, which record the lowest sequence number in use in each segment directory.
+   * Later listings then skip the range of the removed backups.
    *
    * @throws {BlobStoreError}
    */
@@ -383,12 +426,17 @@ export class BackupRepository {
     const listing = [...(await this.#segmentDirectories.list()).backups.values()];
     const existingBlobs = ({ data, lineage, manifest }: ListedBackup) =>
       [data ?? [], lineage ?? [], manifest ?? []].flat();
-    // The store's clock and this process's clock may differ. Data counts as old only if it is old by both clocks.
+    // The store's clock and this process's clock may differ. Data counts as old only if it is old by both
+    // clocks.
     const earlierOfBothClocks = Math.min(
       now,
       maxOf([0, ...listing.flatMap(existingBlobs).map(({ modifiedAt }) => modifiedAt)]),
     );
-    let deletedCount = await store.sweep(ORPHAN_DATA_AGE_MS, cluster, (name) => parseBackupName(name)?.cluster === cluster);
+    let deletedCount = await store.sweep(
+      ORPHAN_DATA_AGE_MS,
+      cluster,
+      (name) => parseBackupName(name)?.cluster === cluster,
+    );
     for (const { name, modifiedAt } of listing.filter(({ manifest }) => !manifest).flatMap(existingBlobs)) {
       if (earlierOfBothClocks - modifiedAt < ORPHAN_DATA_AGE_MS) continue;
       await store.delete(name);
@@ -400,11 +448,13 @@ export class BackupRepository {
 
   async #load(listed: ListedBackup, wantsTimestamps: WantsTimestamps): Promise<LoadResult> {
     const { id, path, listingError } = listed;
-    if (listingError) return { problem: { id, error: new BackupUnreadableError(id, listingError.why, listingError) } };
+    if (listingError)
+      return { problem: { id, error: new BackupUnreadableError(id, listingError.why, listingError) } };
     let manifest: Manifest | undefined;
     try {
       manifest = await this.#readManifest(listed, wantsTimestamps);
-      // A listing is not atomic, so it may have missed the blobs that were written just before the manifest. In that case the backup is listed again.
+      // A listing is not atomic, so it may have missed the blobs that were written just before the manifest.
+      // In that case the backup is listed again.
       const [confirmedListing] =
         listed.data?.bytes === manifest.data.bytes
           ? [listed]
@@ -425,7 +475,10 @@ export class BackupRepository {
     }
   }
 
-  /** Reads the `lineage` blob, which has the identities of the cluster and of the clusters that it replaced. Only backups of format 2 have this blob, and they can be restored without it. */
+  /**
+   * Reads the `lineage` blob, which has the identities of the cluster and of the clusters that it replaced.
+   * Only backups of format 2 have this blob, and they can be restored without it.
+   */
   async #readLineageBlob(
     manifest: Manifest,
     listed: ListedBackup,
@@ -449,7 +502,8 @@ export class BackupRepository {
   }
 
   /**
-   * Checks that the listing shows the data blob with the right size. If the listing flags the blob as possibly unreadable, also checks that it can be opened.
+   * Checks that the listing shows the data blob with the right size. If the listing flags the blob as
+   * possibly unreadable, also checks that it can be opened.
    *
    * @throws The same errors as {@link read}.
    */

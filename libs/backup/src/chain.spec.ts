@@ -178,7 +178,9 @@ describe("findChainToTarget", () => {
     }
     const found = findChainToTarget(manifests, { time: minutes(5 * 3000) - 5000 });
     expect([found.revision, found.chain.length]).toEqual([100 + 60 * 3000 - 1, (3000 % 288) + 1]);
-    expect(() => findChainToTarget(manifests, { revision: 1e6 })).toThrow(/Available: …, .* 345700 to 360040$/);
+    expect(() => findChainToTarget(manifests, { revision: 1e6 })).toThrow(
+      /Available: …, .* 345700 to 360040$/,
+    );
   });
 
   it("ends also if parents form a circle", () => {

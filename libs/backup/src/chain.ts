@@ -25,9 +25,15 @@ export interface BackupChain<B extends BackupRecord = Manifest> {
   readonly chain: readonly B[];
   /** The revision at which the restore stops. The last backup may go further. */
   readonly revision: number;
-  /** The log index at which the restore ends. It is the last index of the final backup. If that backup was merged from continuous-backup segments, it is the last index of the chosen segment. */
+  /**
+   * The log index at which the restore ends. It is the last index of the final backup. If that backup was
+   * merged from continuous-backup segments, it is the last index of the chosen segment.
+   */
   readonly index: number;
-  /** An id that selects the same final backup or continuous-backup segment again, even after the segment has been merged. */
+  /**
+   * An id that selects the same final backup or continuous-backup segment again, even after the segment has
+   * been merged.
+   */
   readonly id: string;
   /** When the final backup or segment was made, in milliseconds since 1970. */
   readonly createdAt: number;
@@ -37,9 +43,16 @@ export interface BackupChain<B extends BackupRecord = Manifest> {
 export interface RestorePoint extends BackupChain {
   /** The revision was written at this time or before, in milliseconds since 1970. */
   readonly time: number;
-  /** For a restore to a time: the first revision that is known to be later than that time. The revisions between `revision` and this revision may have been written before or after that time. `undefined` if no backup covers the time. */
+  /**
+   * For a restore to a time: the first revision that is known to be later than that time. The revisions
+   * between `revision` and this revision may have been written before or after that time. `undefined` if no
+   * backup covers the time.
+   */
   readonly next: RevisionTimestamp | undefined;
-  /** For a restore to a time: true if `revision` was read from a member that had no leader. The cluster may then have had a later revision at `time`. */
+  /**
+   * For a restore to a time: true if `revision` was read from a member that had no leader. The cluster may
+   * then have had a later revision at `time`.
+   */
   readonly isLeaderless?: boolean | undefined;
 }
 
@@ -48,14 +61,19 @@ export interface RestorableEnd<B extends BackupRecord> extends SegmentEnd {
   readonly link: BackupLink<B>;
 }
 
-/** The tolerance when a backup id is matched to a merged segment of a continuous backup by its time. A tolerance is needed because the agent's next segment may replace a manual backup, whose id must still select a segment. */
+/**
+ * The tolerance when a backup id is matched to a merged segment of a continuous backup by its time. A
+ * tolerance is needed because the agent's next segment may replace a manual backup, whose id must still
+ * select a segment.
+ */
 export const SEGMENT_MATCH_TOLERANCE_MS = 60_000;
 
 /** The maximum number of revision ranges in an error message. The newest ones are shown. */
 const REVISION_RANGES_SHOWN_MAX = 8;
 
 /**
- * Finds the chain of backups that restores a target revision or time. Users, roles and leases have no history, so the chain ends with the backup that is nearest to the target.
+ * Finds the chain of backups that restores a target revision or time. Users, roles and leases have no
+ * history, so the chain ends with the backup that is nearest to the target.
  *
  * @param manifests The manifests of one cluster history, oldest first. `planRestore` chooses the history.
  * @throws {NoSuchBackupError} There is no such chain. The message lists the available revisions.
@@ -89,7 +107,9 @@ export function requireChain<B extends BackupRecord>(backups: readonly B[], id: 
 }
 
 /**
- * Returns the chain of backups that ends with this backup id, or `undefined` if there is no such backup. The id of a continuous-backup segment stays valid after the segment is merged, provided that `backups` include their timestamps.
+ * Returns the chain of backups that ends with this backup id, or `undefined` if there is no such backup. The
+ * id of a continuous-backup segment stays valid after the segment is merged, provided that `backups` include
+ * their timestamps.
  *
  * @throws {NoSuchBackupError} A part of the chain is missing.
  */
@@ -108,7 +128,10 @@ export function findChain<B extends BackupRecord>(
   throw new NoSuchBackupError(`Backup ${id} can't be restored: ${reason}`);
 }
 
-/** Finds the chain to a continuous-backup segment that has since been merged into a larger backup. The segment is identified by the time and the revision in its id. */
+/**
+ * Finds the chain to a continuous-backup segment that has since been merged into a larger backup. The segment
+ * is identified by the time and the revision in its id.
+ */
 function chainToMergedSegment<B extends BackupRecord>(
   backups: readonly B[],
   links: readonly BackupLink<B>[],
@@ -124,7 +147,8 @@ function chainToMergedSegment<B extends BackupRecord>(
     .filter((end) => timeDistanceMs(end) <= SEGMENT_MATCH_TOLERANCE_MS)
     .reverse()
     .sort((a, b) => timeDistanceMs(a) - timeDistanceMs(b));
-  const segmentEnd = candidates.find((candidate) => idOfEnd({ ...candidate, revision }) === id) ?? candidates[0];
+  const segmentEnd =
+    candidates.find((candidate) => idOfEnd({ ...candidate, revision }) === id) ?? candidates[0];
   return segmentEnd && chainToEnd(backups, segmentEnd, revision);
 }
 
@@ -145,7 +169,10 @@ function restorableEndsOfLink<B extends BackupRecord>(link: BackupLink<B>): Rest
     .map((end) => ({ ...end, link }));
 }
 
-/** Returns the restore points (ends of backups or of their segments) that contain this revision, in the order of `links`. */
+/**
+ * Returns the restore points (ends of backups or of their segments) that contain this revision, in the order
+ * of `links`.
+ */
 function findEndsContainingRevision<B extends BackupRecord>(
   links: readonly BackupLink<B>[],
   revision: number,
@@ -154,7 +181,8 @@ function findEndsContainingRevision<B extends BackupRecord>(
     const { backup } = link;
     if (revision > backup.revision || revision < Math.min(baseRevisionOf(link), backup.revision)) return [];
     const ends = restorableEndsOfLink(link);
-    // The last revision of a backup can always be restored. A full backup also has all earlier revisions that weren't compacted.
+    // The last revision of a backup can always be restored. A full backup also has all earlier revisions that
+    // weren't compacted.
     return ends.filter(
       (end, position) =>
         end.revision === revision ||
@@ -163,7 +191,10 @@ function findEndsContainingRevision<B extends BackupRecord>(
   });
 }
 
-/** Returns the chain of backups that restores `revision`. `end` is the end of the backup or segment that contains the revision. */
+/**
+ * Returns the chain of backups that restores `revision`. `end` is the end of the backup or segment that
+ * contains the revision.
+ */
 export function chainToEnd<B extends BackupRecord>(
   backups: readonly B[],
   end: RestorableEnd<B>,
@@ -182,13 +213,19 @@ export function chainToEnd<B extends BackupRecord>(
   };
 }
 
-/** Returns the id under which the backup list shows the end of this chain. A restore point in the middle of a backup doesn't appear in the list, so its own id is returned. */
+/**
+ * Returns the id under which the backup list shows the end of this chain. A restore point in the middle of a
+ * backup doesn't appear in the list, so its own id is returned.
+ */
 export function listedIdOf({ chain, id }: BackupChain<BackupRecord>): string {
   const finalBackup = chain.at(-1)!;
   return id === idOfEnd(endOf(finalBackup)) ? finalBackup.id : id;
 }
 
-/** Returns a chain link for each backup that has a complete chain back to a full backup. The map is keyed by backup id, and has the order of `backups`. */
+/**
+ * Returns a chain link for each backup that has a complete chain back to a full backup. The map is keyed by
+ * backup id, and has the order of `backups`.
+ */
 export function chainLinksById<B extends BackupRecord>(
   backups: readonly B[],
 ): ReadonlyMap<string, BackupLink<B>> {
@@ -208,19 +245,28 @@ export function chainLinksById<B extends BackupRecord>(
     for (const chainBackup of unlinkedAncestry.toReversed()) {
       const parentLink = links.get(findParent(backupsById, chainBackup)?.id ?? "");
       if (chainBackup.parent === undefined || parentLink !== undefined)
-        links.set(chainBackup.id, { backup: chainBackup, previous: parentLink, length: (parentLink?.length ?? 0) + 1 });
+        links.set(chainBackup.id, {
+          backup: chainBackup,
+          previous: parentLink,
+          length: (parentLink?.length ?? 0) + 1,
+        });
     }
   }
   const completeLinks = backups.flatMap(({ id }) => links.get(id) ?? []);
   return new Map(completeLinks.map((link) => [link.backup.id, link]));
 }
 
-/** Returns the parent of an incremental backup. The result is `undefined` if the parent is missing, or has an unexpected hash, revision or cluster id. */
+/**
+ * Returns the parent of an incremental backup. The result is `undefined` if the parent is missing, or has an
+ * unexpected hash, revision or cluster id.
+ */
 function findParent<B extends BackupRecord>(backupsById: ReadonlyMap<string, B>, backup: B): B | undefined {
   const { parent, sinceRevision, clusterId } = backup;
   const parentBackup = parent && backupsById.get(parent.id);
   if (parentBackup === undefined || parentBackup.data.sha256 !== parent?.sha256) return undefined;
-  return parentBackup.revision === sinceRevision && parentBackup.clusterId === clusterId ? parentBackup : undefined;
+  return parentBackup.revision === sinceRevision && parentBackup.clusterId === clusterId
+    ? parentBackup
+    : undefined;
 }
 
 function linkToChain<B extends BackupRecord>(finalLink: BackupLink<B>): readonly B[] {
@@ -230,14 +276,19 @@ function linkToChain<B extends BackupRecord>(finalLink: BackupLink<B>): readonly
   return chain.reverse();
 }
 
-/** Chooses the chain of backups for a revision. The first choice is the last backup that ends exactly at the revision and was made by `time`. The second choice is the first backup that contains the revision. Among backups of the same state, the shortest chain wins. */
+/**
+ * Chooses the chain of backups for a revision. The first choice is the last backup that ends exactly at the
+ * revision and was made by `time`. The second choice is the first backup that contains the revision. Among
+ * backups of the same state, the shortest chain wins.
+ */
 function nearestChain(
   links: readonly BackupLink<Manifest>[],
   revision: number,
   time = Infinity,
 ): BackupChain {
   const ends = findEndsContainingRevision(links, revision);
-  // Use the backups of only one cluster. A restored or recovered cluster shares revisions with the cluster that it came from, but has other users and leases.
+  // Use the backups of only one cluster. A restored or recovered cluster shares revisions with the cluster
+  // that it came from, but has other users and leases.
   const newestClusterId = ends.at(-1)?.link.backup.clusterId;
   const clusterEnds = ends
     .filter(({ link }) => link.backup.clusterId === newestClusterId)
@@ -257,13 +308,17 @@ function nearestChain(
   );
 }
 
-/** Returns a timeline that maps between times and the restorable revisions, for the backups of one cluster history. */
+/**
+ * Returns a timeline that maps between times and the restorable revisions, for the backups of one cluster
+ * history.
+ */
 export function timelineOf(manifests: readonly Manifest[]): Timeline {
   return timelineOfLinks([...chainLinksById(manifests).values()]);
 }
 
 function timelineOfLinks(links: readonly BackupLink<Manifest>[]): Timeline {
-  // Drop the timestamps from before the oldest full backup. The first segments of a merged backup can't be restored if the full backup that they were based on is gone.
+  // Drop the timestamps from before the oldest full backup. The first segments of a merged backup can't be
+  // restored if the full backup that they were based on is gone.
   return new Timeline(
     links.map(({ backup, oldestBase }) =>
       oldestBase
@@ -273,14 +328,20 @@ function timelineOfLinks(links: readonly BackupLink<Manifest>[]): Timeline {
   );
 }
 
-/** Returns the revision after which a backup's changes can be restored. For a full backup, that is its compact revision. */
+/**
+ * Returns the revision after which a backup's changes can be restored. For a full backup, that is its compact
+ * revision.
+ */
 function baseRevisionOf({ backup, oldestBase }: BackupLink<BackupRecord>): number {
   const { kind, compactRevision, sinceRevision } = backup;
   if (oldestBase !== undefined) return Math.max(sinceRevision, oldestBase.revision);
   return kind === "full" ? compactRevision : Math.max(sinceRevision, compactRevision);
 }
 
-/** Describes the revisions that can be restored. Adjacent ranges are joined, because a year of backups has tens of thousands of ranges. */
+/**
+ * Describes the revisions that can be restored. Adjacent ranges are joined, because a year of backups has
+ * tens of thousands of ranges.
+ */
 function describeAvailableRevisions(links: readonly BackupLink<Manifest>[]): string {
   const revisionRanges: { from: number; to: number }[] = [];
   for (const span of links
@@ -300,7 +361,10 @@ function describeAvailableRevisions(links: readonly BackupLink<Manifest>[]): str
 }
 
 function noBackupBeforeMessage(links: readonly BackupLink<Manifest>[], time: number): string {
-  const firstBackupTime = links.reduce((earliest, { backup }) => Math.min(earliest, backup.createdAt), Infinity);
+  const firstBackupTime = links.reduce(
+    (earliest, { backup }) => Math.min(earliest, backup.createdAt),
+    Infinity,
+  );
   return `No backup covers ${new Date(time).toISOString()}: the first one was made at ${new Date(firstBackupTime).toISOString()}`;
 }
 

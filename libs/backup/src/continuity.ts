@@ -15,7 +15,10 @@ import * as z from "zod";
 const nonNegativeInt = z.int().nonnegative();
 const PROCESS_START_SCHEMA = z.object({ incarnation: nonNegativeInt, nonce: nonNegativeInt });
 
-/** A process start, as a member records it in its own list. `index` is the member's last log index at that time. */
+/**
+ * A process start, as a member records it in its own list. `index` is the member's last log index at that
+ * time.
+ */
 export const LOGGED_START_SCHEMA = PROCESS_START_SCHEMA.extend({ index: nonNegativeInt });
 export type LoggedStart = Readonly<z.infer<typeof LOGGED_START_SCHEMA>>;
 
@@ -31,14 +34,18 @@ export interface ObservedState {
 
 const RECORDED_STARTS_MAX = 32;
 
-/** Adds a process start to a member's list of starts. If the incarnation numbers show that a start is missing, the member's data may have been rolled back at that start. The older starts are then dropped. */
+/**
+ * Adds a process start to a member's list of starts. If the incarnation numbers show that a start is missing,
+ * the member's data may have been rolled back at that start. The older starts are then dropped.
+ */
 export function appendStart(starts: readonly LoggedStart[], start: LoggedStart): readonly LoggedStart[] {
   const isNextIncarnation = starts.at(-1)?.incarnation === start.incarnation - 1;
   return [...(isNextIncarnation ? starts : []), start].slice(-RECORDED_STARTS_MAX);
 }
 
 /**
- * Whether the cluster still has the log entries of an observed state, which means that it was not rolled back. Several members are compared, because a single member may lack the entries just because it lagged.
+ * Whether the cluster still has the log entries of an observed state, which means that it was not rolled
+ * back. Several members are compared, because a single member may lack the entries just because it lagged.
  *
  * @param startsByMember The lists of process starts of the members that respond, by member id in hexadecimal.
  * @returns `undefined` if the lists prove neither answer.
@@ -50,7 +57,9 @@ export function hasKeptEntries(
   const verdictPerMember = starts.map(({ member, incarnation, nonce }) => {
     const loggedStarts = startsByMember.get(member) ?? [];
     if (!loggedStarts.some((start) => start.incarnation <= incarnation)) return undefined;
-    const position = loggedStarts.findIndex((start) => start.incarnation === incarnation && start.nonce === nonce);
+    const position = loggedStarts.findIndex(
+      (start) => start.incarnation === incarnation && start.nonce === nonce,
+    );
     return position >= 0 && loggedStarts.slice(position + 1).every(({ index }) => index >= appliedIndex);
   });
   const countVerdicts = (verdict: boolean | undefined): number =>

@@ -32,7 +32,10 @@ const FRAME_KIND_ROWS = 1;
 const FRAME_KIND_END = 2;
 /** Chunks are collected up to this size and compressed together. */
 const FRAME_BYTES = 1024 * 1024;
-/** The maximum size of a chunk of rows, far above what members send. A frame that claims to be larger is not decompressed. */
+/**
+ * The maximum size of a chunk of rows, far above what members send. A frame that claims to be larger is not
+ * decompressed.
+ */
 export const CHUNK_BYTES_MAX = 64 * 1024 * 1024;
 const UNCOMPRESSED_FRAME_BYTES_MAX = FRAME_BYTES + CHUNK_BYTES_MAX + 8;
 const COMPRESSION_LEVEL = 3;
@@ -66,7 +69,8 @@ export interface DataFileOptions {
 }
 
 /**
- * Encodes chunks of rows as a backup's data file. The encoding is streamed, so only a few frames are in memory at a time.
+ * Encodes chunks of rows as a backup's data file. The encoding is streamed, so only a few frames are in
+ * memory at a time.
  *
  * @throws {RangeError} A chunk is larger than {@link CHUNK_BYTES_MAX}.
  */
@@ -78,7 +82,8 @@ export async function* encodeData(
   const head = encodeHead(id, key !== undefined, salt);
   yield head;
   const frameCipher = new FrameCipher(head, key?.derive("data", salt));
-  for await (const frame of mapAhead(toFrames(chunks), compressFrame, FRAMES_AHEAD)) yield frameCipher.seal(frame);
+  for await (const frame of mapAhead(toFrames(chunks), compressFrame, FRAMES_AHEAD))
+    yield frameCipher.seal(frame);
 }
 
 async function* toFrames(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Frame> {
@@ -109,7 +114,8 @@ async function* toFrames(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Fram
 
 async function compressFrame({ kind, uncompressed }: Frame): Promise<CompressedFrame> {
   const compressed = await compress(uncompressed, {
-    // A large output buffer lets zstd compress the frame in one step. With the default size, each 16 KiB would wait for a pool thread again.
+    // A large output buffer lets zstd compress the frame in one step. With the default size, each 16 KiB
+    // would wait for a pool thread again.
     chunkSize: compressedBytesMax(uncompressed.length),
     params: { [constants.ZSTD_c_compressionLevel]: COMPRESSION_LEVEL },
   });
@@ -123,7 +129,8 @@ async function decompressFrame(
   try {
     const uncompressed = await decompress(compressed, {
       maxOutputLength: Math.max(1, plainBytes),
-      // The output buffer has one spare byte, because zlib allocates another buffer as soon as this one is full.
+      // The output buffer has one spare byte, because zlib allocates another buffer as soon as this one is
+      // full.
       chunkSize: Math.max(CHUNK_SIZE_MIN, Math.min(plainBytes + 1, 2 * FRAME_BYTES)),
     });
     if (uncompressed.length === plainBytes) return { kind, uncompressed };
@@ -134,7 +141,8 @@ async function decompressFrame(
 }
 
 /**
- * Decodes a backup's data file into chunks of rows. Each chunk is yielded after its frame was checked. The data is known to be complete only when the iteration ends without an error.
+ * Decodes a backup's data file into chunks of rows. Each chunk is yielded after its frame was checked. The
+ * data is known to be complete only when the iteration ends without an error.
  *
  * @throws {BackupCorruptError} Data is missing, changed, or was added.
  * @throws {BackupKeyError} The data is encrypted and there is no key, or the reverse.
@@ -173,8 +181,12 @@ export async function* decodeData(
     }
     frameCount += 1n;
     for (let offset = 0; offset < frame.uncompressed.length;) {
-      const chunkEnd = offset + 4 <= frame.uncompressed.length ? offset + 4 + frame.uncompressed.readUInt32BE(offset) : Infinity;
-      if (chunkEnd > frame.uncompressed.length) throw new BackupCorruptError(id, "a frame of its data is invalid");
+      const chunkEnd =
+        offset + 4 <= frame.uncompressed.length
+          ? offset + 4 + frame.uncompressed.readUInt32BE(offset)
+          : Infinity;
+      if (chunkEnd > frame.uncompressed.length)
+        throw new BackupCorruptError(id, "a frame of its data is invalid");
       totalChunkBytes += BigInt(chunkEnd - offset - 4);
       yield frame.uncompressed.subarray(offset + 4, chunkEnd);
       offset = chunkEnd;
@@ -214,7 +226,10 @@ async function readHead(
   return { head: Buffer.concat([fixedHeader, idBytes]), salt };
 }
 
-/** Encrypts frames and links them in a hash chain, or verifies and decrypts them. Frames must be processed in order. */
+/**
+ * Encrypts frames and links them in a hash chain, or verifies and decrypts them. Frames must be processed in
+ * order.
+ */
 class FrameCipher {
   readonly #headHash: Buffer;
   #chainHash: Buffer;
@@ -236,7 +251,10 @@ class FrameCipher {
   }
 
   /** Verifies and decrypts all frames, up to and including the end frame. */
-  async *readAllFrames(id: string, readExactly: (bytes: number) => Promise<Buffer>): AsyncGenerator<CompressedFrame> {
+  async *readAllFrames(
+    id: string,
+    readExactly: (bytes: number) => Promise<Buffer>,
+  ): AsyncGenerator<CompressedFrame> {
     for (let frame: CompressedFrame | undefined; frame?.kind !== FRAME_KIND_END;)
       yield (frame = await this.#readFrame(id, readExactly));
   }
@@ -246,7 +264,8 @@ class FrameCipher {
     const kind = head[0]!;
     const plainBytes = head.readUInt32BE(1);
     const sealedBytes = head.readUInt32BE(5);
-    // Compression makes incompressible data a little larger, so the stored (sealed) size has a higher limit than the uncompressed size.
+    // Compression makes incompressible data a little larger, so the stored (sealed) size has a higher limit
+    // than the uncompressed size.
     if (
       (kind !== FRAME_KIND_ROWS && kind !== FRAME_KIND_END) ||
       plainBytes > UNCOMPRESSED_FRAME_BYTES_MAX ||
@@ -257,8 +276,10 @@ class FrameCipher {
     const storedChainHash = await readExactly(HASH_BYTES);
     const frameNumber = this.#frameNumber;
     this.#advanceHashChain(head, sealed);
-    if (!timingSafeEqual(storedChainHash, this.#chainHash)) throw new BackupCorruptError(id, "its data were changed");
-    const compressed = this.key === undefined ? sealed : this.#decrypt(id, this.key, kind, sealed, frameNumber);
+    if (!timingSafeEqual(storedChainHash, this.#chainHash))
+      throw new BackupCorruptError(id, "its data were changed");
+    const compressed =
+      this.key === undefined ? sealed : this.#decrypt(id, this.key, kind, sealed, frameNumber);
     return { kind, plainBytes, compressed };
   }
 
@@ -275,7 +296,9 @@ class FrameCipher {
 
   #decrypt(id: string, key: Uint8Array, kind: number, sealed: Uint8Array, frameNumber: bigint): Buffer {
     if (sealed.length < AUTH_TAG_BYTES) throw new BackupCorruptError(id, "a frame of its data is invalid");
-    const decipher = createDecipheriv("aes-256-gcm", key, nonce(frameNumber), { authTagLength: AUTH_TAG_BYTES });
+    const decipher = createDecipheriv("aes-256-gcm", key, nonce(frameNumber), {
+      authTagLength: AUTH_TAG_BYTES,
+    });
     decipher.setAAD(this.#additionalData(kind, frameNumber));
     decipher.setAuthTag(sealed.subarray(sealed.length - AUTH_TAG_BYTES));
     try {
@@ -296,7 +319,10 @@ class FrameCipher {
   }
 }
 
-/** Returns the AES-GCM nonce of a frame, which is the frame's number. Other files use the same nonces. That is safe, because each file has its own key. */
+/**
+ * Returns the AES-GCM nonce of a frame, which is the frame's number. Other files use the same nonces. That is
+ * safe, because each file has its own key.
+ */
 function nonce(frameNumber: bigint): Buffer {
   const bytes = Buffer.alloc(12);
   bytes.writeBigUInt64BE(frameNumber, 4);

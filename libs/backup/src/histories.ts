@@ -37,26 +37,44 @@ import {
 } from "./migrations/history-guesses";
 
 export interface History<B extends BackupRecord> {
-  /** The history's id, which users see and pass in flags. It consists of the cluster id, the cluster's random nonce (`lineage.mark`) and the number of rollbacks, if any. */
+  /**
+   * The history's id, which users see and pass in flags. It consists of the cluster id, the cluster's random
+   * nonce (`lineage.mark`) and the number of rollbacks, if any.
+   */
   readonly id: string;
   readonly lineage: Lineage;
-  /** The period between two rollbacks that this history covers. `branch.since` is `Infinity` before the first backup. */
+  /**
+   * The period between two rollbacks that this history covers. `branch.since` is `Infinity` before the first
+   * backup.
+   */
   readonly branch: Branch;
-  /** The backups that this cluster made itself since its last rollback, oldest first. Inherited backups are left out. */
+  /**
+   * The backups that this cluster made itself since its last rollback, oldest first. Inherited backups are
+   * left out.
+   */
   readonly ownBackups: readonly B[];
   /** The backups inherited from the source history, followed by this history's own backups. */
   readonly backups: readonly B[];
-  /** The history that this history began from by a rollback, a recovery or a restore, and the last revision that both are known to share. */
+  /**
+   * The history that this history began from by a rollback, a recovery or a restore, and the last revision
+   * that both are known to share.
+   */
   readonly source: { readonly history: History<B>; readonly revision: number } | undefined;
   /** The earlier histories that this history replaced or was meant to replace, directly or indirectly. */
   readonly predecessors: ReadonlySet<History<B>>;
   /** Whether another history has replaced this one. If not, its cluster may still be running. */
   readonly isReplaced: boolean;
-  /** The histories whose clusters ran at the same time as this history's cluster, and were never replaced. Only an operator can choose between them. */
+  /**
+   * The histories whose clusters ran at the same time as this history's cluster, and were never replaced.
+   * Only an operator can choose between them.
+   */
   readonly concurrentHistories: readonly History<B>[];
 }
 
-/** The cluster that an agent currently backs up. This cluster gets a backup history even before its first backup. */
+/**
+ * The cluster that an agent currently backs up. This cluster gets a backup history even before its first
+ * backup.
+ */
 export interface RunningCluster {
   readonly lineage: Lineage;
   readonly branch: Branch;
@@ -67,7 +85,12 @@ type MutableHistory<B extends BackupRecord> = { -readonly [field in keyof Histor
 /** The branch of a cluster that has never been rolled back, and has no backup yet. */
 export const FIRST_BRANCH: Branch = { rollbacks: 0, since: Infinity, forks: [] };
 
-/** Groups backups into histories, one for each cluster and rollback. The last history in the result is the one to restore. A history is sorted after the histories that it replaced, even if those have newer backups: the agent of an abandoned site may go on making backups. Otherwise the time of the last backup decides the order. */
+/**
+ * Groups backups into histories, one for each cluster and rollback. The last history in the result is the one
+ * to restore. A history is sorted after the histories that it replaced, even if those have newer backups: the
+ * agent of an abandoned site may go on making backups. Otherwise the time of the last backup decides the
+ * order.
+ */
 export function groupIntoHistories<B extends BackupRecord>(
   backups: readonly B[],
   running?: RunningCluster,
@@ -82,23 +105,36 @@ export function groupIntoHistories<B extends BackupRecord>(
       for (const other of histories) if (isSuccessorOf(successor, other)) transitivePredecessors.add(other);
     transitivePredecessors.delete(history);
     history.predecessors = transitivePredecessors;
-    history.isReplaced = histories.some((other) => hasReplaced(other, history, lastBackupTimes.get(history)!));
+    history.isReplaced = histories.some((other) =>
+      hasReplaced(other, history, lastBackupTimes.get(history)!),
+    );
   }
-  const activePeriodsByHistory = new Map(histories.map((history) => [history, activePeriods(history, lastBackupTimes)]));
+  const activePeriodsByHistory = new Map(
+    histories.map((history) => [history, activePeriods(history, lastBackupTimes)]),
+  );
   const ranConcurrently = (first: MutableHistory<B>, second: MutableHistory<B>): boolean =>
     first !== second &&
     !supersedes(first.lineage, second.lineage) &&
     !supersedes(second.lineage, first.lineage) &&
     activePeriodsByHistory
       .get(first)!
-      .some((a) => activePeriodsByHistory.get(second)!.some((b) => a.history !== b.history && a.from < b.to && b.from < a.to));
+      .some((a) =>
+        activePeriodsByHistory
+          .get(second)!
+          .some((b) => a.history !== b.history && a.from < b.to && b.from < a.to),
+      );
   for (const history of histories)
-    history.concurrentHistories = histories.filter((other) => !other.isReplaced && ranConcurrently(history, other));
+    history.concurrentHistories = histories.filter(
+      (other) => !other.isReplaced && ranConcurrently(history, other),
+    );
   const newestFirst = histories.toSorted((a, b) => lastBackupTimes.get(b)! - lastBackupTimes.get(a)!);
   return sortTopologically(newestFirst, isSuccessorOf).reverse();
 }
 
-/** Returns all histories of one cluster, the newest last. The cluster has one history (branch) for each rollback, plus the first. */
+/**
+ * Returns all histories of one cluster, the newest last. The cluster has one history (branch) for each
+ * rollback, plus the first.
+ */
 export function branchesOf<H extends History<BackupRecord>>(
   histories: readonly H[],
   cluster: ClusterIdentity,
@@ -108,7 +144,9 @@ export function branchesOf<H extends History<BackupRecord>>(
     .sort((a, b) => a.branch.rollbacks - b.branch.rollbacks);
 }
 
-/** Returns the time of a history's last backup, or `Infinity` for a running cluster that has no backup yet. */
+/**
+ * Returns the time of a history's last backup, or `Infinity` for a running cluster that has no backup yet.
+ */
 export function lastBackupTime({ ownBackups }: History<BackupRecord>): number {
   return maxOf([ownBackups.at(-1)?.createdAt ?? Infinity, ...timesWithoutBranch(ownBackups)]);
 }
@@ -118,7 +156,9 @@ function groupByBranch<B extends BackupRecord>(
   running?: RunningCluster,
 ): MutableHistory<B>[] {
   const historyKeyOf = historyKeyResolver(sortedBackups, running);
-  const backupsByHistoryId = Map.groupBy(sortedBackups, (backup) => formatHistoryId(backup.clusterId, historyKeyOf(backup)));
+  const backupsByHistoryId = Map.groupBy(sortedBackups, (backup) =>
+    formatHistoryId(backup.clusterId, historyKeyOf(backup)),
+  );
   const histories = [...backupsByHistoryId].map(([id, ownBackups]) => {
     const { clusterId, createdAt } = ownBackups[0]!;
     const { mark, branch } = historyKeyOf(ownBackups.find((backup) => backup.branch) ?? ownBackups[0]!);
@@ -153,7 +193,11 @@ interface HistoryKey {
   readonly branch: Branch;
 }
 
-/** Returns a function that finds the history to which a backup belongs. If the backup's `lineage` blob is lost, the function uses the manifest's label, or the other backups of the same chain. Failing that, it assumes that the cluster was never rolled back. */
+/**
+ * Returns a function that finds the history to which a backup belongs. If the backup's `lineage` blob is
+ * lost, the function uses the manifest's label, or the other backups of the same chain. Failing that, it
+ * assumes that the cluster was never rolled back.
+ */
 function historyKeyResolver(
   sortedBackups: readonly BackupRecord[],
   running?: RunningCluster,
@@ -163,14 +207,23 @@ function historyKeyResolver(
   const branchesByChain = new Map<string, Branch>();
   const oldestNonces = oldestNoncesByCluster(sortedBackups, running?.lineage);
   for (const { id, stream, parent, lineage, branch } of sortedBackups) {
-    const chainId = stream?.id ?? (parent === undefined ? id : (chainIdsByBackupId.get(parent.id) ?? parent.id));
+    const chainId =
+      stream?.id ?? (parent === undefined ? id : (chainIdsByBackupId.get(parent.id) ?? parent.id));
     chainIdsByBackupId.set(id, chainId);
     if (branch !== undefined) branchesByChain.set(chainId, branch);
     if (lineage?.mark !== undefined) noncesByChain.set(chainId, lineage.mark);
   }
   return ({ id, clusterId, lineage, branch, label }) => ({
-    mark: lineage?.mark ?? label?.mark ?? noncesByChain.get(chainIdsByBackupId.get(id)!) ?? oldestNonces.get(clusterId),
-    branch: branch ?? branchesByChain.get(chainIdsByBackupId.get(id)!) ?? { ...FIRST_BRANCH, rollbacks: label?.rollbacks ?? 0 },
+    mark:
+      lineage?.mark ??
+      label?.mark ??
+      noncesByChain.get(chainIdsByBackupId.get(id)!) ??
+      oldestNonces.get(clusterId),
+    branch: branch ??
+      branchesByChain.get(chainIdsByBackupId.get(id)!) ?? {
+        ...FIRST_BRANCH,
+        rollbacks: label?.rollbacks ?? 0,
+      },
   });
 }
 
@@ -196,9 +249,11 @@ function newHistory<B extends BackupRecord>(
 }
 
 /**
- * Links a history to the history that it began from (its source), and adds the backups that it inherits from there.
+ * Links a history to the history that it began from (its source), and adds the backups that it inherits from
+ * there.
  *
- * @param visited The histories that were processed already. This also ends a cycle, which occurs if each of two clusters was once kept in place of the other.
+ * @param visited The histories that were processed already. This also ends a cycle, which occurs if each of
+ *   two clusters was once kept in place of the other.
  */
 function inheritFromSource<B extends BackupRecord>(
   history: MutableHistory<B>,
@@ -224,7 +279,10 @@ function inheritFromSource<B extends BackupRecord>(
   history.backups = [...inheritedBackups, ...history.ownBackups];
 }
 
-/** Yields the histories that this history may have begun from, each with the last state that the two share. The nearest comes first. A more distant history is used if the nearer histories have no backups left. */
+/**
+ * Yields the histories that this history may have begun from, each with the last state that the two share.
+ * The nearest comes first. A more distant history is used if the nearer histories have no backups left.
+ */
 function* findSourceCandidates<B extends BackupRecord>(
   { lineage, branch, ownBackups }: MutableHistory<B>,
   allHistories: MutableHistory<B>[],
@@ -246,12 +304,16 @@ function* findSourceCandidates<B extends BackupRecord>(
     );
     const source = historiesOfAncestor.toSorted((a, b) => a.branch.rollbacks - b.branch.rollbacks).at(-1);
     if (source === undefined || isSameCluster(source.lineage, lineage)) continue;
-    const fork = ancestor.fork ?? guessFork(ancestor, source.ownBackups, { since: branch.since, made: ownBackups });
+    const fork =
+      ancestor.fork ?? guessFork(ancestor, source.ownBackups, { since: branch.since, made: ownBackups });
     if (fork !== undefined) yield [source, fork];
   }
 }
 
-/** Whether the history `successor` was started to replace the history `other`, by a rollback, a recovery or a restore. */
+/**
+ * Whether the history `successor` was started to replace the history `other`, by a rollback, a recovery or a
+ * restore.
+ */
 function isSuccessorOf(successor: History<BackupRecord>, other: History<BackupRecord>): boolean {
   if (isSameCluster(successor.lineage, other.lineage))
     return successor.branch.rollbacks > other.branch.rollbacks;
@@ -265,7 +327,11 @@ function isSuccessorOf(successor: History<BackupRecord>, other: History<BackupRe
   );
 }
 
-/** Whether the history `successor` has really replaced the history `other`. After a recovery this is always true, because the operator intended the replacement. A restore or an old disk may instead start a copy while the original cluster keeps running. */
+/**
+ * Whether the history `successor` has really replaced the history `other`. After a recovery this is always
+ * true, because the operator intended the replacement. A restore or an old disk may instead start a copy
+ * while the original cluster keeps running.
+ */
 function hasReplaced(
   successor: History<BackupRecord>,
   other: History<BackupRecord>,
@@ -275,7 +341,10 @@ function hasReplaced(
   return isSuccessorOf(successor, other) && (isRecovery || lastTimeOfOther <= successor.branch.since);
 }
 
-/** Returns the time periods in which a history and the histories that it began from were running. The period of each earlier history ends at the last backup that was inherited from it. */
+/**
+ * Returns the time periods in which a history and the histories that it began from were running. The period
+ * of each earlier history ends at the last backup that was inherited from it.
+ */
 function activePeriods<B extends BackupRecord>(
   history: History<B>,
   lastBackupTimes: ReadonlyMap<History<B>, number>,
@@ -284,10 +353,13 @@ function activePeriods<B extends BackupRecord>(
     history.ownBackups.length === 0
       ? []
       : [{ history, from: history.branch.since, to: lastBackupTimes.get(history)! }];
-  const inheritedBackups = new Set(history.backups.slice(0, history.backups.length - history.ownBackups.length));
+  const inheritedBackups = new Set(
+    history.backups.slice(0, history.backups.length - history.ownBackups.length),
+  );
   for (let source = history.source?.history; source !== undefined; source = source.source?.history) {
     const lastInheritedBackup = source.ownBackups.findLast((backup) => inheritedBackups.has(backup));
-    if (lastInheritedBackup !== undefined) periods.push({ history: source, from: source.branch.since, to: lastInheritedBackup.createdAt });
+    if (lastInheritedBackup !== undefined)
+      periods.push({ history: source, from: source.branch.since, to: lastInheritedBackup.createdAt });
   }
   return periods;
 }

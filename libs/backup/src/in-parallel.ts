@@ -3,7 +3,10 @@
  */
 export const CONCURRENT_REQUESTS_MAX = 16;
 
-/** Runs `work` for all items with limited concurrency. After a failure no further item is started, and the first error is thrown when the running items have ended. */
+/**
+ * Runs `work` for all items with limited concurrency. After a failure no further item is started, and the
+ * first error is thrown when the running items have ended.
+ */
 export async function inParallel<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
   const results: R[] = [];
   const failures: unknown[] = [];

@@ -4,7 +4,10 @@ import type { Lineage } from "@quorate/lineage";
 import * as z from "zod";
 import { MEMBER_START_SCHEMA, type MemberStart } from "./continuity";
 
-/** The last state that a cluster after a rollback is known to share with its earlier branch (its life before that rollback). */
+/**
+ * The last state that a cluster after a rollback is known to share with its earlier branch (its life before
+ * that rollback).
+ */
 export interface ForkPoint {
   /** Identifies the earlier branch, by its number of rollbacks. */
   readonly rollbacks: number;
@@ -16,26 +19,44 @@ export interface ForkPoint {
 export interface Branch {
   /** The number of rollbacks of the cluster that backup agents had detected when this branch began. */
   readonly rollbacks: number;
-  /** The time of this branch's first backup, in milliseconds since 1970. The time stays known after that backup is removed. */
+  /**
+   * The time of this branch's first backup, in milliseconds since 1970. The time stays known after that
+   * backup is removed.
+   */
   readonly since: number;
-  /** The points at which this branch and its earlier branches diverged from the branch before them, this branch's point first. Empty if no backup could be proven to be shared with an earlier branch. */
+  /**
+   * The points at which this branch and its earlier branches diverged from the branch before them, this
+   * branch's point first. Empty if no backup could be proven to be shared with an earlier branch.
+   */
   readonly forks: readonly ForkPoint[];
 }
 
-/** The manifest fields that say which cluster history a backup belongs to. A backup of a format before 4 may lack any of these fields. */
+/**
+ * The manifest fields that say which cluster history a backup belongs to. A backup of a format before 4 may
+ * lack any of these fields.
+ */
 export interface BackupLineage {
   readonly lineage?: Lineage | undefined;
   readonly branch?: Branch | undefined;
-  /** A hash of the events of the backup's last revision. A cluster with other events at that revision doesn't continue this backup. */
+  /**
+   * A hash of the events of the backup's last revision. A cluster with other events at that revision doesn't
+   * continue this backup.
+   */
   readonly endDigest?: string | undefined;
   /**
    * The number of keys at the end of the backup, shown to an operator who must choose a history. The
    * manifest's `keys` is set only in a full backup.
    */
   readonly keyCount?: number | undefined;
-  /** True if no quorum has confirmed the state in this backup. The cluster may then have had later revisions at the time of the backup. */
+  /**
+   * True if no quorum has confirmed the state in this backup. The cluster may then have had later revisions
+   * at the time of the backup.
+   */
   readonly isLeaderless?: boolean | undefined;
-  /** The latest process start of each voter that was running when the backup was made. These starts reveal a later rollback: see `continuity.ts`. */
+  /**
+   * The latest process start of each voter that was running when the backup was made. These starts reveal a
+   * later rollback: see `continuity.ts`.
+   */
   readonly starts?: readonly MemberStart[] | undefined;
 }
 
@@ -44,7 +65,11 @@ const hexIdSchema = z
   .string()
   .regex(/^[0-9a-f]{1,16}$/)
   .transform((text) => parseHexId(text));
-const forkPointSchema = z.object({ rollbacks: nonNegativeInt, index: nonNegativeInt, revision: nonNegativeInt });
+const forkPointSchema = z.object({
+  rollbacks: nonNegativeInt,
+  index: nonNegativeInt,
+  revision: nonNegativeInt,
+});
 const lineageSchema = z.object({
   mark: nonNegativeInt.optional(),
   ancestors: z.array(
@@ -69,10 +94,15 @@ const lineageSchema = z.object({
     .optional(),
 });
 
-/** The schemas of the manifest fields that identify a backup's history. The stored `lineage` has no cluster id, because the manifest's own `clusterId` is used. */
+/**
+ * The schemas of the manifest fields that identify a backup's history. The stored `lineage` has no cluster
+ * id, because the manifest's own `clusterId` is used.
+ */
 export const HISTORY_FIELDS = {
   lineage: lineageSchema.optional(),
-  branch: z.object({ rollbacks: nonNegativeInt, since: nonNegativeInt, forks: z.array(forkPointSchema) }).optional(),
+  branch: z
+    .object({ rollbacks: nonNegativeInt, since: nonNegativeInt, forks: z.array(forkPointSchema) })
+    .optional(),
   endDigest: z.string().optional(),
   keyCount: nonNegativeInt.optional(),
   isLeaderless: z.boolean().optional(),

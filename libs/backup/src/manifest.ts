@@ -18,10 +18,16 @@ export type BackupKind = "full" | "incremental";
 /** The format of new backups. */
 export const BACKUP_FORMAT = 4;
 
-/** The position of a backup in a stream, which is the unbroken series of backups that a continuous backup writes. See `stream.ts`. */
+/**
+ * The position of a backup in a stream, which is the unbroken series of backups that a continuous backup
+ * writes. See `stream.ts`.
+ */
 export interface StreamPosition {
   readonly id: string;
-  /** An incremental backup has the log entries after this index, up to its `appliedIndex`. The value is 0 in a full backup. */
+  /**
+   * An incremental backup has the log entries after this index, up to its `appliedIndex`. The value is 0 in a
+   * full backup.
+   */
   readonly sinceIndex: number;
   /** The number of continuous-backup segments in the backup. It is more than 1 in a merged backup. */
   readonly pieces: number;
@@ -31,7 +37,10 @@ export interface StreamPosition {
 export interface BackupHead extends Pick<BackupLineage, "lineage" | "branch" | "isLeaderless" | "starts"> {
   readonly id: string;
   readonly kind: BackupKind;
-  /** The backup on which this incremental backup is based, and the hash of that backup's data. The backups that a continuous backup writes have no parent. */
+  /**
+   * The backup on which this incremental backup is based, and the hash of that backup's data. The backups
+   * that a continuous backup writes have no parent.
+   */
   readonly parent: { readonly id: string; readonly sha256: string } | undefined;
   readonly stream?: StreamPosition | undefined;
   readonly cluster: string;
@@ -80,11 +89,17 @@ export interface Manifest extends BackupHead, BackupEnd {
   readonly encryption: { readonly algorithm: "aes-256-gcm"; readonly keyId: string } | undefined;
   /** Identifies the backup's cluster history. Only manifests of format 2 have this label. */
   readonly label?: HistoryLabel | undefined;
-  /** The backup's directory relative to the cluster's directory, if the directory is not simply named by the backup id. The path is not stored in the manifest, so a backup may be moved. */
+  /**
+   * The backup's directory relative to the cluster's directory, if the directory is not simply named by the
+   * backup id. The path is not stored in the manifest, so a backup may be moved.
+   */
   readonly path?: string | undefined;
 }
 
-/** Decides whether all `count` timestamps of a manifest are decoded. The manifest that is passed in has only a few timestamps (see {@link coarseTimestamps}). */
+/**
+ * Decides whether all `count` timestamps of a manifest are decoded. The manifest that is passed in has only a
+ * few timestamps (see {@link coarseTimestamps}).
+ */
 export type WantsTimestamps = (manifest: Manifest, count: number) => boolean;
 
 /**
@@ -111,7 +126,11 @@ const manifestSchema = z.strictObject({
   kind: z.enum(["full", "incremental"]),
   parent: z.strictObject({ id: backupIdSchema, sha256: sha256Schema }).optional(),
   stream: z
-    .strictObject({ id: z.string().regex(/^[0-9a-f]{16}$/), sinceIndex: nonNegativeInt, pieces: nonNegativeInt.min(1) })
+    .strictObject({
+      id: z.string().regex(/^[0-9a-f]{16}$/),
+      sinceIndex: nonNegativeInt,
+      pieces: nonNegativeInt.min(1),
+    })
     .optional(),
   cluster: z.string().regex(CLUSTER_NAME_PATTERN),
   clusterId: hexIdSchema,
@@ -130,7 +149,9 @@ const manifestSchema = z.strictObject({
   rows: nonNegativeInt,
   rowBytes: nonNegativeInt,
   keys: nonNegativeInt,
-  hashKv: z.strictObject({ hash: nonNegativeInt, revision: nonNegativeInt, compactRevision: compactRevisionSchema }).optional(),
+  hashKv: z
+    .strictObject({ hash: nonNegativeInt, revision: nonNegativeInt, compactRevision: compactRevisionSchema })
+    .optional(),
   // A custom check is used, because `z.array` would allocate objects for each of the many numbers.
   marks: z.custom<number[]>(
     (deltas) =>
@@ -147,7 +168,12 @@ const manifestSchema = z.strictObject({
  *
  * @param randomSuffix 8 hexadecimal digits.
  */
-export function backupId(kind: BackupKind, createdAt: number, revision: number, randomSuffix: string): string {
+export function backupId(
+  kind: BackupKind,
+  createdAt: number,
+  revision: number,
+  randomSuffix: string,
+): string {
   const time = new Date(createdAt)
     .toISOString()
     .replaceAll(/[-:]|\.\d+/g, "")
@@ -184,7 +210,11 @@ export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): 
   const { label: _label, path: _path, lineage, marks, ...otherFields } = manifest;
   const { mark, ancestors, outlived, origin } = lineage ?? {};
   const body = JSON.stringify(
-    { ...otherFields, lineage: lineage && { mark, ancestors, outlived, origin }, marks: packTimestamps(marks) },
+    {
+      ...otherFields,
+      lineage: lineage && { mark, ancestors, outlived, origin },
+      marks: packTimestamps(marks),
+    },
     (_, value: unknown) => (typeof value === "bigint" ? hexId(value) : value),
   );
   return appendSeal(body, key);
@@ -194,7 +224,8 @@ export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): 
  * Parses and authenticates a stored manifest.
  *
  * @param expectedId The backup id under which the manifest is stored. The manifest must have the same id.
- * @param key The encryption key. Without it, the manifest of an encrypted backup is read but not authenticated.
+ * @param key The encryption key. Without it, the manifest of an encrypted backup is read but not
+ *   authenticated.
  * @throws {BackupCorruptError} The manifest was changed or is incomplete.
  * @throws {BackupFormatError} A newer build wrote the manifest.
  * @throws {BackupKeyError} The backup was made with another key, or without a key.
@@ -212,19 +243,22 @@ export function decodeManifest(
   const body = text.slice(0, newlineIndex);
   const { timestampDeltas, ...manifest } = parseManifestJson(expectedId, body);
   const { encryption } = manifest;
-  // If a key is given, unencrypted backups are refused. Otherwise somebody without the key could replace an encrypted backup with an unencrypted backup.
+  // If a key is given, unencrypted backups are refused. Otherwise somebody without the key could replace an
+  // encrypted backup with an unencrypted backup.
   if (encryption === undefined && key !== undefined) throw notEncryptedError(expectedId);
   const canAuthenticate = encryption === undefined || key !== undefined;
   if (canAuthenticate && !isSealValid(body, text.slice(newlineIndex + 1, -1), keyOfBackup(manifest, key)))
     throw new BackupCorruptError(expectedId, "its manifest was changed");
-  if (manifest.id !== expectedId) throw new BackupCorruptError(expectedId, `its manifest is that of ${manifest.id}`);
+  if (manifest.id !== expectedId)
+    throw new BackupCorruptError(expectedId, `its manifest is that of ${manifest.id}`);
   return wantsTimestamps(manifest, timestampDeltas.length / NUMBERS_PER_TIMESTAMP)
     ? { ...manifest, marks: unpackTimestamps(timestampDeltas) }
     : manifest;
 }
 
 /**
- * Returns the key with which a backup was encrypted. It is the current key or one of the former keys in `keys`.
+ * Returns the key with which a backup was encrypted. It is the current key or one of the former keys in
+ * `keys`.
  *
  * @throws {BackupKeyError} The backup was encrypted with none of these keys.
  */
@@ -249,7 +283,10 @@ export function notEncryptedError(id: string): BackupKeyError {
   );
 }
 
-function parseManifestJson(id: string, body: string): Manifest & { readonly timestampDeltas: readonly number[] } {
+function parseManifestJson(
+  id: string,
+  body: string,
+): Manifest & { readonly timestampDeltas: readonly number[] } {
   let json: unknown;
   try {
     json = JSON.parse(body);
@@ -257,7 +294,8 @@ function parseManifestJson(id: string, body: string): Manifest & { readonly time
     throw new BackupCorruptError(id, "its manifest is no JSON");
   }
   const formatVersion = (json as { formatVersion?: unknown } | null)?.formatVersion;
-  if (typeof formatVersion === "number" && formatVersion > BACKUP_FORMAT) throw new BackupFormatError(id, formatVersion);
+  if (typeof formatVersion === "number" && formatVersion > BACKUP_FORMAT)
+    throw new BackupFormatError(id, formatVersion);
   const { json: upgradedJson, label } = upgradeManifest(json);
   const parsed = manifestSchema.safeParse(upgradedJson);
   if (!parsed.success) {
@@ -269,8 +307,12 @@ function parseManifestJson(id: string, body: string): Manifest & { readonly time
   }
   const { clusterId, memberId, members, parent, lineage, hashKv, encryption, ...otherFields } = parsed.data;
   const isBasedOnEarlierBackup = otherFields.stream ? otherFields.sinceRevision > 0 : parent !== undefined;
-  if (otherFields.stream && parent) throw new BackupCorruptError(id, "its manifest names a parent in a stream");
-  if ((otherFields.kind === "incremental") !== isBasedOnEarlierBackup || (!isBasedOnEarlierBackup && otherFields.sinceRevision > 0))
+  if (otherFields.stream && parent)
+    throw new BackupCorruptError(id, "its manifest names a parent in a stream");
+  if (
+    (otherFields.kind === "incremental") !== isBasedOnEarlierBackup ||
+    (!isBasedOnEarlierBackup && otherFields.sinceRevision > 0)
+  )
     throw new BackupCorruptError(id, "its manifest has no parent");
   return {
     ...otherFields,

@@ -1,7 +1,9 @@
 /**
- * Yields the result of `work` for each item, in order. The next items are processed while the consumer uses a result. An error of `work` or of `items` is thrown only after all earlier results have been yielded.
+ * Yields the result of `work` for each item, in order. The next items are processed while the consumer uses a
+ * result. An error of `work` or of `items` is thrown only after all earlier results have been yielded.
  *
- * @param lookaheadMax The maximum number of items that are started beyond the item that the consumer waits for.
+ * @param lookaheadMax The maximum number of items that are started beyond the item that the consumer waits
+ *   for.
  */
 export async function* mapAhead<Item, Result>(
   items: AsyncIterable<Item>,

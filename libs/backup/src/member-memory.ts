@@ -1,4 +1,7 @@
-/** The data that a member stores for backup agents: the list of its process starts, and the backup targets that it knows. The member reports this data as JSON with its status. */
+/**
+ * The data that a member stores for backup agents: the list of its process starts, and the backup targets
+ * that it knows. The member reports this data as JSON with its status.
+ */
 import * as z from "zod";
 import { LOGGED_START_SCHEMA } from "./continuity";
 import { KNOWN_TARGET_SCHEMA } from "./known-targets";
@@ -12,12 +15,18 @@ const BACKUP_MEMORY_SCHEMA = z.object({
 export type BackupMemoryQuery = Readonly<z.infer<typeof QUERY_SCHEMA>>;
 export type MemberBackupMemory = Readonly<z.infer<typeof BACKUP_MEMORY_SCHEMA>>;
 
-/** Parses a query that may ask a member to remember a backup target. A malformed query counts as empty, so the member remembers nothing new. */
+/**
+ * Parses a query that may ask a member to remember a backup target. A malformed query counts as empty, so the
+ * member remembers nothing new.
+ */
 export function parseBackupMemoryQuery(json: string): BackupMemoryQuery {
   return tryParse(QUERY_SCHEMA, json) ?? {};
 }
 
-/** Parses the process starts and backup targets that a member reports. Returns `undefined` if the response is missing or malformed. */
+/**
+ * Parses the process starts and backup targets that a member reports. Returns `undefined` if the response is
+ * missing or malformed.
+ */
 export function parseMemberBackupMemory(json: string | undefined): MemberBackupMemory | undefined {
   return json === undefined ? undefined : tryParse(BACKUP_MEMORY_SCHEMA, json);
 }

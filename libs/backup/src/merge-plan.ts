@@ -1,21 +1,32 @@
 import type { BackupRecord } from "./manifest";
 import { incrementalsOf, groupByStream, type InStream } from "./stream";
 
-/** A continuous backup's segments are merged in two levels. These are the numbers of segments per merged backup: about a minute of writes, and then an hour. */
+/**
+ * A continuous backup's segments are merged in two levels. These are the numbers of segments per merged
+ * backup: about a minute of writes, and then an hour.
+ */
 const SEGMENTS_PER_LEVEL = [60, 3600];
-/** A backup with this many bytes of rows is not merged any further. The size is limited because a restore must read its final backup completely, even if it needs only the first segment. */
+/**
+ * A backup with this many bytes of rows is not merged any further. The size is limited because a restore must
+ * read its final backup completely, even if it needs only the first segment.
+ */
 const MERGED_BACKUP_BYTES_MAX = 256 * 1024 * 1024;
 
 /**
  * Returns the next consecutive backups to merge into one, or an empty list if there is nothing to merge.
  *
- * @param backups The backups, oldest first, without those that a merged backup has replaced. Leave out unreadable backups, so that no merge spans them.
+ * @param backups The backups, oldest first, without those that a merged backup has replaced. Leave out
+ *   unreadable backups, so that no merge spans them.
  */
 export function planMerge<B extends BackupRecord>(backups: readonly B[]): readonly InStream<B>[] {
   const activeStreamId = backups.at(-1)?.stream?.id;
   for (const segmentsMin of SEGMENTS_PER_LEVEL)
     for (const incrementalBackups of groupByStream(backups).map(incrementalsOf)) {
-      const backupsToMerge = findFirstMergeableRun(incrementalBackups, segmentsMin, incrementalBackups[0]?.stream.id === activeStreamId);
+      const backupsToMerge = findFirstMergeableRun(
+        incrementalBackups,
+        segmentsMin,
+        incrementalBackups[0]?.stream.id === activeStreamId,
+      );
       if (backupsToMerge.length > 0) return backupsToMerge;
     }
   return [];
@@ -29,7 +40,11 @@ export function willBeMergedAgain({
   return stream.pieces < SEGMENTS_PER_LEVEL.at(-1)! && rowBytes < MERGED_BACKUP_BYTES_MAX;
 }
 
-/** Finds the first run of consecutive backups to merge. Each backup in the run has fewer than `segmentsMin` segments. A run is ready when it reaches that many segments or the size limit, or when no further backup can join it. */
+/**
+ * Finds the first run of consecutive backups to merge. Each backup in the run has fewer than `segmentsMin`
+ * segments. A run is ready when it reaches that many segments or the size limit, or when no further backup
+ * can join it.
+ */
 function findFirstMergeableRun<B extends InStream<BackupRecord>>(
   incrementalBackups: readonly B[],
   segmentsMin: number,

@@ -9,11 +9,15 @@ import { parseBackupId, type Manifest } from "./manifest";
 import { unusableBackupIds, type TargetContents } from "./removal-plan";
 import type { RestorePlan, RestoreRequest } from "./restore-plan";
 
-/** The tolerance around a restore's target time. One second is added, because a backup id gives its time only to the second. */
+/**
+ * The tolerance around a restore's target time. One second is added, because a backup id gives its time only
+ * to the second.
+ */
 const TARGET_TIME_TOLERANCE_MS = SEGMENT_MATCH_TOLERANCE_MS + 1000;
 
 /**
- * Returns a predicate that selects the manifests whose timestamps must all be loaded. The predicate also works on manifests of which only a few timestamps are loaded.
+ * Returns a predicate that selects the manifests whose timestamps must all be loaded. The predicate also
+ * works on manifests of which only a few timestamps are loaded.
  *
  * @param plans The plans chosen or offered with the timestamps loaded so far. Call this again after each new
  *   plan.
@@ -28,14 +32,22 @@ export function needsTimestamps(
   const neededRevisions = [
     ...[revision, revisionAtTime],
     ...plans.flatMap(({ point }) => [point.revision, point.next?.revision]),
-    // A time just after a recovery, restore or rollback resolves to the last revision shared with the earlier history, so those revisions are needed too.
+    // A time just after a recovery, restore or rollback resolves to the last revision shared with the earlier
+    // history, so those revisions are needed too.
     ...(time === undefined ? [] : contents.histories.map(({ source }) => source?.revision)),
   ].filter((candidate) => candidate !== undefined);
   const partlyRestorableBackupIds = partlyRestorableIds(contents);
   return ({ id, kind, sinceRevision, revision: lastRevision, createdAt, marks }) => {
     if (partlyRestorableBackupIds.has(id)) return true;
-    const firstRevision = Math.min(marks[0]?.revision ?? lastRevision, kind === "full" ? lastRevision : sinceRevision);
-    if (firstRevision < lastRevision && neededRevisions.some((needed) => firstRevision <= needed && needed <= lastRevision)) return true;
+    const firstRevision = Math.min(
+      marks[0]?.revision ?? lastRevision,
+      kind === "full" ? lastRevision : sinceRevision,
+    );
+    if (
+      firstRevision < lastRevision &&
+      neededRevisions.some((needed) => firstRevision <= needed && needed <= lastRevision)
+    )
+      return true;
     const times = [createdAt, ...marks.map((timestamp) => timestamp.time)];
     return (
       time !== undefined &&
@@ -45,7 +57,11 @@ export function needsTimestamps(
   };
 }
 
-/** Returns the ids of merged backups whose first segments can't be restored, because the full backup that they were based on is gone. All timestamps of such a backup are needed to find where its restorable segments begin. */
+/**
+ * Returns the ids of merged backups whose first segments can't be restored, because the full backup that they
+ * were based on is gone. All timestamps of such a backup are needed to find where its restorable segments
+ * begin.
+ */
 function partlyRestorableIds(contents: TargetContents<Manifest>): Set<string> {
   const unusableIds = unusableBackupIds(contents);
   const links = contents.histories

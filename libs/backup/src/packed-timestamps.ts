@@ -1,13 +1,23 @@
-/** Says that a revision was the newest revision at a certain time. Manifests store these timestamps in the field `marks`. */
+/**
+ * Says that a revision was the newest revision at a certain time. Manifests store these timestamps in the
+ * field `marks`.
+ */
 export interface RevisionTimestamp {
   /** Milliseconds since 1970. */
   readonly time: number;
   readonly revision: number;
-  /** The last log index of a continuous-backup segment. Set only on the timestamps that mark the end of a segment in a merged backup. */
+  /**
+   * The last log index of a continuous-backup segment. Set only on the timestamps that mark the end of a
+   * segment in a merged backup.
+   */
   readonly index?: number;
 }
 
-/** A continuous backup has a timestamp for each second, and a restore reads days of them. So manifests delta-encode each timestamp as three small numbers: the differences in time, revision and log index from the previous timestamp. The third number is 0 for a timestamp without an index. */
+/**
+ * A continuous backup has a timestamp for each second, and a restore reads days of them. So manifests
+ * delta-encode each timestamp as three small numbers: the differences in time, revision and log index from
+ * the previous timestamp. The third number is 0 for a timestamp without an index.
+ */
 
 export const NUMBERS_PER_TIMESTAMP = 3;
 
@@ -46,7 +56,11 @@ export function unpackTimestamps(
 /** The maximum number of timestamps that {@link coarseTimestamps} returns. */
 export const COARSE_TIMESTAMPS_MAX = 6;
 
-/** Decodes only a few timestamps of a manifest: the first and the last, those of the first and the last segment end, and the earliest and the latest by the clock. Decoding all timestamps of all manifests would take 100 MiB, even as short-lived garbage. */
+/**
+ * Decodes only a few timestamps of a manifest: the first and the last, those of the first and the last
+ * segment end, and the earliest and the latest by the clock. Decoding all timestamps of all manifests would
+ * take 100 MiB, even as short-lived garbage.
+ */
 export function coarseTimestamps(deltas: readonly number[]): RevisionTimestamp[] {
   let time = 0;
   let earliestTime = Infinity;

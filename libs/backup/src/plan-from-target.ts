@@ -12,7 +12,10 @@ export type ListedTarget = Awaited<ReturnType<BackupRepository["list"]>>;
 
 /** A restore plan, with the listing and the request from which it was made. */
 export interface PlannedRestore {
-  /** The listing of the backup target. Only the backups around the restore point have all their timestamps loaded. */
+  /**
+   * The listing of the backup target. Only the backups around the restore point have all their timestamps
+   * loaded.
+   */
   readonly contents: ListedTarget;
   readonly request: RestoreRequest;
   readonly plan: RestorePlan;
@@ -45,24 +48,35 @@ export async function planFromTarget(
     const unfinishedIds = listing.unfinished.filter((id) => unfinishedIdsBeforePause?.includes(id) ?? true);
     const contents = { ...listing, unfinished: unfinishedIds };
     const resolvedRequest = typeof request === "function" ? request(contents) : request;
-    const planOrError = await planWithTimestamps(contents, resolvedRequest, rememberedBackups, async (neededManifests) => {
-      const manifestsLackingTimestamps = neededManifests.filter(({ id }) => idsWithCoarseTimestamps.delete(id));
-      for (const { id } of manifestsLackingTimestamps) idsNeedingTimestamps.add(id);
-      return manifestsLackingTimestamps.length === 0 ? "none" : await loadTimestamps(repository, manifestsLackingTimestamps);
-    });
+    const planOrError = await planWithTimestamps(
+      contents,
+      resolvedRequest,
+      rememberedBackups,
+      async (neededManifests) => {
+        const manifestsLackingTimestamps = neededManifests.filter(({ id }) =>
+          idsWithCoarseTimestamps.delete(id),
+        );
+        for (const { id } of manifestsLackingTimestamps) idsNeedingTimestamps.add(id);
+        return manifestsLackingTimestamps.length === 0
+          ? "none"
+          : await loadTimestamps(repository, manifestsLackingTimestamps);
+      },
+    );
     if (planOrError === undefined) continue;
     if (!(planOrError instanceof Error)) return { contents, request: resolvedRequest, plan: planOrError };
     const mayBeTransient =
       planOrError instanceof PointUnavailableError && planOrError.doubt?.mayBeTransient === true;
     if (!mayBeTransient || unfinishedIdsBeforePause !== undefined) throw planOrError;
-    // A backup without a manifest may be a segment that a running agent is still writing, so wait and list again. Segments that the agent begins during the pause are newer than this request, and are ignored.
+    // A backup without a manifest may be a segment that a running agent is still writing, so wait and list
+    // again. Segments that the agent begins during the pause are newer than this request, and are ignored.
     unfinishedIdsBeforePause = unfinishedIds;
     await pause(SEGMENT_WRITE_MS, clock);
   }
 }
 
 /**
- * Calls `work` with the restore plan. If `work` finds a corrupt or unreadable backup, the restore is planned again without that backup, and `work` is retried.
+ * Calls `work` with the restore plan. If `work` finds a corrupt or unreadable backup, the restore is planned
+ * again without that backup, and `work` is retried.
  *
  * @param onProblem Called for each such backup.
  * @throws The errors of `planRestore`, if no other backups lead to the same state.
@@ -94,7 +108,8 @@ export async function readWithFallback<T>(
 type TimestampLoadResult = "none" | "added" | "failed";
 
 /**
- * Plans a restore. As long as the plan depends on backups whose timestamps aren't fully loaded, loads these timestamps and plans again.
+ * Plans a restore. As long as the plan depends on backups whose timestamps aren't fully loaded, loads these
+ * timestamps and plans again.
  *
  * @returns `undefined` if the listing is out of date.
  */
@@ -109,12 +124,18 @@ async function planWithTimestamps(
     let plans: readonly RestorePlan[] = [];
     if (planOrError instanceof PointUnavailableError) plans = planOrError.alternatives;
     else if (!(planOrError instanceof Error)) plans = [planOrError];
-    const loadResult = await loadMissingTimestamps(contents.manifests.filter(needsTimestamps(request, contents, plans)));
+    const loadResult = await loadMissingTimestamps(
+      contents.manifests.filter(needsTimestamps(request, contents, plans)),
+    );
     if (loadResult !== "added") return loadResult === "none" ? planOrError : undefined;
   }
 }
 
-/** Loads all timestamps of these manifests. The manifests are changed in place, because the histories refer to the same objects. Errors are not thrown: after a failure the caller lists the target again, which shows what happened to the backup. */
+/**
+ * Loads all timestamps of these manifests. The manifests are changed in place, because the histories refer to
+ * the same objects. Errors are not thrown: after a failure the caller lists the target again, which shows
+ * what happened to the backup.
+ */
 function loadTimestamps(
   repository: Pick<BackupRepository, "find">,
   manifests: readonly Manifest[],

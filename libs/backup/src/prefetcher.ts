@@ -2,7 +2,10 @@ import type { BackupRepository } from "./backup-repository";
 import { CONCURRENT_REQUESTS_MAX } from "./in-parallel";
 import type { BackupRecord } from "./manifest";
 
-/** The maximum number of prefetched bytes in memory. A larger backup isn't prefetched, because its transfer takes much longer than the request latency that prefetching would save. */
+/**
+ * The maximum number of prefetched bytes in memory. A larger backup isn't prefetched, because its transfer
+ * takes much longer than the request latency that prefetching would save.
+ */
 const PREFETCH_BYTES_MAX = 8 * 1024 * 1024;
 
 /**
@@ -23,7 +26,8 @@ export class Prefetcher implements Pick<BackupRepository, "read"> {
   /** See {@link BackupRepository.read}. The backup need not be in the chain. */
   async *read(backup: BackupRecord): AsyncGenerator<Uint8Array> {
     const position = this.#positionsById.get(backup.id);
-    const prefetchedData = position === undefined ? undefined : this.#prefetchedData.get(this.chain[position]!);
+    const prefetchedData =
+      position === undefined ? undefined : this.#prefetchedData.get(this.chain[position]!);
     if (position !== undefined) this.#prefetchBackupsAfter(position);
     yield* this.repository.read(backup, undefined, prefetchedData);
   }
@@ -36,7 +40,8 @@ export class Prefetcher implements Pick<BackupRepository, "read"> {
       if (bytes > PREFETCH_BYTES_MAX) break;
       upcomingBackups.push(backup);
     }
-    for (const backup of this.#prefetchedData.keys()) if (!upcomingBackups.includes(backup)) this.#prefetchedData.delete(backup);
+    for (const backup of this.#prefetchedData.keys())
+      if (!upcomingBackups.includes(backup)) this.#prefetchedData.delete(backup);
     for (const backup of upcomingBackups) {
       if (this.#prefetchedData.has(backup)) continue;
       const dataPromise = this.repository.fetch(backup);

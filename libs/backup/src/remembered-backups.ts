@@ -23,7 +23,8 @@ interface AgentTargetStatus {
 }
 
 /**
- * Returns the last backups that are known to have been written to the target at `address`, according to the agent's status and a member's records.
+ * Returns the last backups that are known to have been written to the target at `address`, according to the
+ * agent's status and a member's records.
  *
  * @param recordedBackups The backups that a member has recorded.
  */
@@ -42,10 +43,17 @@ export function rememberedBackupsAt(
     createdAt: lastBackup.createdAt,
   };
   const backupsRecordedByMember = recordedBackups.filter(({ target }) => target === address);
-  return [...(backupReportedByAgent ? [backupReportedByAgent] : []), ...backupsRecordedByMember.flatMap(toRememberedBackups)];
+  return [
+    ...(backupReportedByAgent ? [backupReportedByAgent] : []),
+    ...backupsRecordedByMember.flatMap(toRememberedBackups),
+  ];
 }
 
-/** Converts a member's record of its last backup into up to two remembered backups. The first has no history id, so it applies to whichever history a command reads. That is needed because the target may lack the recorded history altogether. */
+/**
+ * Converts a member's record of its last backup into up to two remembered backups. The first has no history
+ * id, so it applies to whichever history a command reads. That is needed because the target may lack the
+ * recorded history altogether.
+ */
 export function toRememberedBackups({
   agent,
   cluster,

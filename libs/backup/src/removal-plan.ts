@@ -8,7 +8,12 @@ import { lastBackupTime, type History } from "./histories";
 import type { BackupRecord } from "./manifest";
 import { planRetention, type RetentionPolicy } from "./retention";
 
-/** A cluster that was restored or started from an old disk is a copy, and the original cluster may still be running. After the copy has run this long, the original is assumed to be gone. A running original makes a backup within minutes of seeing the copy's backups. The rest of the time allows for an outage of the original's agent. */
+/**
+ * A cluster that was restored or started from an old disk is a copy, and the original cluster may still be
+ * running. After the copy has run this long, the original is assumed to be gone. A running original makes a
+ * backup within minutes of seeing the copy's backups. The rest of the time allows for an outage of the
+ * original's agent.
+ */
 const SOURCE_GONE_AFTER_MS = 24 * 60 * 60 * 1000;
 
 /** The backups that a listing has found in a backup target. */
@@ -29,7 +34,8 @@ export function unusableBackupIds({ problems }: Pick<TargetContents<BackupRecord
 }
 
 /**
- * Returns the backups of a history that the retention policy drops, oldest first. The caller must remove them newest first, so that no backup loses its parent.
+ * Returns the backups of a history that the retention policy drops, oldest first. The caller must remove them
+ * newest first, so that no backup loses its parent.
  *
  * @param now Milliseconds since 1970.
  */
@@ -41,9 +47,13 @@ export function planExpiry<B extends BackupRecord>(
 ): B[] {
   const unusableIds = unusableBackupIds(contents);
   const usableBackups = ownHistory.backups.filter(({ id }) => !unusableIds.has(id));
-  // An unusable backup must not cause a usable backup to expire. But an unusable backup may become usable again, for example when it returns from an archive storage class. So a backup expires only if the policy drops it both with and without the unusable backups.
+  // An unusable backup must not cause a usable backup to expire. But an unusable backup may become usable
+  // again, for example when it returns from an archive storage class. So a backup expires only if the policy
+  // drops it both with and without the unusable backups.
   const retainedBackups = new Set(planRetention(usableBackups, policy, now).keep.map(({ backup }) => backup));
-  const expired = planRetention(ownHistory.backups, policy, now).drop.filter((backup) => !retainedBackups.has(backup));
+  const expired = planRetention(ownHistory.backups, policy, now).drop.filter(
+    (backup) => !retainedBackups.has(backup),
+  );
   const isProtected = protectionPredicate(contents, ownHistory, unusableIds);
   return withoutNeededParents(contents, new Set(expired.filter((backup) => !isProtected(backup))));
 }
@@ -59,7 +69,10 @@ export function planDiscard<B extends BackupRecord>(
   const remainingHistories = contents.histories.filter((history) => !discarded.includes(history));
   const backupsOfRemainingHistories = new Set(remainingHistories.flatMap(({ backups }) => backups));
   const candidates = discarded.flatMap((history) => history.ownBackups);
-  return withoutNeededParents(contents, new Set(candidates.filter((backup) => !backupsOfRemainingHistories.has(backup))));
+  return withoutNeededParents(
+    contents,
+    new Set(candidates.filter((backup) => !backupsOfRemainingHistories.has(backup))),
+  );
 }
 
 /** Returns a predicate for the backups that must stay even though the retention policy drops them. */
@@ -68,10 +81,15 @@ function protectionPredicate<B extends BackupRecord>(
   ownHistory: History<B>,
   unusableIds: ReadonlySet<string>,
 ): (backup: B) => boolean {
-  // Backups shared with another cluster that may still be running are protected, because that cluster has its own retention policy.
-  const possiblyRunningHistories = histories.filter((history) => history !== ownHistory && !history.isReplaced);
+  // Backups shared with another cluster that may still be running are protected, because that cluster has its
+  // own retention policy.
+  const possiblyRunningHistories = histories.filter(
+    (history) => history !== ownHistory && !history.isReplaced,
+  );
   const protectedBackups = new Set(possiblyRunningHistories.flatMap(({ backups }) => backups));
-  // Walk through the clusters that this cluster began from. Only a recovery proves that the earlier cluster is gone. After a restore or a start from an old disk, the earlier cluster may still be running, and just have made no backup yet.
+  // Walk through the clusters that this cluster began from. Only a recovery proves that the earlier cluster
+  // is gone. After a restore or a start from an old disk, the earlier cluster may still be running, and just
+  // have made no backup yet.
   for (let current = ownHistory; current.source !== undefined; current = current.source.history) {
     const { lineage, ownBackups: sourceBackups } = current.source.history;
     const isSourceGone =
@@ -80,10 +98,14 @@ function protectionPredicate<B extends BackupRecord>(
     if (!isSourceGone || ownHistory.ownBackups.length === 0)
       for (const backup of current.source.history.backups) protectedBackups.add(backup);
     if (isSameCluster(current.lineage, lineage)) continue;
-    // Protect the backups that the earlier cluster made after it was replaced. If that cluster still runs idle, it would back up the same state again after each removal.
-    for (const backup of sourceBackups) if (backup.createdAt > current.branch.since) protectedBackups.add(backup);
+    // Protect the backups that the earlier cluster made after it was replaced. If that cluster still runs
+    // idle, it would back up the same state again after each removal.
+    for (const backup of sourceBackups)
+      if (backup.createdAt > current.branch.since) protectedBackups.add(backup);
     if (supersedes(current.lineage, lineage)) continue;
-    const lastRestorableLink = [...chainLinksById(sourceBackups.filter(({ id }) => !unusableIds.has(id))).values()].at(-1);
+    const lastRestorableLink = [
+      ...chainLinksById(sourceBackups.filter(({ id }) => !unusableIds.has(id))).values(),
+    ].at(-1);
     if (lastRestorableLink !== undefined) protectedBackups.add(lastRestorableLink.backup);
   }
   const unreadableBackups = problems.filter(
@@ -102,15 +124,28 @@ function protectionPredicate<B extends BackupRecord>(
     ((backup.lineage ?? backup.label)?.mark === undefined && isClusterIdShared(backup));
 }
 
-/** Returns the removal candidates, except those that the chain of a remaining backup needs. Chains are computed both with and without the unusable backups. */
-function withoutNeededParents<B extends BackupRecord>(contents: TargetContents<B>, removalCandidates: Set<B>): B[] {
+/**
+ * Returns the removal candidates, except those that the chain of a remaining backup needs. Chains are
+ * computed both with and without the unusable backups.
+ */
+function withoutNeededParents<B extends BackupRecord>(
+  contents: TargetContents<B>,
+  removalCandidates: Set<B>,
+): B[] {
   const allBackups = contents.histories.flatMap(({ ownBackups }) => ownBackups);
   const unusableIds = unusableBackupIds(contents);
   const remainingBackups = allBackups.filter((backup) => !removalCandidates.has(backup));
-  for (const links of [chainLinksById(allBackups), chainLinksById(allBackups.filter(({ id }) => !unusableIds.has(id)))]) {
+  for (const links of [
+    chainLinksById(allBackups),
+    chainLinksById(allBackups.filter(({ id }) => !unusableIds.has(id))),
+  ]) {
     const visitedBackups = new Set<B>();
     for (const { id } of remainingBackups)
-      for (let link = links.get(id); link !== undefined && !visitedBackups.has(link.backup); link = link.previous) {
+      for (
+        let link = links.get(id);
+        link !== undefined && !visitedBackups.has(link.backup);
+        link = link.previous
+      ) {
         visitedBackups.add(link.backup);
         removalCandidates.delete(link.backup);
       }

@@ -15,7 +15,10 @@ export interface TargetEvidence extends TargetContents<Manifest> {
   })[];
   /** The ids of backups that have data but no manifest. */
   readonly unfinished?: readonly string[];
-  /** The names of continuous-backup directories whose segments are missing. Like a backup id, each name begins with a time: the time of the directory's first segment. */
+  /**
+   * The names of continuous-backup directories whose segments are missing. Like a backup id, each name begins
+   * with a time: the time of the directory's first segment.
+   */
   readonly emptyDirectories?: readonly string[] | undefined;
 }
 
@@ -27,7 +30,10 @@ export interface RememberedBackup {
   readonly cluster?: string | undefined;
   readonly revision: number;
   readonly history?: string | undefined;
-  /** When the backup was made. Only the running agent reports this time. So if the time is set, this is certainly the last complete backup. */
+  /**
+   * When the backup was made. Only the running agent reports this time. So if the time is set, this is
+   * certainly the last complete backup.
+   */
   readonly createdAt?: number | undefined;
 }
 
@@ -41,46 +47,71 @@ export interface RestoreDoubt {
   readonly mayBeTransient?: boolean;
 }
 
-/** The precision of a restore to a time. The restored state may be up to this many milliseconds older than requested, because agents poll once a second and responses take time. */
+/**
+ * The precision of a restore to a time. The restored state may be up to this many milliseconds older than
+ * requested, because agents poll once a second and responses take time.
+ */
 export const TIME_PRECISION_MS = 2000;
 
 /**
- * Looks for evidence that the cluster had a later state than `point`, which is the newest restorable state of the history `selectedHistory`.
+ * Looks for evidence that the cluster had a later state than `point`, which is the newest restorable state of
+ * the history `selectedHistory`.
  *
- * @param isHistoryExplicit True if an operator or the running cluster has named the history. The backups of other histories then don't count.
+ * @param isHistoryExplicit True if an operator or the running cluster has named the history. The backups of
+ *   other histories then don't count.
  */
 export function findEvidenceOfLaterState(
   evidence: TargetEvidence,
-  { head: selectedHistory, point, isChosen: isHistoryExplicit }: { head: History<Manifest>; point: RestorePoint; isChosen: boolean },
+  {
+    head: selectedHistory,
+    point,
+    isChosen: isHistoryExplicit,
+  }: { head: History<Manifest>; point: RestorePoint; isChosen: boolean },
   rememberedBackups: readonly RememberedBackup[],
 ): RestoreDoubt | undefined {
   const { histories, problems, unfinished = [] } = evidence;
   const listedBackups = histories.flatMap(({ ownBackups }) => ownBackups);
   const listedIds = new Set(listedBackups.map(({ id }) => id));
   const highestListedRevision = maxOf(listedBackups.map(({ revision }) => revision));
-  // A backup without a readable manifest may belong to any history, and is judged by the time and revision in its id. The revision counts too, because a clock may have been set back.
+  // A backup without a readable manifest may belong to any history, and is judged by the time and revision in
+  // its id. The revision counts too, because a clock may have been set back.
   const pointTimeFlooredToSecond = Math.floor(point.createdAt / 1000) * 1000;
   const mayBeLater = (id: string): boolean => {
     const { time, revision } = parseBackupId(id)!;
-    return time > pointTimeFlooredToSecond || (time === pointTimeFlooredToSecond && revision >= point.revision) || revision > highestListedRevision;
+    return (
+      time > pointTimeFlooredToSecond ||
+      (time === pointTimeFlooredToSecond && revision >= point.revision) ||
+      revision > highestListedRevision
+    );
   };
   const isLater = ({ revision, appliedIndex }: BackupRecord): boolean =>
     revision > point.revision || (revision === point.revision && appliedIndex > point.index);
   const isOfSelectedCluster = ({ clusterId, lineage }: BackupRecord): boolean =>
-    clusterId === selectedHistory.lineage.clusterId && (lineage?.mark ?? selectedHistory.lineage.mark) === selectedHistory.lineage.mark;
+    clusterId === selectedHistory.lineage.clusterId &&
+    (lineage?.mark ?? selectedHistory.lineage.mark) === selectedHistory.lineage.mark;
   const laterUnreadableBackups = problems.filter(({ id, unverified }) => {
     if (listedIds.has(id)) return false;
     if (unverified === undefined) return mayBeLater(id);
     if (!isOfSelectedCluster(unverified)) return !isHistoryExplicit && mayBeLater(id);
     const { rollbacks } = unverified.branch ?? selectedHistory.branch;
-    return rollbacks === selectedHistory.branch.rollbacks ? isLater(unverified) : rollbacks > selectedHistory.branch.rollbacks;
+    return rollbacks === selectedHistory.branch.rollbacks
+      ? isLater(unverified)
+      : rollbacks > selectedHistory.branch.rollbacks;
   });
   const links = chainLinksById(selectedHistory.backups);
-  const laterBackupsWithBrokenChain = selectedHistory.backups.filter((backup) => isLater(backup) && !links.has(backup.id));
+  const laterBackupsWithBrokenChain = selectedHistory.backups.filter(
+    (backup) => isLater(backup) && !links.has(backup.id),
+  );
   const isLastBackupKnown = rememberedBackups.some(({ createdAt }) => createdAt !== undefined);
   const laterUnfinishedIds = isLastBackupKnown ? [] : unfinished.filter(mayBeLater);
-  const missingBackup = findMissingBackup(evidence, rememberedBackups, isHistoryExplicit ? selectedHistory : undefined);
-  const laterBackupIds = [...laterUnreadableBackups, ...laterBackupsWithBrokenChain].map(({ id }) => id).concat(laterUnfinishedIds);
+  const missingBackup = findMissingBackup(
+    evidence,
+    rememberedBackups,
+    isHistoryExplicit ? selectedHistory : undefined,
+  );
+  const laterBackupIds = [...laterUnreadableBackups, ...laterBackupsWithBrokenChain]
+    .map(({ id }) => id)
+    .concat(laterUnfinishedIds);
   const highestRevision = maxOf([
     missingBackup?.highestRevision ?? 0,
     ...laterBackupIds.map((id) => parseBackupId(id)!.revision),
@@ -98,7 +129,9 @@ export function findEvidenceOfLaterState(
     };
   }
   if (missingBackup !== undefined) return { ...missingBackup, highestRevision };
-  const unrelatedBackup = isHistoryExplicit ? undefined : findUnrelatedWithOtherKey(evidence, selectedHistory);
+  const unrelatedBackup = isHistoryExplicit
+    ? undefined
+    : findUnrelatedWithOtherKey(evidence, selectedHistory);
   if (unrelatedBackup !== undefined) {
     const why = `Backup ${unrelatedBackup.id} has another key, and is of an unrelated cluster of this name. The newest cluster may have begun on an emptied disk`;
     return { highestRevision: Math.max(highestRevision, unrelatedBackup.revision), why };
@@ -127,13 +160,19 @@ function findUnrelatedWithOtherKey(
 ): BackupRecord | undefined {
   const backupsWithOtherKeys = problems.flatMap((problem) => problem.unverified ?? []);
   if (backupsWithOtherKeys.length === 0) return undefined;
-  const allHistories = groupIntoHistories([...histories.flatMap(({ ownBackups }) => ownBackups), ...backupsWithOtherKeys]);
-  const ownHistory = allHistories.find(({ ownBackups }) => ownBackups.includes(selectedHistory.ownBackups[0]!))!;
+  const allHistories = groupIntoHistories([
+    ...histories.flatMap(({ ownBackups }) => ownBackups),
+    ...backupsWithOtherKeys,
+  ]);
+  const ownHistory = allHistories.find(({ ownBackups }) =>
+    ownBackups.includes(selectedHistory.ownBackups[0]!),
+  )!;
   return unrelatedHistories(ownHistory, allHistories).at(-1)?.ownBackups.at(-1);
 }
 
 /**
- * Finds a backup that is known to have been made, but isn't in this target. That happens if the target is a local directory of another machine, or if a network share isn't mounted.
+ * Finds a backup that is known to have been made, but isn't in this target. That happens if the target is a
+ * local directory of another machine, or if a network share isn't mounted.
  *
  * @param onlyHistory If given, the backups of other histories don't count.
  */
@@ -144,17 +183,28 @@ export function findMissingBackup(
 ): RestoreDoubt | undefined {
   const unusableBackups = problems.map(({ id }) => parseBackupId(id)!);
   const missingBackup = rememberedBackups.find(({ revision, history, createdAt = 0 }) => {
-    if (onlyHistory !== undefined && (history ?? (onlyHistory.isReplaced ? "" : onlyHistory.id)) !== onlyHistory.id) return false;
+    if (
+      onlyHistory !== undefined &&
+      (history ?? (onlyHistory.isReplaced ? "" : onlyHistory.id)) !== onlyHistory.id
+    )
+      return false;
     const backups = histories
       .filter(({ id }) => id === (history ?? id))
       .flatMap((candidate) => candidate.ownBackups);
-    // An unreadable backup may be the remembered backup. But if it is older than the history's last listed backup, it must belong to another history.
-    const earliestMatchingTime = Math.max(createdAt, history === undefined ? 0 : (backups.at(-1)?.createdAt ?? 0));
+    // An unreadable backup may be the remembered backup. But if it is older than the history's last listed
+    // backup, it must belong to another history.
+    const earliestMatchingTime = Math.max(
+      createdAt,
+      history === undefined ? 0 : (backups.at(-1)?.createdAt ?? 0),
+    );
     return (
       !backups.some(
         (backup) =>
           backup.revision > revision || (backup.revision === revision && backup.createdAt >= createdAt),
-      ) && !unusableBackups.some((unreadable) => unreadable.revision >= revision && unreadable.time > earliestMatchingTime - 1000)
+      ) &&
+      !unusableBackups.some(
+        (unreadable) => unreadable.revision >= revision && unreadable.time > earliestMatchingTime - 1000,
+      )
     );
   });
   if (missingBackup === undefined) return undefined;
@@ -165,7 +215,8 @@ export function findMissingBackup(
 }
 
 /**
- * Explains why the restore point may not be the cluster's state at `time`. Returns `undefined` if there is no such doubt.
+ * Explains why the restore point may not be the cluster's state at `time`. Returns `undefined` if there is no
+ * such doubt.
  *
  * @param backups The backups of one cluster history, oldest first.
  */
@@ -188,7 +239,10 @@ export function explainTimeAmbiguity(
   return `The backups have a gap at ${targetTime}: the revision rose from ${revision} to ${next.revision} between ${formatTime(point.time)} and ${formatTime(next.time)}`;
 }
 
-/** Returns the histories that neither replaced the chosen history nor were replaced by it. If the chosen history's cluster began on an emptied disk, one of these histories is the real cluster. */
+/**
+ * Returns the histories that neither replaced the chosen history nor were replaced by it. If the chosen
+ * history's cluster began on an emptied disk, one of these histories is the real cluster.
+ */
 export function unrelatedHistories<H extends History<BackupRecord>>(chosen: H, histories: readonly H[]): H[] {
   return histories.filter(
     (other) => other !== chosen && !chosen.predecessors.has(other) && !other.predecessors.has(chosen),

@@ -33,7 +33,10 @@ export interface RestoreRequest {
   readonly target: RestoreTarget | { readonly backup: string };
   /** The id of a backup history. If set, only this history and the histories that it replaced are read. */
   readonly history?: string | undefined;
-  /** The revision that the running cluster reports for the target time. The planner uses it if the backups can't determine the revision. */
+  /**
+   * The revision that the running cluster reports for the target time. The planner uses it if the backups
+   * can't determine the revision.
+   */
   readonly revisionAtTime?: number | undefined;
 }
 
@@ -83,14 +86,21 @@ export function planRestore(
 ): RestorePlan {
   const { histories, problems } = contents;
   const { target } = request;
-  const selectedHistory = request.history === undefined ? histories.at(-1) : findHistory(histories, request.history);
+  const selectedHistory =
+    request.history === undefined ? histories.at(-1) : findHistory(histories, request.history);
   const isBackupNamed = typeof target === "object" && "backup" in target;
   const isListed = (id: string): boolean =>
     histories.some(({ ownBackups }) => ownBackups.some((backup) => backup.id === id));
-  const problemOfNamedBackup = isBackupNamed ? problems.find(({ id }) => id === target.backup && !isListed(id)) : undefined;
+  const problemOfNamedBackup = isBackupNamed
+    ? problems.find(({ id }) => id === target.backup && !isListed(id))
+    : undefined;
   if (problemOfNamedBackup !== undefined) throw problemOfNamedBackup.error;
   const isHistoryExplicit = request.history !== undefined;
-  const missingBackup = findMissingBackup(contents, rememberedBackups, isHistoryExplicit ? selectedHistory : undefined);
+  const missingBackup = findMissingBackup(
+    contents,
+    rememberedBackups,
+    isHistoryExplicit ? selectedHistory : undefined,
+  );
   const needsKey = problems.some(({ error }) => error.code === "backup-key");
   const appendHints = (why: string): string =>
     [why, missingBackup?.why ?? [], needsKey ? "Some backups need another key" : []].flat().join(". ");
@@ -99,7 +109,10 @@ export function planRestore(
       appendHints(isBackupNamed ? `There is no backup ${target.backup}` : "There are no backups"),
     );
   const candidates = histories
-    .filter((history) => !isHistoryExplicit || history === selectedHistory || selectedHistory.predecessors.has(history))
+    .filter(
+      (history) =>
+        !isHistoryExplicit || history === selectedHistory || selectedHistory.predecessors.has(history),
+    )
     .toSorted((a, b) => Number(a === selectedHistory) - Number(b === selectedHistory))
     .reverse();
   if (isBackupNamed) return avoidUnusableBackups(contents, planNamedBackup(candidates, target.backup));
@@ -115,7 +128,9 @@ export function planRestore(
         rememberedBackups,
       );
     const alternatives =
-      error instanceof PointUnavailableError ? error.alternatives : findNearestRestorablePlans(contents, candidates, target);
+      error instanceof PointUnavailableError
+        ? error.alternatives
+        : findNearestRestorablePlans(contents, candidates, target);
     throw new PointUnavailableError(
       appendHints(error.message),
       alternatives.length > 0 ? alternatives : planNewestUsable(contents, candidates, Infinity),
@@ -151,7 +166,11 @@ function planNewest(
   }
   const point = findChainToTarget(selectedHistory.backups, "newest");
   const plan = avoidUnusableBackups(contents, { point, history: historyOfPoint(histories, point) });
-  const doubt = findEvidenceOfLaterState(contents, { head: selectedHistory, point, isChosen: isHistoryExplicit }, rememberedBackups);
+  const doubt = findEvidenceOfLaterState(
+    contents,
+    { head: selectedHistory, point, isChosen: isHistoryExplicit },
+    rememberedBackups,
+  );
   if (doubt !== undefined) throw new PointUnavailableError(doubt.why, [plan], doubt);
   return plan;
 }
@@ -165,10 +184,15 @@ function planPointInTimeRestore(
   const { histories } = contents;
   const selectedHistory = candidateHistories[0]!;
   if (!isHistoryExplicit) refuseConcurrentHistories(selectedHistory, histories);
-  const activeHistory = "time" in target ? findHistoryActiveAt(candidateHistories, target.time) : selectedHistory;
-  const point = "time" in target ? findRestorePointForTime(activeHistory, target) : findRestorePointForRevision(contents, candidateHistories, target);
+  const activeHistory =
+    "time" in target ? findHistoryActiveAt(candidateHistories, target.time) : selectedHistory;
+  const point =
+    "time" in target
+      ? findRestorePointForTime(activeHistory, target)
+      : findRestorePointForRevision(contents, candidateHistories, target);
   const history = historyOfPoint(histories, point);
-  if (!isHistoryExplicit && !selectedHistory.predecessors.has(history)) refuseConcurrentHistories(history, histories);
+  if (!isHistoryExplicit && !selectedHistory.predecessors.has(history))
+    refuseConcurrentHistories(history, histories);
   if ("revision" in target) {
     const unrelatedOtherHistories = isHistoryExplicit ? [] : unrelatedHistories(history, histories);
     if (unrelatedOtherHistories.some((other) => mayDifferAt(other, history, target.revision)))
@@ -182,10 +206,16 @@ function planPointInTimeRestore(
   const ambiguityReason = explainTimeAmbiguity(history.ownBackups, point, target.time);
   if (ambiguityReason === undefined) return plan;
   const { next } = point;
-  const planForNextRevision = next && undefinedIfNoSuchBackup(() => planPointInTimeRestore(contents, [history], true, { revision: next.revision }));
+  const planForNextRevision =
+    next &&
+    undefinedIfNoSuchBackup(() =>
+      planPointInTimeRestore(contents, [history], true, { revision: next.revision }),
+    );
   throw new PointUnavailableError(
     ambiguityReason,
-    planForNextRevision === undefined || planForNextRevision.point.revision === point.revision ? [plan] : [plan, planForNextRevision],
+    planForNextRevision === undefined || planForNextRevision.point.revision === point.revision
+      ? [plan]
+      : [plan, planForNextRevision],
   );
 }
 
@@ -200,7 +230,10 @@ function refuseConcurrentHistories(
     );
 }
 
-/** Whether the history `other` may have had different data than `history` at this revision. Two copies of one cluster have the same data up to the last backup that both inherit. */
+/**
+ * Whether the history `other` may have had different data than `history` at this revision. Two copies of one
+ * cluster have the same data up to the last backup that both inherit.
+ */
 function mayDifferAt(other: History<Manifest>, history: History<Manifest>, revision: number): boolean {
   const lastRevisionOfOther = other.ownBackups.at(-1)?.revision ?? 0;
   return (
@@ -216,7 +249,8 @@ function findNearestRestorablePlans(
   target: Exclude<RestoreTarget, "newest">,
 ): RestorePlan[] {
   const unusableIds = unusableBackupIds(contents);
-  const { backups } = "time" in target ? findHistoryActiveAt(candidateHistories, target.time) : candidateHistories[0]!;
+  const { backups } =
+    "time" in target ? findHistoryActiveAt(candidateHistories, target.time) : candidateHistories[0]!;
   const usableBackups = backups.filter(({ id }) => !unusableIds.has(id));
   const ends = restorableEnds(usableBackups);
   const isAfter = (end: (typeof ends)[number]): boolean =>
@@ -235,29 +269,45 @@ export function findHistory(histories: readonly History<Manifest>[], id: string)
   return match;
 }
 
-/** Returns a cluster's current backup history, which is the history since its last rollback. Returns `undefined` if the cluster has no backups, or if several histories with its identity ran at the same time. */
+/**
+ * Returns a cluster's current backup history, which is the history since its last rollback. Returns
+ * `undefined` if the cluster has no backups, or if several histories with its identity ran at the same time.
+ */
 export function historyOfCluster(
   histories: readonly History<Manifest>[],
   cluster: ClusterIdentity,
 ): History<Manifest> | undefined {
   const clusterHistories = histories.filter(({ lineage }) => isSameCluster(lineage, cluster));
-  return clusterHistories.at(-1)?.concurrentHistories.some((concurrent) => clusterHistories.includes(concurrent)) === true
+  return clusterHistories
+    .at(-1)
+    ?.concurrentHistories.some((concurrent) => clusterHistories.includes(concurrent)) === true
     ? undefined
     : clusterHistories.at(-1);
 }
 
-/** Returns the origin that a restored cluster must record: the cluster and the state from which it was restored. With the origin, the new cluster's backups continue the restored history. */
+/**
+ * Returns the origin that a restored cluster must record: the cluster and the state from which it was
+ * restored. With the origin, the new cluster's backups continue the restored history.
+ */
 export function originOf({ history: { lineage, branch }, point: { index, revision } }: RestorePlan): Origin {
   return { clusterId: lineage.clusterId, mark: lineage.mark, rollbacks: branch.rollbacks, index, revision };
 }
 
 function planNamedBackup(candidateHistories: readonly History<Manifest>[], id: string): RestorePlan {
-  const historiesListingBackup = candidateHistories.filter(({ ownBackups }) => ownBackups.some((backup) => backup.id === id));
-  const plans = (historiesListingBackup.length > 0 ? historiesListingBackup : candidateHistories).flatMap((history) => {
-    const chain = findChain(historiesListingBackup.length > 0 ? chainCandidates(candidateHistories) : history.ownBackups, id);
-    return chain ? [{ history, point: { ...chain, time: chain.createdAt, next: undefined } }] : [];
-  });
-  // A segment that has been merged is matched only by the time and revision in its id. A backup of another cluster may have the same time and revision.
+  const historiesListingBackup = candidateHistories.filter(({ ownBackups }) =>
+    ownBackups.some((backup) => backup.id === id),
+  );
+  const plans = (historiesListingBackup.length > 0 ? historiesListingBackup : candidateHistories).flatMap(
+    (history) => {
+      const chain = findChain(
+        historiesListingBackup.length > 0 ? chainCandidates(candidateHistories) : history.ownBackups,
+        id,
+      );
+      return chain ? [{ history, point: { ...chain, time: chain.createdAt, next: undefined } }] : [];
+    },
+  );
+  // A segment that has been merged is matched only by the time and revision in its id. A backup of another
+  // cluster may have the same time and revision.
   const bestPlan = plans.find(({ point }) => point.id === id) ?? plans[0];
   if (bestPlan === undefined) throw new NoSuchBackupError(`There is no backup ${id}`);
   if (bestPlan.point.id === id || plans.length === 1) return bestPlan;
@@ -265,7 +315,10 @@ function planNamedBackup(candidateHistories: readonly History<Manifest>[], id: s
   throw new HistoryChoiceError(`Backup ${id} was merged, and fits several histories`, matchingHistories);
 }
 
-function findHistoryActiveAt(candidateHistories: readonly History<Manifest>[], time: number): History<Manifest> {
+function findHistoryActiveAt(
+  candidateHistories: readonly History<Manifest>[],
+  time: number,
+): History<Manifest> {
   return candidateHistories.find((history) => startTimeOf(history) <= time) ?? candidateHistories.at(-1)!;
 }
 
@@ -292,9 +345,17 @@ function findRestorePointForRevision(
   throw firstError!;
 }
 
-/** Whether the selected history may have reused this revision number for different data than the history `other`, which it replaced. */
-function mayHaveReusedRevision(selectedHistory: History<Manifest>, other: History<Manifest>, revision: number): boolean {
-  if (!selectedHistory.predecessors.has(other) || revision > (selectedHistory.backups.at(-1)?.revision ?? 0)) return false;
+/**
+ * Whether the selected history may have reused this revision number for different data than the history
+ * `other`, which it replaced.
+ */
+function mayHaveReusedRevision(
+  selectedHistory: History<Manifest>,
+  other: History<Manifest>,
+  revision: number,
+): boolean {
+  if (!selectedHistory.predecessors.has(other) || revision > (selectedHistory.backups.at(-1)?.revision ?? 0))
+    return false;
   let current = selectedHistory;
   for (
     ;
@@ -304,7 +365,8 @@ function mayHaveReusedRevision(selectedHistory: History<Manifest>, other: Histor
     if (current.source.history === other) return false;
   if (current.lineage.origin?.hasJumped === true && !isSameCluster(current.lineage, other.lineage))
     return false;
-  // A recovered cluster skips the revision numbers that it has lost, and continues at `nextRevision`. If that field is missing, the cluster isn't known to have reused any revision.
+  // A recovered cluster skips the revision numbers that it has lost, and continues at `nextRevision`. If that
+  // field is missing, the cluster isn't known to have reused any revision.
   const replacedAncestor = findAncestor(current.lineage, other.lineage);
   return replacedAncestor === undefined || revision >= (replacedAncestor.nextRevision ?? Infinity);
 }
@@ -316,12 +378,17 @@ function startTimeOf({ branch, ownBackups, lineage }: History<Manifest>): number
   return Math.min(branch.since, ownBackups[0]?.marks[0]?.time ?? Infinity, recoveryTime ?? Infinity);
 }
 
-/** Finds the restore point for a time. If the time lies before the history's first timestamp, the point comes from the history that it began from. The point is then capped at the last revision that both share, because the earlier cluster's later writes never reached this cluster. */
+/**
+ * Finds the restore point for a time. If the time lies before the history's first timestamp, the point comes
+ * from the history that it began from. The point is then capped at the last revision that both share, because
+ * the earlier cluster's later writes never reached this cluster.
+ */
 function findRestorePointForTime(
   { ownBackups, source }: History<Manifest>,
   target: Extract<RestoreTarget, { time: number }>,
 ): RestorePoint {
-  if (source === undefined || timelineOf(ownBackups).at(target.time) !== undefined) return findChainToTarget(ownBackups, target);
+  if (source === undefined || timelineOf(ownBackups).at(target.time) !== undefined)
+    return findChainToTarget(ownBackups, target);
   const point = findRestorePointForTime(source.history, target);
   if (point.revision <= source.revision) return point;
   return findChainToTarget(source.history.backups, { revision: source.revision });
@@ -332,9 +399,12 @@ function historyOfPoint(histories: readonly History<Manifest>[], { chain }: Rest
 }
 
 /**
- * If the plan's chain has an unusable backup, replaces the chain with another chain that leads to the same state. The restore point's id stays the same, because members that are restored on other machines must agree on that id.
+ * If the plan's chain has an unusable backup, replaces the chain with another chain that leads to the same
+ * state. The restore point's id stays the same, because members that are restored on other machines must
+ * agree on that id.
  *
- * @param isByRevision True if a revision was requested. A later backup that contains the revision is then acceptable too.
+ * @param isByRevision True if a revision was requested. A later backup that contains the revision is then
+ *   acceptable too.
  */
 function avoidUnusableBackups(
   contents: TargetEvidence,
@@ -353,15 +423,19 @@ function avoidUnusableBackups(
     () =>
       findChain(
         usableBackups,
-        usableBackups.findLast((backup) => backup.appliedIndex === point.index && restorableLinks.has(backup.id))?.id ??
-          "",
+        usableBackups.findLast(
+          (backup) => backup.appliedIndex === point.index && restorableLinks.has(backup.id),
+        )?.id ?? "",
       ),
   ];
   for (const attempt of strategies) {
     const alternativeChain = undefinedIfNoSuchBackup(attempt);
-    if (alternativeChain?.index === point.index) return { history, point: { ...point, chain: alternativeChain.chain } };
+    if (alternativeChain?.index === point.index)
+      return { history, point: { ...point, chain: alternativeChain.chain } };
   }
-  const pointFromLaterBackup = isByRevision && undefinedIfNoSuchBackup(() => findChainToTarget(usableBackups, { revision: point.revision }));
+  const pointFromLaterBackup =
+    isByRevision &&
+    undefinedIfNoSuchBackup(() => findChainToTarget(usableBackups, { revision: point.revision }));
   if (pointFromLaterBackup) return { history, point: pointFromLaterBackup };
   const candidateHistories = [history, ...contents.histories.toReversed()];
   throw new PointUnavailableError(
@@ -379,7 +453,10 @@ function undefinedIfNoSuchBackup<T>(find: () => T): T | undefined {
   }
 }
 
-/** Returns a plan for the newest usable state, or an empty list if there is none. The state comes from the first history with usable backups, and is at or before `revision` if possible. */
+/**
+ * Returns a plan for the newest usable state, or an empty list if there is none. The state comes from the
+ * first history with usable backups, and is at or before `revision` if possible.
+ */
 function planNewestUsable(
   contents: TargetEvidence,
   candidateHistories: readonly History<Manifest>[],
@@ -389,7 +466,8 @@ function planNewestUsable(
   for (const { backups } of candidateHistories) {
     const usableBackups = backups.filter(({ id }) => !unusableIds.has(id));
     const restorableBackups = [...chainLinksById(usableBackups).values()].map(({ backup }) => backup);
-    const chosenBackup = restorableBackups.findLast((backup) => backup.revision <= revision) ?? restorableBackups.at(-1);
+    const chosenBackup =
+      restorableBackups.findLast((backup) => backup.revision <= revision) ?? restorableBackups.at(-1);
     if (chosenBackup === undefined) continue;
     const chain = findChain(usableBackups, chosenBackup.id)!;
     const point = { ...chain, time: chain.createdAt, next: undefined };

@@ -11,7 +11,10 @@ export interface RetentionPolicy {
    * The number of newest backups to keep, however old they are. A merged backup counts as all its segments.
    */
   readonly last: number;
-  /** The number of hours for which an hourly backup is kept. A continuous backup keeps all its segments of these hours. */
+  /**
+   * The number of hours for which an hourly backup is kept. A continuous backup keeps all its segments of
+   * these hours.
+   */
   readonly hourly: number;
   readonly daily: number;
   /** Weeks begin on Monday. */
@@ -40,9 +43,12 @@ const PERIOD_KEY_FUNCTIONS: Record<Exclude<keyof RetentionPolicy, "last">, (time
 };
 
 /**
- * Decides which backups to remove. The newest backup and the newest full backup always stay, and so do the parents of all backups that stay. A backup with a gap in its chain doesn't count for the policy. If all backups have gaps, none is removed, so that an operator can inspect them.
+ * Decides which backups to remove. The newest backup and the newest full backup always stay, and so do the
+ * parents of all backups that stay. A backup with a gap in its chain doesn't count for the policy. If all
+ * backups have gaps, none is removed, so that an operator can inspect them.
  *
- * A backup with a time after `now` stays, but doesn't count for the policy either. In that case its agent's clock was ahead, or this machine's clock is behind.
+ * A backup with a time after `now` stays, but doesn't count for the policy either. In that case its agent's
+ * clock was ahead, or this machine's clock is behind.
  *
  * @param backups The backups of one cluster history, oldest first.
  * @param now Milliseconds since 1970.
@@ -61,7 +67,8 @@ export function planRetention<B extends BackupRecord>(
     else existingReasons.add(reason);
   };
   const restorableLinks = chainLinksById(backups);
-  const candidates = restorableLinks.size > 0 ? newestFirst.filter(({ id }) => restorableLinks.has(id)) : newestFirst;
+  const candidates =
+    restorableLinks.size > 0 ? newestFirst.filter(({ id }) => restorableLinks.has(id)) : newestFirst;
   if (restorableLinks.size === 0) for (const backup of candidates) keep(backup, "newest");
   keep(candidates[0], "newest");
   keep(
@@ -87,9 +94,11 @@ export function planRetention<B extends BackupRecord>(
       const periodKey = toPeriodKey(backup.createdAt);
       if (keptPeriodKeys.has(periodKey) || keptPeriodKeys.size >= policy[period]) continue;
       keptPeriodKeys.add(periodKey);
-      // For a continuous backup, prefer to keep the period's full backup, if it has one. The segments after that full backup may be just as large in total, and would slow down each listing.
+      // For a continuous backup, prefer to keep the period's full backup, if it has one. The segments after
+      // that full backup may be just as large in total, and would slow down each listing.
       const fullBackupOfPeriod =
-        backup.stream && fullBackups.find((candidate) => candidate.stream && toPeriodKey(candidate.createdAt) === periodKey);
+        backup.stream &&
+        fullBackups.find((candidate) => candidate.stream && toPeriodKey(candidate.createdAt) === periodKey);
       keep(fullBackupOfPeriod ?? backup, period);
     }
   }
@@ -107,13 +116,19 @@ export function planRetention<B extends BackupRecord>(
   };
 }
 
-/** Returns the parts of continuous backups that a restore to any time since `start` needs. Backups after a gap in the chain are included too: a listing may have missed a backup, and the newest segments may still be waiting for their full backup. */
+/**
+ * Returns the parts of continuous backups that a restore to any time since `start` needs. Backups after a gap
+ * in the chain are included too: a listing may have missed a backup, and the newest segments may still be
+ * waiting for their full backup.
+ */
 function continuousBackupsNeededSince<B extends BackupRecord>(backups: readonly B[], start: number): B[] {
   return groupByStream(backups).flatMap((stream) => {
     if (stream.every(({ createdAt }) => createdAt < start)) return [];
     const fullBackups = stream.filter(({ kind }) => kind === "full");
     const baseFullBackup = fullBackups.findLast(({ createdAt }) => createdAt <= start) ?? fullBackups[0];
     if (baseFullBackup === undefined) return stream.some(({ id }) => id === backups.at(-1)?.id) ? stream : [];
-    return stream.filter((backup) => backup === baseFullBackup || backup.appliedIndex > baseFullBackup.appliedIndex);
+    return stream.filter(
+      (backup) => backup === baseFullBackup || backup.appliedIndex > baseFullBackup.appliedIndex,
+    );
   });
 }

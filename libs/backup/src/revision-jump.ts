@@ -1,7 +1,11 @@
 import { maxOf } from "@quorate/base";
 import type { Manifest } from "./manifest";
 
-/** Returns the highest revision in any of the backups. A restored cluster must continue above this revision. If another recovery or restore happened after the restored backup, this revision may be far above the restored revision. */
+/**
+ * Returns the highest revision in any of the backups. A restored cluster must continue above this revision.
+ * If another recovery or restore happened after the restored backup, this revision may be far above the
+ * restored revision.
+ */
 export function highestRevisionIn(manifests: readonly Pick<Manifest, "revision">[]): number {
   return maxOf([0, ...manifests.map(({ revision }) => revision)]);
 }

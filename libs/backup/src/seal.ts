@@ -1,7 +1,10 @@
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import type { BackupKey } from "./backup-key";
 
-/** Returns the text followed by a line that authenticates it (the seal). The seal is a SHA-256 hash, or an HMAC if a key is given. */
+/**
+ * Returns the text followed by a line that authenticates it (the seal). The seal is a SHA-256 hash, or an
+ * HMAC if a key is given.
+ */
 export function appendSeal(body: string, key: BackupKey | undefined): Uint8Array {
   return Buffer.from(`${body}\n${computeSeal(body, key)}\n`);
 }

@@ -1,9 +1,16 @@
 /**
  * Keeps the short-lived segments of a continuous backup, which wait to be merged, from slowing down listings.
  *
- * A bucket with versioning keeps a delete marker for each removed object, and the server scans every delete marker in the range of a listing. Merging leaves 173,000 delete markers a day (two blobs for each second). So segments are stored in directories, each with about an hour of writes. Only one process writes into a directory, and it numbers the segments. After removing segments, it writes a floor marker with the lowest number still in use, and listings start at that number. An empty directory is closed, and never listed again. `backup-names.ts` describes the blob names.
+ * A bucket with versioning keeps a delete marker for each removed object, and the server scans every delete
+ * marker in the range of a listing. Merging leaves 173,000 delete markers a day (two blobs for each second).
+ * So segments are stored in directories, each with about an hour of writes. Only one process writes into a
+ * directory, and it numbers the segments. After removing segments, it writes a floor marker with the lowest
+ * number still in use, and listings start at that number. An empty directory is closed, and never listed
+ * again. `backup-names.ts` describes the blob names.
  *
- * Listings could instead start after the last merged backup, without any marker blobs. But they would then miss earlier segments: those that wait for removal, corrupt segments, and segments of other continuous backups. With directories, a segment that can't be merged only holds back the floor of its own directory.
+ * Listings could instead start after the last merged backup, without any marker blobs. But they would then
+ * miss earlier segments: those that wait for removal, corrupt segments, and segments of other continuous
+ * backups. With directories, a segment that can't be merged only holds back the floor of its own directory.
  */
 import { EMPTY_BYTES, maxOf } from "@quorate/base";
 import {
@@ -23,7 +30,10 @@ import { BlobExistsError } from "./blobs/errors";
 import { inParallel } from "./in-parallel";
 import type { BackupHead } from "./manifest";
 
-/** Whether a directory holds single segments or merged backups. Merged backups live longer than single segments, so they have directories of their own. */
+/**
+ * Whether a directory holds single segments or merged backups. Merged backups live longer than single
+ * segments, so they have directories of their own.
+ */
 type DirectoryKind = "single" | "merged";
 
 /** A directory into which this process writes. */
@@ -37,18 +47,32 @@ interface OwnDirectory {
 }
 
 const SEGMENTS_PER_DIRECTORY = 3600;
-/** After a failed write, the writer switches to a new directory if the current directory has at least this many segments. The unfinished data may stay for a day, and listings of that directory could not skip anything after it. */
+/**
+ * After a failed write, the writer switches to a new directory if the current directory has at least this
+ * many segments. The unfinished data may stay for a day, and listings of that directory could not skip
+ * anything after it.
+ */
 const ABANDON_SEGMENTS_MIN = 60;
-/** The names of the marker blobs that flag a segment directory as open. There are two, so that the loss of one marker hides no backup. */
+/**
+ * The names of the marker blobs that flag a segment directory as open. There are two, so that the loss of one
+ * marker hides no backup.
+ */
 const OPEN_MARKERS = ["1", "2"];
-/** An empty segment directory is closed when it has been unchanged for `ms`, and `rounds` calls of `updateMarkers` have seen it idle. Agents make that call at most once a minute, so by then the directory's writer has seen it empty and stopped using it. Time alone is not enough, because clocks jump. */
+/**
+ * An empty segment directory is closed when it has been unchanged for `ms`, and `rounds` calls of
+ * `updateMarkers` have seen it idle. Agents make that call at most once a minute, so by then the directory's
+ * writer has seen it empty and stopped using it. Time alone is not enough, because clocks jump.
+ */
 const CLOSE_EMPTY_DIRECTORY_AFTER = { ms: 60 * 60 * 1000, rounds: 4 };
 
 export class SegmentDirectories {
   readonly #writeDirectories = new Map<DirectoryKind, OwnDirectory>();
   /** The directories in which a backup is being written. */
   readonly #directoriesBeingWritten = new Set<string>();
-  /** The segment directories from the last listing, by name. `remaining` has the paths of each directory's backups that this process hasn't removed since. */
+  /**
+   * The segment directories from the last listing, by name. `remaining` has the paths of each directory's
+   * backups that this process hasn't removed since.
+   */
   #listedDirectories = new Map<
     string,
     { readonly directory: ListedDirectory; readonly remaining: Set<string>; floor: number }
@@ -67,7 +91,9 @@ export class SegmentDirectories {
    * @throws {BlobStoreError}
    */
   async list(): Promise<ClusterListing> {
-    const directoriesWithSegments = [...this.#writeDirectories.values()].filter(({ segmentCount }) => segmentCount > 0);
+    const directoriesWithSegments = [...this.#writeDirectories.values()].filter(
+      ({ segmentCount }) => segmentCount > 0,
+    );
     const listing = await listCluster(this.store, this.cluster);
     this.#listedDirectories = new Map(
       listing.directories.map((directory) => [
@@ -76,8 +102,10 @@ export class SegmentDirectories {
       ]),
     );
     // Another agent may have closed a directory that never got a segment.
-    for (const ownDirectory of this.#writeDirectories.values()) ownDirectory.isOpen &&= this.#listedDirectories.has(ownDirectory.name);
-    for (const { name } of directoriesWithSegments) if (!this.#listedDirectories.get(name)?.remaining.size) this.#stopWritingTo(name);
+    for (const ownDirectory of this.#writeDirectories.values())
+      ownDirectory.isOpen &&= this.#listedDirectories.has(ownDirectory.name);
+    for (const { name } of directoriesWithSegments)
+      if (!this.#listedDirectories.get(name)?.remaining.size) this.#stopWritingTo(name);
     return listing;
   }
 
@@ -116,7 +144,8 @@ export class SegmentDirectories {
   }
 
   /**
-   * Raises each directory's floor (the sequence number at which listings start) past the removed backups, and closes the directories that have long been empty.
+   * Raises each directory's floor (the sequence number at which listings start) past the removed backups, and
+   * closes the directories that have long been empty.
    *
    * @param now By the store's clock, in milliseconds since 1970. Default: the time of the newest blob in the
    *   directories.
@@ -129,7 +158,10 @@ export class SegmentDirectories {
       const { directory, remaining: remainingPaths } = listedDirectory;
       const firstRemainingBackup = directory.backups.find(({ path }) => remainingPaths.has(path));
       const lastListedBackup = directory.backups.at(-1);
-      if (lastListedBackup === undefined && now - lastModifiedTime(directory) >= CLOSE_EMPTY_DIRECTORY_AFTER.ms)
+      if (
+        lastListedBackup === undefined &&
+        now - lastModifiedTime(directory) >= CLOSE_EMPTY_DIRECTORY_AFTER.ms
+      )
         return await this.#closeIfDue(directory);
       this.#idleRounds.delete(directory.name);
       if (lastListedBackup === undefined) return;
@@ -142,13 +174,26 @@ export class SegmentDirectories {
     });
   }
 
-  /** Returns the directory for a new backup. A directory in which a write is running gets no second write. Listings skip all sequence numbers below a directory's floor, which is safe only if its backups are written one after the other. */
+  /**
+   * Returns the directory for a new backup. A directory in which a write is running gets no second write.
+   * Listings skip all sequence numbers below a directory's floor, which is safe only if its backups are
+   * written one after the other.
+   */
   #chooseWriteDirectory(kind: DirectoryKind, id: string): OwnDirectory {
     const currentDirectory = this.#writeDirectories.get(kind);
-    if (currentDirectory && Math.max(currentDirectory.segmentCount, currentDirectory.nextNumber) < SEGMENTS_PER_DIRECTORY && !this.#directoriesBeingWritten.has(currentDirectory.name))
+    if (
+      currentDirectory &&
+      Math.max(currentDirectory.segmentCount, currentDirectory.nextNumber) < SEGMENTS_PER_DIRECTORY &&
+      !this.#directoriesBeingWritten.has(currentDirectory.name)
+    )
       return currentDirectory;
     const [time, , , randomSuffix] = id.split("-");
-    const directory = { name: `${time}-${kind}-${randomSuffix}`, isOpen: false, nextNumber: 0, segmentCount: 0 };
+    const directory = {
+      name: `${time}-${kind}-${randomSuffix}`,
+      isOpen: false,
+      nextNumber: 0,
+      segmentCount: 0,
+    };
     this.#writeDirectories.set(kind, directory);
     return directory;
   }

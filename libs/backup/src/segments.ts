@@ -1,4 +1,8 @@
-/** Merges and reads the segments (small incremental backups) of a continuous backup. A merge only concatenates the segments, so each segment stays a restore point. In the data of a merged backup, each segment consists of a chunk with its last log index (8 bytes), its own chunks, and an empty chunk. */
+/**
+ * Merges and reads the segments (small incremental backups) of a continuous backup. A merge only concatenates
+ * the segments, so each segment stays a restore point. In the data of a merged backup, each segment consists
+ * of a chunk with its last log index (8 bytes), its own chunks, and an empty chunk.
+ */
 import { EMPTY_BYTES, readUint64, writeUint64 } from "@quorate/base";
 import type { BackupRepository } from "./backup-repository";
 import type { BackupChain } from "./chain";
@@ -57,7 +61,10 @@ export async function mergeBackups(
     rowBytes: sum("rowBytes"),
   };
   // The merged backup is encrypted with the same key as its parts, so that one key restores a whole chain.
-  const storageOptions = { encryption: lastManifest.encryption, awaitsMerge: willBeMergedAgain(mergedManifest) };
+  const storageOptions = {
+    encryption: lastManifest.encryption,
+    awaitsMerge: willBeMergedAgain(mergedManifest),
+  };
   return await repository.write(
     { ...mergedManifest, ...storageOptions },
     filterChunks(concatenateSegments(repository, parts)),
@@ -68,10 +75,12 @@ export async function mergeBackups(
 function mergeTimestamps(manifests: readonly Manifest[]): RevisionTimestamp[] {
   let timestamps = manifests.flatMap((manifest, position) => {
     const previousAppliedIndex = manifests[position - 1]?.appliedIndex ?? 0;
-    const ownTimestamps = manifest.stream?.pieces === 1 ? [...manifest.marks, endOf(manifest)] : manifest.marks;
+    const ownTimestamps =
+      manifest.stream?.pieces === 1 ? [...manifest.marks, endOf(manifest)] : manifest.marks;
     return ownTimestamps.filter(({ index = Infinity }) => index > previousAppliedIndex);
   });
-  // The limit is exceeded only after the backup target was unreachable for days. Every second timestamp is then dropped, except for the segment ends.
+  // The limit is exceeded only after the backup target was unreachable for days. Every second timestamp is
+  // then dropped, except for the segment ends.
   while (timestamps.length > TIMESTAMPS_MAX)
     timestamps = timestamps.filter(({ index }, position) => index !== undefined || position % 2 === 1);
   return timestamps;
@@ -112,7 +121,10 @@ async function* readSegmentChunks(
   }
 }
 
-/** Returns the data that a restore reads, the full backup first. All segments of a continuous backup are returned as one incremental backup, with an empty chunk between segments. */
+/**
+ * Returns the data that a restore reads, the full backup first. All segments of a continuous backup are
+ * returned as one incremental backup, with an empty chunk between segments.
+ */
 export function readChain(
   repository: BackupRepository,
   point: Pick<BackupChain<BackupRecord>, "chain" | "index">,
@@ -124,11 +136,17 @@ export function readChain(
   }
   return [
     { kind: "full", chunks: repository.read(fullBackup) },
-    { kind: "incremental", chunks: readSegments(repository, incrementalBackups, fullBackup.appliedIndex, point.index) },
+    {
+      kind: "incremental",
+      chunks: readSegments(repository, incrementalBackups, fullBackup.appliedIndex, point.index),
+    },
   ];
 }
 
-/** Returns the chunks of the final backup or segment of a restore. These chunks hold the cluster's members and users at the restore point. */
+/**
+ * Returns the chunks of the final backup or segment of a restore. These chunks hold the cluster's members and
+ * users at the restore point.
+ */
 export function readLastOfChain(
   repository: BackupRepository,
   { chain, index }: BackupChain<BackupRecord>,
@@ -138,7 +156,11 @@ export function readLastOfChain(
   return isSegment ? readSegments(repository, [finalBackup], index - 1, index) : repository.read(finalBackup);
 }
 
-/** Reads the continuous-backup segments that end after the log index `afterIndex`, up to the first segment that contains `upToIndex`. The agent may merge these segments meanwhile, and they are then read from the merged backup. */
+/**
+ * Reads the continuous-backup segments that end after the log index `afterIndex`, up to the first segment
+ * that contains `upToIndex`. The agent may merge these segments meanwhile, and they are then read from the
+ * merged backup.
+ */
 async function* readSegments(
   repository: BackupRepository,
   chain: readonly BackupRecord[],
@@ -153,9 +175,12 @@ async function* readSegments(
     const indexBeforeBackup = currentIndex;
     const nextBackup = backups.find(
       ({ id, stream, appliedIndex }) =>
-        stream!.sinceIndex <= indexBeforeBackup && appliedIndex > indexBeforeBackup && !removalErrorsById.has(id),
+        stream!.sinceIndex <= indexBeforeBackup &&
+        appliedIndex > indexBeforeBackup &&
+        !removalErrorsById.has(id),
     );
-    if (nextBackup === undefined) throw [...removalErrorsById.values()].at(-1) ?? new BackupRemovedError(chain.at(-1)!.id);
+    if (nextBackup === undefined)
+      throw [...removalErrorsById.values()].at(-1) ?? new BackupRemovedError(chain.at(-1)!.id);
     try {
       // The backup is always read to its end, because its hash is checked only then.
       for await (const { index, chunk } of readSegmentChunks(prefetcher, nextBackup)) {
@@ -164,7 +189,8 @@ async function* readSegments(
         currentIndex = index;
         yield chunk;
       }
-      if (currentIndex === indexBeforeBackup) throw new BackupCorruptError(nextBackup.id, "its last piece is missing");
+      if (currentIndex === indexBeforeBackup)
+        throw new BackupCorruptError(nextBackup.id, "its last piece is missing");
     } catch (error) {
       if (!(error instanceof BackupRemovedError) || currentIndex > indexBeforeBackup) throw error;
       removalErrorsById.set(nextBackup.id, error);

@@ -84,7 +84,8 @@ describe("a stream of backups", () => {
       { revision: written[3]!.revision - 1 },
       "newest",
     ] as const;
-    const points = async () => Promise.all(targets.map(async (target) => findChainToTarget(await listed(), target)));
+    const points = async () =>
+      Promise.all(targets.map(async (target) => findChainToTarget(await listed(), target)));
     const before = (await points()).map(({ id, index, revision, time }) => ({ id, index, revision, time }));
     await merge();
     expect(await points()).toMatchObject(before);

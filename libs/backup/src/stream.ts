@@ -1,7 +1,13 @@
 /**
- * Finds restore chains among the backups of a stream, which is the unbroken series of backups that a continuous backup writes.
+ * Finds restore chains among the backups of a stream, which is the unbroken series of backups that a
+ * continuous backup writes.
  *
- * A continuous backup writes a small incremental backup (a segment) each second, and later merges the segments. It also makes full backups without stopping. So an incremental backup can't name its parent: the parent will be merged, and a better base may be finished minutes later. Instead, all backups of a stream share a stream id, and each incremental backup says which log entries it covers. A chain consists of any full backup and any incremental backups that follow it without a gap. The backups may overlap, because a restore skips what it already has.
+ * A continuous backup writes a small incremental backup (a segment) each second, and later merges the
+ * segments. It also makes full backups without stopping. So an incremental backup can't name its parent: the
+ * parent will be merged, and a better base may be finished minutes later. Instead, all backups of a stream
+ * share a stream id, and each incremental backup says which log entries it covers. A chain consists of any
+ * full backup and any incremental backups that follow it without a gap. The backups may overlap, because a
+ * restore skips what it already has.
  */
 import {
   backupId,
@@ -13,7 +19,10 @@ import {
 
 export type InStream<B extends BackupRecord> = B & { readonly stream: StreamPosition };
 
-/** The end of a continuous-backup segment. A restore can reach exactly this state, including its users and leases. */
+/**
+ * The end of a continuous-backup segment. A restore can reach exactly this state, including its users and
+ * leases.
+ */
 export type SegmentEnd = Required<RevisionTimestamp>;
 
 /** A link in a restore chain: a restorable backup, and the link of the backup that it is based on. */
@@ -22,7 +31,11 @@ export interface BackupLink<B extends BackupRecord> {
   readonly previous: BackupLink<B> | undefined;
   /** The number of backups that a restore needs. */
   readonly length: number;
-  /** For a part of a continuous backup: the oldest full backup from which this backup can be reached. A newer full backup may have been taken in the middle of a merged backup. The merged backup's earlier segments then still need this older full backup. */
+  /**
+   * For a part of a continuous backup: the oldest full backup from which this backup can be reached. A newer
+   * full backup may have been taken in the middle of a merged backup. The merged backup's earlier segments
+   * then still need this older full backup.
+   */
   readonly oldestBase?: B;
 }
 
@@ -30,7 +43,10 @@ export function isInStream<B extends BackupRecord>(backup: B): backup is InStrea
   return backup.stream !== undefined;
 }
 
-/** Groups backups by the continuous backup (stream) that they belong to. Each group is sorted by applied index. */
+/**
+ * Groups backups by the continuous backup (stream) that they belong to. Each group is sorted by applied
+ * index.
+ */
 export function groupByStream<B extends BackupRecord>(backups: readonly B[]): InStream<B>[][] {
   const streams = new Map<string, InStream<B>[]>();
   for (const backup of backups.filter(isInStream)) {
@@ -41,9 +57,12 @@ export function groupByStream<B extends BackupRecord>(backups: readonly B[]): In
 }
 
 /**
- * Returns the redundant incremental backups, whose log entries another backup also has. Most are segments that were merged. If two backups have the same entries, the id decides which is redundant, so that two agents never remove each other's backup.
+ * Returns the redundant incremental backups, whose log entries another backup also has. Most are segments
+ * that were merged. If two backups have the same entries, the id decides which is redundant, so that two
+ * agents never remove each other's backup.
  *
- * @param unusableIds The ids of backups whose data can't be used. Such backups make no other backup redundant.
+ * @param unusableIds The ids of backups whose data can't be used. Such backups make no other backup
+ *   redundant.
  */
 export function findCoveredBackups<B extends BackupRecord>(
   backups: readonly B[],
@@ -82,7 +101,9 @@ export function linksInStream<B extends BackupRecord>(stream: readonly InStream<
   for (const backup of incrementalsOf(stream)) {
     const { sinceIndex } = backup.stream;
     const firstBasePosition = fullBackups.findIndex(({ appliedIndex }) => appliedIndex >= sinceIndex);
-    const lastBasePosition = fullBackups.findLastIndex(({ appliedIndex }) => appliedIndex <= backup.appliedIndex);
+    const lastBasePosition = fullBackups.findLastIndex(
+      ({ appliedIndex }) => appliedIndex <= backup.appliedIndex,
+    );
     const hasFullBackupAsBase = firstBasePosition >= 0 && firstBasePosition <= lastBasePosition;
     if (previous !== undefined && previous.backup.appliedIndex < sinceIndex) previous = undefined;
     const parentLink = hasFullBackupAsBase ? links[lastBasePosition] : previous;
@@ -99,7 +120,8 @@ export function linksInStream<B extends BackupRecord>(stream: readonly InStream<
 }
 
 /**
- * Returns the shortest chain of backups that reaches a log index, or `undefined` if the chain has a gap. The index may lie in the middle of the final backup.
+ * Returns the shortest chain of backups that reaches a log index, or `undefined` if the chain has a gap. The
+ * index may lie in the middle of the final backup.
  *
  * @param anyBackupOfStream Any part of the continuous backup (stream) in which to search.
  */
@@ -134,7 +156,9 @@ export function isSameStream(first: BackupRecord, second: BackupRecord): boolean
 
 /** Returns the ends of all segments of a backup. A backup that was not merged is a single segment. */
 export function segmentEndsOf(backup: BackupRecord & Partial<Pick<Manifest, "marks">>): SegmentEnd[] {
-  const ends = (backup.marks ?? []).filter((timestamp): timestamp is SegmentEnd => timestamp.index !== undefined);
+  const ends = (backup.marks ?? []).filter(
+    (timestamp): timestamp is SegmentEnd => timestamp.index !== undefined,
+  );
   return ends.length > 0 ? ends : [endOf(backup)];
 }
 
@@ -142,7 +166,10 @@ export function endOf({ createdAt, revision, appliedIndex }: BackupRecord): Segm
   return { time: createdAt, revision, index: appliedIndex };
 }
 
-/** Returns a backup id for the end of a continuous-backup segment. The id is the same before and after the segment is merged, because members that are restored minutes apart must agree on it. */
+/**
+ * Returns a backup id for the end of a continuous-backup segment. The id is the same before and after the
+ * segment is merged, because members that are restored minutes apart must agree on it.
+ */
 export function idOfEnd({ time, revision, index }: SegmentEnd): string {
   return backupId("incremental", time, revision, (index % 2 ** 32).toString(16).padStart(8, "0"));
 }

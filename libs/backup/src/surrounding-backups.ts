@@ -1,4 +1,8 @@
-/** Finds the backups that hold the users, roles and quotas of a restore point. That data is not versioned: each backup has only the state at its own end. If the backups before and after the restore point have the same state, the restore point is taken to have that state too. */
+/**
+ * Finds the backups that hold the users, roles and quotas of a restore point. That data is not versioned:
+ * each backup has only the state at its own end. If the backups before and after the restore point have the
+ * same state, the restore point is taken to have that state too.
+ */
 import { maxOf } from "@quorate/base";
 import { chainToEnd, restorableEnds, type BackupChain } from "./chain";
 import type { Manifest, RevisionTimestamp } from "./manifest";
@@ -23,28 +27,41 @@ export function findSurroundingBackups(
 ): SurroundingBackups | undefined {
   const { revision, index, next } = point;
   const time = typeof target === "object" && "time" in target ? target.time : undefined;
-  // Search both the history and the restore chain. The restore point may lie in an inherited backup, or may have been compacted away in the history's own backups.
+  // Search both the history and the restore chain. The restore point may lie in an inherited backup, or may
+  // have been compacted away in the history's own backups.
   const backups = [...new Set([...history.backups, ...point.chain])];
   const ends = restorableEnds(backups);
   const endContainingPoint = ends.findLast((end) => end.index === index && end.revision >= revision)!;
-  const isPointAtBackupEnd = endContainingPoint.revision === revision && endContainingPoint.time <= (time ?? Infinity);
-  // Several backups may end at the same revision and still have different users, because auth changes don't increase the revision.
+  const isPointAtBackupEnd =
+    endContainingPoint.revision === revision && endContainingPoint.time <= (time ?? Infinity);
+  // Several backups may end at the same revision and still have different users, because auth changes don't
+  // increase the revision.
   const firstEndAtRevision = ends.find((end) => end.revision === revision && end.index < index);
-  if (typeof target === "object" && "revision" in target && isPointAtBackupEnd && firstEndAtRevision !== undefined)
+  if (
+    typeof target === "object" &&
+    "revision" in target &&
+    isPointAtBackupEnd &&
+    firstEndAtRevision !== undefined
+  )
     return {
       earlier: chainToEnd(backups, firstEndAtRevision, revision),
       later: chainToEnd(backups, endContainingPoint, revision),
     };
-  if (isPointAtBackupEnd && (time === undefined || time - endContainingPoint.time <= TIME_PRECISION_MS)) return undefined;
-  const earlier = isPointAtBackupEnd ? endContainingPoint : ends.findLast((end) => end.index < index && end.revision <= revision);
+  if (isPointAtBackupEnd && (time === undefined || time - endContainingPoint.time <= TIME_PRECISION_MS))
+    return undefined;
+  const earlier = isPointAtBackupEnd
+    ? endContainingPoint
+    : ends.findLast((end) => end.index < index && end.revision <= revision);
   const lastIndexByTime = time === undefined ? 0 : lastIndexWithRevisionByTime(backups, { revision, time });
   const later = isPointAtBackupEnd
     ? ends.find((end) => end.index > index)
     : (ends.findLast((end) => index < end.index && end.index <= lastIndexByTime) ?? endContainingPoint);
   if (later === undefined) return undefined;
-  // A continuous backup stores each change at once, and records no timestamp while a change is still waiting to be stored. So a later timestamp with the same revision proves that nothing had changed by then.
+  // A continuous backup stores each change at once, and records no timestamp while a change is still waiting
+  // to be stored. So a later timestamp with the same revision proves that nothing had changed by then.
   const wasSeenUnchanged = next?.revision === revision && next.time < later.time;
-  // Check that the later backup directly follows the restore point, because continuous-backup segments in between may have expired or been lost.
+  // Check that the later backup directly follows the restore point, because continuous-backup segments in
+  // between may have expired or been lost.
   const { kind, stream } = later.link.backup;
   const isNextSegment = kind === "incremental" && stream !== undefined && stream.sinceIndex <= index;
   if (isPointAtBackupEnd && wasSeenUnchanged && isNextSegment) return undefined;
@@ -54,10 +71,19 @@ export function findSurroundingBackups(
   };
 }
 
-/** Returns the last log index of the last backup or segment that recorded this revision at or before this time. Normally that is the first backup with the revision. After a clock was set back, the time may also match a later backup, which may have other users. */
-function lastIndexWithRevisionByTime(backups: readonly Manifest[], { revision, time }: RevisionTimestamp): number {
+/**
+ * Returns the last log index of the last backup or segment that recorded this revision at or before this
+ * time. Normally that is the first backup with the revision. After a clock was set back, the time may also
+ * match a later backup, which may have other users.
+ */
+function lastIndexWithRevisionByTime(
+  backups: readonly Manifest[],
+  { revision, time }: RevisionTimestamp,
+): number {
   const indexes = backups.map(({ marks, appliedIndex }) => {
-    const position = marks.findLastIndex((timestamp) => timestamp.revision === revision && timestamp.time <= time);
+    const position = marks.findLastIndex(
+      (timestamp) => timestamp.revision === revision && timestamp.time <= time,
+    );
     return position < 0
       ? 0
       : (marks.slice(position).find(({ index }) => index !== undefined)?.index ?? appliedIndex);

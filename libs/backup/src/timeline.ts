@@ -1,6 +1,9 @@
 import type { Manifest, RevisionTimestamp } from "./manifest";
 
-/** A revision with a time. If `isLeaderless` is set, the revision existed at that time, but may not have been the newest. */
+/**
+ * A revision with a time. If `isLeaderless` is set, the revision existed at that time, but may not have been
+ * the newest.
+ */
 type TimelinePoint = RevisionTimestamp & Pick<Manifest, "isLeaderless">;
 
 /** Maps between times and revisions of a cluster, using the timestamps in its backups. */
@@ -19,14 +22,18 @@ export class Timeline {
     );
   }
 
-  /** Returns the last known revision at or before `time`, and the next known revision after it. Returns `undefined` if no revision is known at or before `time`. */
+  /**
+   * Returns the last known revision at or before `time`, and the next known revision after it. Returns
+   * `undefined` if no revision is known at or before `time`.
+   */
   at(
     time: number,
   ): (Omit<TimelinePoint, "index"> & { readonly next: RevisionTimestamp | undefined }) | undefined {
     const position = this.#points.findLastIndex((point) => point.time <= time);
     const current = this.#points[position];
     if (current === undefined) return undefined;
-    // If `time` is exactly the time of a point, that point is also `next`, which tells the caller that the revision is certain.
+    // If `time` is exactly the time of a point, that point is also `next`, which tells the caller that the
+    // revision is certain.
     const next = this.#points
       .slice(position)
       .find((point) => point.time >= time && point.isLeaderless !== true);
@@ -38,7 +45,10 @@ export class Timeline {
     };
   }
 
-  /** Returns the earliest and the latest time at which a revision can have been written. Returns `undefined` unless the timeline has points both before and after the revision. */
+  /**
+   * Returns the earliest and the latest time at which a revision can have been written. Returns `undefined`
+   * unless the timeline has points both before and after the revision.
+   */
   periodOf(revision: number): { revision: number; earliest: number; latest: number } | undefined {
     let low = 0;
     for (let high = this.#points.length; low < high;) {
@@ -59,7 +69,11 @@ export class Timeline {
   }
 }
 
-/** Drops the timeline points that came from a clock that was ahead. A higher revision is always written later. If a higher revision has an earlier time, the clock was set back in between, so the time of the lower revision is wrong. */
+/**
+ * Drops the timeline points that came from a clock that was ahead. A higher revision is always written later.
+ * If a higher revision has an earlier time, the clock was set back in between, so the time of the lower
+ * revision is wrong.
+ */
 function withoutClockJumps(points: readonly TimelinePoint[]): readonly TimelinePoint[] {
   let earliestTimeSoFar = Infinity;
   const consistentPoints: TimelinePoint[] = [];

@@ -1,13 +1,21 @@
-// Splits credentials off addresses, and redacts them for messages. An address may contain a password, and an address in an error message is often mistyped. No URL parser is used here: a generated password may contain `/`, `@` or `?`. A parser would end the credentials at that character, and expose the rest of the password.
+// Splits credentials off addresses, and redacts them for messages. An address may contain a password, and an
+// address in an error message is often mistyped. No URL parser is used here: a generated password may contain
+// `/`, `@` or `?`. A parser would end the credentials at that character, and expose the rest of the password.
 
 /** Matches the scheme of a URL, with the `NAME=` that precedes it in a list of members. */
 const SCHEME = /^\s*(?:[\w.-]+=)?\w[\w+.-]*:\/\//;
 const COMMA_BEFORE_SCHEME = /,(?=\s*(?:[\w.-]+=)?\w[\w+.-]*:\/\/)/;
-/** Matches a colon that is not followed by a port number. The text after such a colon may be a password whose `@` is missing. The colons of an IPv6 address don't match. */
+/**
+ * Matches a colon that is not followed by a port number. The text after such a colon may be a password whose
+ * `@` is missing. The colons of an IPv6 address don't match.
+ */
 const COLON_WITHOUT_PORT = /(?<=^|,)(?![\da-f]*:[\da-f]*:[\da-f:]*(?:,|$))([^:/[,]+:)(?!\d*(?:[/,\s]|$)).*/is;
 /** Matches `host:port`, which is an address although it has no scheme. */
 const HOST_AND_PORT = /^[a-z]\S*:\d+(?:[/,?]|$)/i;
-/** Matches a path in a file system or an S3 bucket, where `@` doesn't indicate credentials. A value with `:/` doesn't match, because it is probably a URL with a missing slash. */
+/**
+ * Matches a path in a file system or an S3 bucket, where `@` doesn't indicate credentials. A value with `:/`
+ * doesn't match, because it is probably a URL with a missing slash.
+ */
 const FILE_OR_S3_PATH = /^(?:[/.]|\w+:\/\/\/|s3:\/\/[^/:@]+\/(?!.*\?))(?!.*:\/)/s;
 /**
  * Matches what may be `USER:PASSWORD@HOST` inside a sentence: a word or a quoted value with a colon and a
@@ -29,7 +37,10 @@ export interface SplitAddress {
   readonly login: string | undefined;
 }
 
-/** Splits a server address into its credentials (`USER:PASSWORD`) and the rest. A host name can't contain `@`, so the credentials end at the last `@`. */
+/**
+ * Splits a server address into its credentials (`USER:PASSWORD`) and the rest. A host name can't contain `@`,
+ * so the credentials end at the last `@`.
+ */
 export function splitLogin(text: string): SplitAddress {
   const scheme = SCHEME.exec(text)?.[0] ?? "";
   const atSignIndex = text.lastIndexOf("@");
@@ -37,7 +48,10 @@ export function splitLogin(text: string): SplitAddress {
   return { address: scheme + text.slice(atSignIndex + 1), login: text.slice(scheme.length, atSignIndex) };
 }
 
-/** True if the text has the form `[SCHEME://][LOGIN@]HOST[:PORT]`. Never display an address that fails this check, because any part of it could be a password. */
+/**
+ * True if the text has the form `[SCHEME://][LOGIN@]HOST[:PORT]`. Never display an address that fails this
+ * check, because any part of it could be a password.
+ */
 export function isServerAddress(text: string): boolean {
   const match = SERVER_ADDRESS_PATTERN.exec(splitLogin(text).address.replace(SCHEME, "").trim());
   return match !== null && Number(match[1] ?? 0) <= 65_535;

@@ -12,7 +12,10 @@ export function recycleOnRelease(bytes: Uint8Array, recycle: RecycleCallback): v
   recycleCallbacksByBuffer.set(bytes.buffer, recycle);
 }
 
-/** Prevents a buffer from being recycled. Call this when several users share the buffer, and none of them knows whether it is the last user. */
+/**
+ * Prevents a buffer from being recycled. Call this when several users share the buffer, and none of them
+ * knows whether it is the last user.
+ */
 export function preventRecycling({ buffer }: Uint8Array): void {
   recycleCallbacksByBuffer.delete(buffer);
 }
@@ -28,7 +31,10 @@ export function releaseBuffer({ buffer }: Uint8Array): void {
   recycle(buffer as ArrayBuffer);
 }
 
-/** Returns a callback for `socket.write` that releases the buffer of `bytes`. After a write error the buffer is not released, because the socket may still read it. */
+/**
+ * Returns a callback for `socket.write` that releases the buffer of `bytes`. After a write error the buffer
+ * is not released, because the socket may still read it.
+ */
 export function releaseWhenSent(bytes: Uint8Array): (error?: Error | null) => void {
   return (error) => void (error == null && releaseBuffer(bytes));
 }

@@ -1,4 +1,7 @@
-/** Compares two byte strings lexicographically, as unsigned bytes. The result is negative, zero or positive if `a` sorts before, equal to or after `b`. All keys are ordered this way. */
+/**
+ * Compares two byte strings lexicographically, as unsigned bytes. The result is negative, zero or positive if
+ * `a` sorts before, equal to or after `b`. All keys are ordered this way.
+ */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return Buffer.compare(a, b);
 }
@@ -9,7 +12,10 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
 
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
 
-/** Copies bytes that must outlive their buffer, which may be reused. `slice` is not enough, because it doesn't copy a `Buffer`, and most bytes from the network and from RocksDB are a `Buffer`. */
+/**
+ * Copies bytes that must outlive their buffer, which may be reused. `slice` is not enough, because it doesn't
+ * copy a `Buffer`, and most bytes from the network and from RocksDB are a `Buffer`.
+ */
 export function copyBytes(bytes: Uint8Array): Uint8Array {
   return Buffer.from(bytes);
 }
@@ -71,12 +77,22 @@ export function bytesToHex(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("hex");
 }
 
-/** Received chunks are merged up to this size, because the JavaScript object of a smaller chunk takes more memory than its bytes. */
+/**
+ * Received chunks are merged up to this size, because the JavaScript object of a smaller chunk takes more
+ * memory than its bytes.
+ */
 const SMALL_CHUNK_BYTES = 1024;
-/** The chunks that resulted from a merge. Their buffers have spare capacity, so that appending a byte doesn't copy the whole chunk again. */
+/**
+ * The chunks that resulted from a merge. Their buffers have spare capacity, so that appending a byte doesn't
+ * copy the whole chunk again.
+ */
 const GROWABLE_CHUNKS = new WeakSet<Uint8Array>();
 
-/** Merges or copies the last of `chunks`, so that the chunk takes little memory while the rest of a message arrives. This is needed because the sender controls the chunk sizes. A chunk may be a single byte, and still keep a whole read buffer of the socket alive. */
+/**
+ * Merges or copies the last of `chunks`, so that the chunk takes little memory while the rest of a message
+ * arrives. This is needed because the sender controls the chunk sizes. A chunk may be a single byte, and
+ * still keep a whole read buffer of the socket alive.
+ */
 export function compactLastChunk(chunks: Uint8Array[]): void {
   const previous = chunks.at(-2);
   const last = chunks.at(-1);

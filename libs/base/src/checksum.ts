@@ -7,7 +7,11 @@ export function crc32(bytes: Uint8Array, seed = 0): number {
   return slicedCrc(crc32Tables, bytes, seed);
 }
 
-/** V8 keeps typed arrays up to this length inside its heap, and Node's native `crc32` would move them out of the heap. That move can start a garbage collection in the middle of a V8 fast API call, after which V8 may abort the process. */
+/**
+ * V8 keeps typed arrays up to this length inside its heap, and Node's native `crc32` would move them out of
+ * the heap. That move can start a garbage collection in the middle of a V8 fast API call, after which V8 may
+ * abort the process.
+ */
 const HEAP_ARRAY_BYTES_MAX = 64;
 const IEEE_POLYNOMIAL = 0xedb88320;
 let crc32Tables: Int32Array | undefined;
@@ -24,7 +28,11 @@ export function crc32c(bytes: Uint8Array, seed = 0): number {
 const CASTAGNOLI_POLYNOMIAL = 0x82f63b78;
 let crc32cTables: Int32Array | undefined;
 
-/** Returns the CRC-32C of two concatenated chunks, given the CRC of each, like zlib's `crc32_combine`. A CRC is the remainder of a polynomial division, and each byte of the second chunk multiplies the first chunk's polynomial by x^8. */
+/**
+ * Returns the CRC-32C of two concatenated chunks, given the CRC of each, like zlib's `crc32_combine`. A CRC
+ * is the remainder of a polynomial division, and each byte of the second chunk multiplies the first chunk's
+ * polynomial by x^8.
+ */
 export function joinCrc32c(firstCrc: number, secondCrc: number, secondChunkLength: number): number {
   let crc = firstCrc;
   for (
@@ -64,7 +72,8 @@ function slicedCrc(tables: Int32Array, bytes: Uint8Array, seed: number): number 
   if (bytes.length >= SLICED_BYTES_MIN) {
     const words = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     for (const end = bytes.length - 15; offset < end; offset += 16)
-      // Only one of the four words depends on the previous round's CRC. That word is looked up last, so that the CPU can process the other three without waiting.
+      // Only one of the four words depends on the previous round's CRC. That word is looked up last, so that
+      // the CPU can process the other three without waiting.
       crc =
         lookUpWord(tables, 0x800, words.getInt32(offset + 4, true)) ^
         lookUpWord(tables, 0x400, words.getInt32(offset + 8, true)) ^
@@ -89,7 +98,10 @@ function lookUpWord(tables: Int32Array, tableOffset: number, word: number): numb
   );
 }
 
-/** Builds the sixteen lookup tables for slicing-by-16, in one array. Table n gives the CRC contribution of a byte that is followed by n more bytes in its 16-byte block. */
+/**
+ * Builds the sixteen lookup tables for slicing-by-16, in one array. Table n gives the CRC contribution of a
+ * byte that is followed by n more bytes in its 16-byte block.
+ */
 function buildCrcTables(polynomial: number): Int32Array {
   const tables = new Int32Array(16 * 256);
   for (let byte = 0; byte < 256; byte += 1) {

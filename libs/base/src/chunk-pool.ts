@@ -1,4 +1,7 @@
-/** The size of a pooled output buffer. Small frames that are written in one turn of the event loop share a buffer. A large payload is written on its own. */
+/**
+ * The size of a pooled output buffer. Small frames that are written in one turn of the event loop share a
+ * buffer. A large payload is written on its own.
+ */
 export const CHUNK_BYTES = 32 * 1024;
 
 const FREE_CHUNKS_MAX = 64;

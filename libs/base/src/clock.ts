@@ -1,7 +1,10 @@
 /** A monotonic timestamp from a `Clock`, in milliseconds. It is never wall-clock time. */
 export type Instant = number;
 
-/** Monotonic time and timers. A clock is injected into all code that waits. The deterministic state machines ("pure cores") don't use one. */
+/**
+ * Monotonic time and timers. A clock is injected into all code that waits. The deterministic state machines
+ * ("pure cores") don't use one.
+ */
 export interface Clock {
   /** Milliseconds since an arbitrary start. Never goes back, and isn't wall-clock time. */
   now(): number;

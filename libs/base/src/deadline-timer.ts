@@ -1,6 +1,9 @@
 import type { Clock, Instant, Timer } from "./clock";
 
-/** A single timer for any number of deadlines. The timer fires at the earliest deadline and forgets the others. So the callback must look for expired items, and set the next deadline. */
+/**
+ * A single timer for any number of deadlines. The timer fires at the earliest deadline and forgets the
+ * others. So the callback must look for expired items, and set the next deadline.
+ */
 export class DeadlineTimer {
   #timer: Timer | undefined;
   #dueAt: Instant = Infinity;

@@ -20,7 +20,8 @@ export class Deque<T> {
     const item = this.#items[this.#head];
     this.#items[this.#head] = undefined;
     this.#head += 1;
-    // Drop the consumed slots once they make up half of the array. This keeps the amortized cost at O(1), and limits memory by the queue's peak size.
+    // Drop the consumed slots once they make up half of the array. This keeps the amortized cost at O(1), and
+    // limits memory by the queue's peak size.
     if (this.#head > 32 && this.#head * 2 >= this.#items.length) {
       this.#items = this.#items.slice(this.#head);
       this.#head = 0;

@@ -1,4 +1,7 @@
-/** The fields of an error, including the fields that hold nested errors. Errors are recognized by these fields instead of `instanceof`, because errors from other threads are plain copies. */
+/**
+ * The fields of an error, including the fields that hold nested errors. Errors are recognized by these fields
+ * instead of `instanceof`, because errors from other threads are plain copies.
+ */
 interface ErrorFields {
   readonly name?: unknown;
   readonly message?: unknown;
@@ -27,14 +30,19 @@ const ERROR_CODES_BY_MESSAGE: Readonly<Record<string, string>> = {
  * own classes already include the cause in their message.
  */
 const GENERIC_ERROR_NAMES: readonly unknown[] = ["Error", "TypeError"];
-/** The maximum depth to which nested errors are followed. The limit is needed because a chain of causes may be circular. */
+/**
+ * The maximum depth to which nested errors are followed. The limit is needed because a chain of causes may be
+ * circular.
+ */
 const ERROR_NESTING_DEPTH_MAX = 8;
 
 /** True if the error, or an error nested in it, has one of these codes. */
 export function hasErrorCode(error: unknown, codes: readonly unknown[], depth = 0): boolean {
   if (!isObject(error) || depth > ERROR_NESTING_DEPTH_MAX) return false;
   const nested = [error.cause, ...nestedErrors(error)];
-  return codes.includes(codeOf(error)) || nested.some((nestedError) => hasErrorCode(nestedError, codes, depth + 1));
+  return (
+    codes.includes(codeOf(error)) || nested.some((nestedError) => hasErrorCode(nestedError, codes, depth + 1))
+  );
 }
 
 /** Returns a one-line message for any thrown value, including the messages of nested errors. */
@@ -42,7 +50,11 @@ export function messageOf(error: unknown): string {
   return describeError(error, 0);
 }
 
-/** Converts a thrown value to the error to report. If a cleanup failed after an earlier failure (a `SuppressedError`), the result is the earlier failure, with its class and code. The message is extended with the messages of nested errors, as `messageOf` does. */
+/**
+ * Converts a thrown value to the error to report. If a cleanup failed after an earlier failure (a
+ * `SuppressedError`), the result is the earlier failure, with its class and code. The message is extended
+ * with the messages of nested errors, as `messageOf` does.
+ */
 export function asError(thrown: unknown): Error {
   let original = thrown;
   while (isObject(original) && "suppressed" in original) original = original.suppressed;

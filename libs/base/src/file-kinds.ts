@@ -18,7 +18,10 @@ const MAGIC_NUMBERS: readonly (readonly [offset: number, magic: string, kind: st
   [16, "\xed\xda\x0c\xed", "a snapshot or database of etcd"],
 ];
 
-/** Detects a well-known file type by its magic number, and returns a description such as "a gzip archive". Error messages include the description when a user has passed the wrong file. */
+/**
+ * Detects a well-known file type by its magic number, and returns a description such as "a gzip archive".
+ * Error messages include the description when a user has passed the wrong file.
+ */
 export function detectFileKind(bytes: Uint8Array): string | undefined {
   const head = binaryString(bytes.subarray(0, FILE_HEAD_BYTES));
   return MAGIC_NUMBERS.find(([offset, magic]) => head.startsWith(magic, offset))?.[2];

@@ -21,7 +21,8 @@ export function writeUint64(target: Uint8Array, offset: number, value: number): 
 export function readUint64(source: Uint8Array, offset: number): number {
   const upper = readUint32(source, offset);
   const lower = readUint32(source, offset + 4);
-  // Skipping the multiplication lets V8 keep a small number as an unboxed integer. A number computed with floating-point arithmetic would be allocated on the heap.
+  // Skipping the multiplication lets V8 keep a small number as an unboxed integer. A number computed with
+  // floating-point arithmetic would be allocated on the heap.
   return upper === 0 ? lower : upper * TWO_TO_32 + lower;
 }
 

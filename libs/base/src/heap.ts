@@ -9,7 +9,10 @@ export class Heap<T extends HeapItem> {
   /** The items in heap order. `items[0]` is the item that sorts first. */
   readonly items: T[] = [];
 
-  /** @param isBefore The ordering of items. It must break ties, so that the order never depends on the sequence of earlier heap operations. */
+  /**
+   * @param isBefore The ordering of items. It must break ties, so that the order never depends on the
+   *   sequence of earlier heap operations.
+   */
   constructor(private readonly isBefore: (a: T, b: T) => boolean) {}
 
   /** Adds the item, or repositions it after its priority has changed. */

@@ -16,7 +16,10 @@ export const ROUND_TRIP_BUCKETS_SECONDS: readonly number[] = exponentialBuckets(
 
 /** A histogram with fixed buckets. An observation costs a linear search and two additions. */
 export class Histogram {
-  /** The histogram's data: the non-cumulative count of each bucket, followed by the sum of all observed values. The last bucket has no upper bound. */
+  /**
+   * The histogram's data: the non-cumulative count of each bucket, followed by the sum of all observed
+   * values. The last bucket has no upper bound.
+   */
   readonly #countsAndSum: Float64Array;
 
   /** Returns the length of the `cells` array that a histogram with these bounds needs. */

@@ -1,4 +1,7 @@
-/** An error that only a bug can cause. Never catch this error to continue: a replica with wrong data is worse than a crashed replica. */
+/**
+ * An error that only a bug can cause. Never catch this error to continue: a replica with wrong data is worse
+ * than a crashed replica.
+ */
 export class InvariantError extends Error {
   override readonly name = "InvariantError";
   readonly code = "invariant";

@@ -4,7 +4,10 @@ export function piecesOf(bytes: ByteSource): readonly Uint8Array[] {
   return bytes instanceof JoinedBytes ? bytes.pieces : [bytes];
 }
 
-/** A view that treats several byte arrays (`pieces`) as one, without copying them. Concatenating the arrays would double their memory. */
+/**
+ * A view that treats several byte arrays (`pieces`) as one, without copying them. Concatenating the arrays
+ * would double their memory.
+ */
 export class JoinedBytes {
   readonly length: number;
 
@@ -12,7 +15,10 @@ export class JoinedBytes {
     this.length = pieces.reduce((sum, { length }) => sum + length, 0);
   }
 
-  /** Returns the bytes from `start` to `end`. The result is a view if they lie in one of the underlying arrays, and a copy otherwise. */
+  /**
+   * Returns the bytes from `start` to `end`. The result is a view if they lie in one of the underlying
+   * arrays, and a copy otherwise.
+   */
   subarray(start: number, end: number): Uint8Array {
     const slices: Uint8Array[] = [];
     let offset = 0;

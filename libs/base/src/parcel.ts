@@ -1,4 +1,7 @@
-/** A parcel is a message value that is encoded lazily: only if it leaves this process. A receiver must call {@link ParcelKind.unpack} first, and read the message's bytes only if that returns nothing. */
+/**
+ * A parcel is a message value that is encoded lazily: only if it leaves this process. A receiver must call
+ * {@link ParcelKind.unpack} first, and read the message's bytes only if that returns nothing.
+ */
 export interface Parcel {
   readonly kind: { encode(value: unknown): Uint8Array };
   readonly value: unknown;
@@ -16,7 +19,10 @@ export class ParcelKind<Value> {
     return { kind: this, value };
   }
 
-  /** Returns the value that a sender in this process has packed, or `undefined` if the message has arrived as bytes. */
+  /**
+   * Returns the value that a sender in this process has packed, or `undefined` if the message has arrived as
+   * bytes.
+   */
   unpack({ parcel }: { readonly parcel?: Parcel | undefined }): Value | undefined {
     return parcel?.kind === this ? (parcel.value as Value) : undefined;
   }

@@ -10,11 +10,15 @@ const SHORT_ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\
  * The escapes are JSON's, so a line of JSON keeps its meaning. The function is idempotent.
  */
 export function printable(text: string): string {
-  // Fast path: most text is printable ASCII, and this simple pattern checks that several times faster than the Unicode pattern.
+  // Fast path: most text is printable ASCII, and this simple pattern checks that several times faster than
+  // the Unicode pattern.
   if (!/[^ -~]/.test(text)) return text;
   return text.replace(UNPRINTABLE, (character) => SHORT_ESCAPES[character] ?? unicodeEscapes(character));
 }
 
 function unicodeEscapes(character: string): string {
-  return character.replace(/[^]/g, (codeUnit) => `\\u${codeUnit.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  return character.replace(
+    /[^]/g,
+    (codeUnit) => `\\u${codeUnit.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
 }

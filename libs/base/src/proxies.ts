@@ -1,4 +1,7 @@
-/** The proxy settings from the environment. We evaluate `NO_PROXY` ourselves and give Node's HTTP agents only the chosen proxy, because Node's agents don't support CIDR ranges in `NO_PROXY`. */
+/**
+ * The proxy settings from the environment. We evaluate `NO_PROXY` ourselves and give Node's HTTP agents only
+ * the chosen proxy, because Node's agents don't support CIDR ranges in `NO_PROXY`.
+ */
 
 export interface Proxies {
   readonly HTTP_PROXY?: string;
@@ -44,7 +47,10 @@ export function readProxySettings(
   return { ...proxies, exempt: [...LOOPBACK_HOSTS, ...noProxyEntries] };
 }
 
-/** Returns the proxy that requests to `url` go through, if any. As in curl and Go, a host name is not resolved to compare it with the IP ranges in `NO_PROXY`. */
+/**
+ * Returns the proxy that requests to `url` go through, if any. As in curl and Go, a host name is not resolved
+ * to compare it with the IP ranges in `NO_PROXY`.
+ */
 export function proxyFor(url: string, proxies: Proxies | undefined): string | undefined {
   if (proxies === undefined) return undefined;
   const { protocol, hostname, port } = new URL(url);
@@ -72,7 +78,8 @@ function isInDomain(name: string, domain: string): boolean {
 /**
  * Whether an IP address lies in a range from `NO_PROXY`.
  *
- * @param range `10.0.0.1`, `10.0.0.0/8` or `10.0.0.1-10.0.0.9`, or the same forms with IPv6. Any other text matches no address.
+ * @param range `10.0.0.1`, `10.0.0.0/8` or `10.0.0.1-10.0.0.9`, or the same forms with IPv6. Any other text
+ *   matches no address.
  */
 function isInRange({ bits, value }: IpAddress, range: string): boolean {
   const [, from = "", prefixLength = bits, to = from] = /^([^/-]+)(?:\/(\d+)|-(.+))?$/.exec(range) ?? [];

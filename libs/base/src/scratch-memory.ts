@@ -1,6 +1,9 @@
 import type { Allocator } from "./byte-arena";
 
-/** The maximum length of a scratch array that is reused. Longer arrays are rare, and are allocated for each call. */
+/**
+ * The maximum length of a scratch array that is reused. Longer arrays are rare, and are allocated for each
+ * call.
+ */
 const REUSED_BYTES_MAX = 1024;
 
 /**

@@ -1,6 +1,9 @@
 import type { Clock, Timer } from "./clock";
 
-/** The longest delay that Node's timers support: 2^31-1 ms, or 24.8 days. A timer with a longer delay fires at once. */
+/**
+ * The longest delay that Node's timers support: 2^31-1 ms, or 24.8 days. A timer with a longer delay fires at
+ * once.
+ */
 const NODE_DELAY_MS_MAX = 2 ** 31 - 1;
 
 /**
@@ -13,7 +16,10 @@ export function startTimer(delayMs: number, task: () => void): Timer {
   return { cancel: () => clearTimeout(handle) };
 }
 
-/** Resolves `delayMs` milliseconds from now, measured by `clock` or else by the system's timers. The delay may exceed Node's limit of 24.8 days. */
+/**
+ * Resolves `delayMs` milliseconds from now, measured by `clock` or else by the system's timers. The delay may
+ * exceed Node's limit of 24.8 days.
+ */
 export function pause(delayMs: number, clock?: Pick<Clock, "setTimer">): Promise<void> {
   return new Promise((resolve) => {
     if (clock === undefined) startTimer(delayMs, resolve);
@@ -21,13 +27,20 @@ export function pause(delayMs: number, clock?: Pick<Clock, "setTimer">): Promise
   });
 }
 
-/** Runs `task` once, when the clock reaches a multiple of `intervalMs`, which is 0.5 to 1.5 intervals from now. This coalesces timers, so that a thread wakes only once for all tasks with the same interval. Waking the thread costs more than most of these tasks. */
+/**
+ * Runs `task` once, when the clock reaches a multiple of `intervalMs`, which is 0.5 to 1.5 intervals from
+ * now. This coalesces timers, so that a thread wakes only once for all tasks with the same interval. Waking
+ * the thread costs more than most of these tasks.
+ */
 export function setAlignedTimer(clock: Clock, intervalMs: number, task: () => void): Timer {
   const now = clock.now();
   return clock.setTimer(Math.ceil(Math.ceil(now / intervalMs + 0.5) * intervalMs - now), task);
 }
 
-/** Runs `task` at each multiple of `intervalMs` until it is cancelled; see {@link setAlignedTimer}. Runs that were missed while the process was paused are skipped. */
+/**
+ * Runs `task` at each multiple of `intervalMs` until it is cancelled; see {@link setAlignedTimer}. Runs that
+ * were missed while the process was paused are skipped.
+ */
 export function setAlignedInterval(clock: Clock, intervalMs: number, task: () => void): Timer {
   const tick = (): void => {
     timer = setAlignedTimer(clock, intervalMs, tick);

@@ -95,7 +95,11 @@ export function invalidArgument(message: string): QuorateError {
   return new QuorateError("INVALID_ARGUMENT", message, "definite");
 }
 
-/** Returns the error of a call that has timed out before it was sent. The error has no stack trace. Under overload there are thousands of these errors a second, and their stack traces would cost more CPU time than the calls that succeed, and would show only this library. */
+/**
+ * Returns the error of a call that has timed out before it was sent. The error has no stack trace. Under
+ * overload there are thousands of these errors a second, and their stack traces would cost more CPU time than
+ * the calls that succeed, and would show only this library.
+ */
 export function unsentTimeoutError(message: string, failure?: Failure): QuorateError {
   const { stackTraceLimit } = Error;
   Reflect.set(Error, "stackTraceLimit", 0); // Reflect.set doesn't throw if the application has frozen `Error`

@@ -1,6 +1,9 @@
 import { failureNameForText, type FailureName } from "@quorate/protocol";
 
-/** Maps some of the cluster's failure names to the names that the library reports instead. Most of these failures share their message with another failure, so a client of etcd could not tell them apart. */
+/**
+ * Maps some of the cluster's failure names to the names that the library reports instead. Most of these
+ * failures share their message with another failure, so a client of etcd could not tell them apart.
+ */
 const RENAMED_FAILURES = {
   "authentication-failed": "invalid-password",
   "empty-operation": "key-not-found",
@@ -20,12 +23,15 @@ const RENAMED_FAILURES = {
  * client.
  */
 export type Failure =
-  Exclude<FailureName, keyof typeof RENAMED_FAILURES | "deadline-exceeded"> | "invalid-password" | "answers-lost";
+  | Exclude<FailureName, keyof typeof RENAMED_FAILURES | "deadline-exceeded">
+  | "invalid-password"
+  | "answers-lost";
 
 /**
  * Returns the library's name for a server's failure.
  *
- * @param name The server's name for the failure. etcd sends no name, so its failures are identified by their exact text.
+ * @param name The server's name for the failure. etcd sends no name, so its failures are identified by their
+ *   exact text.
  */
 export function identifyFailure(name: string | undefined, text: string): Failure | undefined {
   const serverName = name ?? failureNameForText(text);

@@ -1,4 +1,5 @@
-// The entry point `@quorate/client/internal`: the parts of the library that Quorate's own services and tools use. The published packages don't have this entry point.
+// The entry point `@quorate/client/internal`: the parts of the library that Quorate's own services and tools
+// use. The published packages don't have this entry point.
 export { accessReasonOf } from "./calls/access-error";
 export type { EndpointConnection, WatchListener, WatchStream } from "./calls/client-transport";
 export type { LoginSession, RequestLogin } from "./calls/login-session";

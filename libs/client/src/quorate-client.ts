@@ -154,17 +154,29 @@ export interface ClientDependencies {
   readonly secrecy?: (() => QuorateError | undefined) | undefined;
   /** @internal Moves `transport` to a broker that reaches the leader. */
   readonly choice?: LeaderSearch | undefined;
-  /** @internal Keeps the client at its broker even if no leader can be reached there. An operator's tools must be able to examine a member that has lost quorum. */
+  /**
+   * @internal Keeps the client at its broker even if no leader can be reached there. An operator's tools must
+   *   be able to examine a member that has lost quorum.
+   */
   readonly staysWithoutLeader?: boolean;
-  /** @internal Lets the client renew or revoke any lease, even a lease that keys with `ttlSeconds` share. For the operator's tools. */
+  /**
+   * @internal Lets the client renew or revoke any lease, even a lease that keys with `ttlSeconds` share. For
+   *   the operator's tools.
+   */
   readonly changesSharedLeases?: boolean;
 }
 
-/** Describes a client that is a view of a root client. The view sees only some keys, and shares everything else with the root client. */
+/**
+ * Describes a client that is a view of a root client. The view sees only some keys, and shares everything
+ * else with the root client.
+ */
 interface Namespace {
   readonly root: QuorateClient;
   readonly keys: KeySpace;
-  /** If set, the new client acts on behalf of the given client, and is closed with it. The new client's writes may use the quota margin: the headroom beyond the space quota. */
+  /**
+   * If set, the new client acts on behalf of the given client, and is closed with it. The new client's writes
+   * may use the quota margin: the headroom beyond the space quota.
+   */
   readonly marginOf?: QuorateClient;
   /** If true, the new client still works while the client in `quotaMarginOwner` is being closed. */
   readonly outlastsClose?: boolean;
@@ -231,9 +243,15 @@ export class QuorateClient implements AsyncDisposable {
   /** The watches, informers and other resources that `close` must dispose of. */
   readonly #openResources: Set<AsyncDisposable>;
   readonly #onClose: () => Promise<void>;
-  /** The client that owns the connection. This is the client itself, unless this client is a namespace of another. */
+  /**
+   * The client that owns the connection. This is the client itself, unless this client is a namespace of
+   * another.
+   */
   readonly #root: QuorateClient;
-  /** Set if this client may write beyond the space quota: the client on whose behalf it acts. See `Namespace.quotaMarginOwner`. */
+  /**
+   * Set if this client may write beyond the space quota: the client on whose behalf it acts. See
+   * `Namespace.quotaMarginOwner`.
+   */
   readonly #quotaMarginOwner: QuorateClient | undefined;
   readonly #outlastsClose: boolean;
   readonly #keySpace: KeySpace;
@@ -256,7 +274,8 @@ export class QuorateClient implements AsyncDisposable {
     this.#keySpace = namespace?.keys ?? KeySpace.whole;
     this.#quotaMarginOwner = namespace?.marginOf;
     this.#outlastsClose = namespace?.outlastsClose === true;
-    this.#openResources = this.#quotaMarginOwner === undefined ? new Set() : this.#quotaMarginOwner.#openResources;
+    this.#openResources =
+      this.#quotaMarginOwner === undefined ? new Set() : this.#quotaMarginOwner.#openResources;
     this.#timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
     this.#subjects = new PublicSubjects(parseClusterName(options.cluster));
     this.#transport = dependencies.transport;
@@ -274,13 +293,18 @@ export class QuorateClient implements AsyncDisposable {
     this.#sharedParts = namespace === undefined ? this.#newSharedParts() : namespace.root.#sharedParts;
   }
 
-  /** Creates a client on a NATS connection that the application has already: `QuorateClient.connect({ connection, cluster: "dev" })`. The client never closes the connection, and ends when the application closes it. */
+  /**
+   * Creates a client on a NATS connection that the application has already:
+   * `QuorateClient.connect({ connection, cluster: "dev" })`. The client never closes the connection, and ends
+   * when the application closes it.
+   */
   static connect(
     options: SharedConnectOptions,
     dependencies?: Omit<ClientDependencies, "transport">,
   ): Promise<QuorateClient>;
   /**
-   * Connects to the broker. The call doesn't wait for the cluster, so only the first request shows whether the cluster is available.
+   * Connects to the broker. The call doesn't wait for the cluster, so only the first request shows whether
+   * the cluster is available.
    *
    * @throws {UnknownClusterError} `cluster` is missing, and the broker has not exactly one. Or `checkCluster`
    *   is true, and it has only others.
@@ -303,14 +327,16 @@ export class QuorateClient implements AsyncDisposable {
       checkCredentialsSource(options.credentials);
       connection = await connectToCluster(options, dependencies.clock ?? systemClock);
     } catch (error) {
-      // The broker's errors come from libraries that the services use too, so they lack the client's `toJSON`. Add it here.
+      // The broker's errors come from libraries that the services use too, so they lack the client's
+      // `toJSON`. Add it here.
       throw error instanceof Error ? withJson(error) : error;
     }
     const { cluster, ...connectionParts } = connection;
     const { transport } = connectionParts;
     const clock = dependencies.clock ?? systemClock;
     const requests = new ServiceRequests(connection, new PublicSubjects(parseClusterName(cluster)), clock);
-    // If the broker isn't private enough for the client's password, the client's first call reports that problem and its remedy. So no warning is needed here.
+    // If the broker isn't private enough for the client's password, the client's first call reports that
+    // problem and its remedy. So no warning is needed here.
     const maySendRequests = options.credentials === undefined || connection.secrecy() === undefined;
     if (options.checkCluster !== false && maySendRequests) await requests.warnIfUnresponsive();
     const clientOptions =
@@ -414,7 +440,8 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Lets a key expire `ttlSeconds` from now, and keeps its value. This call is a write, so it creates a new revision and a watch event.
+   * Lets a key expire `ttlSeconds` from now, and keeps its value. This call is a write, so it creates a new
+   * revision and a watch event.
    *
    * @throws {QuorateError} NOT_FOUND: the key doesn't exist, or has expired.
    */
@@ -527,7 +554,9 @@ export class QuorateClient implements AsyncDisposable {
       callOptions,
       (payload) =>
         deleteResult(
-          this.#keySpace.answer(decodeMessage("DeleteRangeResponse", etcdserverpb.DeleteRangeResponse, payload)),
+          this.#keySpace.answer(
+            decodeMessage("DeleteRangeResponse", etcdserverpb.DeleteRangeResponse, payload),
+          ),
         ),
     );
   }
@@ -546,7 +575,10 @@ export class QuorateClient implements AsyncDisposable {
     for await (const { keyValues } of this.pages(range, options)) yield* keyValues;
   }
 
-  /** Like `list`, but yields whole pages. All pages have the same `revision`. To miss no change, watch from the following revision. */
+  /**
+   * Like `list`, but yields whole pages. All pages have the same `revision`. To miss no change, watch from
+   * the following revision.
+   */
   async *pages(
     range: Bytes | KeyRange,
     options: ListOptions & CallOptions = {},
@@ -554,7 +586,8 @@ export class QuorateClient implements AsyncDisposable {
     const checkedOptions = CALLS.list.check(options);
     const readRange: RangeCall = (keyRange, rangeOptions) => this.range(keyRange, rangeOptions);
     for await (const page of rangePages(range, checkedOptions, readRange)) {
-      if (page.count === 0 && typeof range === "string") await rejectIfPrefix(range, checkedOptions, readRange);
+      if (page.count === 0 && typeof range === "string")
+        await rejectIfPrefix(range, checkedOptions, readRange);
       yield page;
     }
   }
@@ -630,16 +663,24 @@ export class QuorateClient implements AsyncDisposable {
   /** Returns the status of the member that answers. */
   async status(options: CallOptions = {}): Promise<MemberStatus> {
     const request = etcdserverpb.StatusRequest.encode({}).finish();
-    return this.#sendAlone(this.#subjects.api("maintenance", "status"), request, options, READ_CALL_KIND, (payload) =>
-      memberStatus(decodeMessage("StatusResponse", etcdserverpb.StatusResponse, payload)),
+    return this.#sendAlone(
+      this.#subjects.api("maintenance", "status"),
+      request,
+      options,
+      READ_CALL_KIND,
+      (payload) => memberStatus(decodeMessage("StatusResponse", etcdserverpb.StatusResponse, payload)),
     );
   }
 
   /** Returns the active alarms. */
   async alarms(options: CallOptions = {}): Promise<Alarm[]> {
     const request = etcdserverpb.AlarmRequest.encode({}).finish();
-    return this.#sendAlone(this.#subjects.api("maintenance", "alarm"), request, options, READ_CALL_KIND, (payload) =>
-      alarmList(decodeMessage("AlarmResponse", etcdserverpb.AlarmResponse, payload)),
+    return this.#sendAlone(
+      this.#subjects.api("maintenance", "alarm"),
+      request,
+      options,
+      READ_CALL_KIND,
+      (payload) => alarmList(decodeMessage("AlarmResponse", etcdserverpb.AlarmResponse, payload)),
     );
   }
 
@@ -667,8 +708,12 @@ export class QuorateClient implements AsyncDisposable {
     const { serializable, timeoutMs, signal, onHeader } = CALLS.members.check(options);
     const callOptions = { timeoutMs, signal, onHeader };
     const request = etcdserverpb.MemberListRequest.encode({ linearizable: serializable !== true }).finish();
-    return this.#sendAlone(this.#subjects.api("cluster", "memberlist"), request, callOptions, READ_CALL_KIND, (payload) =>
-      memberList(decodeMessage("MemberListResponse", etcdserverpb.MemberListResponse, payload)),
+    return this.#sendAlone(
+      this.#subjects.api("cluster", "memberlist"),
+      request,
+      callOptions,
+      READ_CALL_KIND,
+      (payload) => memberList(decodeMessage("MemberListResponse", etcdserverpb.MemberListResponse, payload)),
     );
   }
 
@@ -727,7 +772,9 @@ export class QuorateClient implements AsyncDisposable {
       throw invalidArgument(
         "A typed queue needs a schema: an object with a parse function, or a Standard Schema",
       );
-    const [schema, options] = isSchema(schemaOrOptions) ? [schemaOrOptions, optionsAfterSchema ?? {}] : [undefined, schemaOrOptions];
+    const [schema, options] = isSchema(schemaOrOptions)
+      ? [schemaOrOptions, optionsAfterSchema ?? {}]
+      : [undefined, schemaOrOptions];
     return new Queue(name, options, {
       ...this.#transactDependencies(),
       schema,
@@ -819,18 +866,27 @@ export class QuorateClient implements AsyncDisposable {
       ID: wireId(requireId(id)),
       keys,
     }).finish();
-    return this.#sendAlone(this.#subjects.api("lease", "timetolive"), request, callOptions, READ_CALL_KIND, (payload) =>
-      this.#keySpace.lease(
-        leaseTimeToLive(decodeMessage("LeaseTimeToLiveResponse", LeaseTimeToLiveResponse, payload)),
-      ),
+    return this.#sendAlone(
+      this.#subjects.api("lease", "timetolive"),
+      request,
+      callOptions,
+      READ_CALL_KIND,
+      (payload) =>
+        this.#keySpace.lease(
+          leaseTimeToLive(decodeMessage("LeaseTimeToLiveResponse", LeaseTimeToLiveResponse, payload)),
+        ),
     );
   }
 
   /** Returns the ids of all leases that one member knows. */
   async leases(options: CallOptions = {}): Promise<bigint[]> {
     const request = etcdserverpb.LeaseLeasesRequest.encode({}).finish();
-    return this.#sendAlone(this.#subjects.api("lease", "leases"), request, options, READ_CALL_KIND, (payload) =>
-      leaseIds(decodeMessage("LeaseLeasesResponse", etcdserverpb.LeaseLeasesResponse, payload)),
+    return this.#sendAlone(
+      this.#subjects.api("lease", "leases"),
+      request,
+      options,
+      READ_CALL_KIND,
+      (payload) => leaseIds(decodeMessage("LeaseLeasesResponse", etcdserverpb.LeaseLeasesResponse, payload)),
     );
   }
 
@@ -901,7 +957,10 @@ export class QuorateClient implements AsyncDisposable {
     return new Session(lease, this.#transactDependencies());
   }
 
-  /** Returns the uncompacted versions of a key, newest first, including deletes. The cost grows with the number of changes in the whole store since the last compaction. */
+  /**
+   * Returns the uncompacted versions of a key, newest first, including deletes. The cost grows with the
+   * number of changes in the whole store since the last compaction.
+   */
   async history(key: Bytes, options: HistoryOptions = {}): Promise<KeyHistory> {
     CALLS.history.check(options);
     const history = await readKeyHistory(key, options, this.#historySource());
@@ -942,7 +1001,10 @@ export class QuorateClient implements AsyncDisposable {
     return { read, range };
   }
 
-  /** Ends watches and informers, releases the jobs that this client holds, and closes the connection if `connect` opened it. Pending calls are rejected. Idempotent. */
+  /**
+   * Ends watches and informers, releases the jobs that this client holds, and closes the connection if
+   * `connect` opened it. Pending calls are rejected. Idempotent.
+   */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
@@ -955,7 +1017,8 @@ export class QuorateClient implements AsyncDisposable {
     for (const resource of [...this.#openResources])
       if (resource instanceof WorkerLease) resource.end(clientClosedError());
     for (const resource of [...this.#openResources]) await resource[Symbol.asyncDispose]();
-    // A write that was called before `close` may have been waiting for a watch to start. The watches have ended now, so let that write be sent.
+    // A write that was called before `close` may have been waiting for a watch to start. The watches have
+    // ended now, so let that write be sent.
     if (this.#root === this) await this.#sharedParts.startingWatches.beforeWrite()?.catch(() => undefined);
     await this.#onClose();
   }
@@ -982,7 +1045,8 @@ export class QuorateClient implements AsyncDisposable {
       watchKey: (key, options) => this.#root.watch(exactly(key), options),
       keyQueues: this.#sharedParts.keyQueues,
       contention: this.#sharedParts.contention,
-      // A queue worker's client bypasses admission control. The worker has taken its jobs already, and shouldn't wait behind new work.
+      // A queue worker's client bypasses admission control. The worker has taken its jobs already, and
+      // shouldn't wait behind new work.
       admission: this.#quotaMarginOwner === undefined ? this.#sharedParts.policy.admission : undefined,
       clock: this.#clock,
       randomId: this.#randomId,
@@ -1004,7 +1068,10 @@ export class QuorateClient implements AsyncDisposable {
     if (this.#isClosed) throw clientClosedError();
   }
 
-  /** @internal Runs a write that takes several requests, and makes later writes of the same key wait for it. `write` must pass the options that it gets on to its requests. */
+  /**
+   * @internal Runs a write that takes several requests, and makes later writes of the same key wait for it.
+   *   `write` must pass the options that it gets on to its requests.
+   */
   inOrder<T, Options extends object>(
     key: Bytes,
     options: Options,
@@ -1059,7 +1126,9 @@ export class QuorateClient implements AsyncDisposable {
   ): Promise<PutResult> {
     const dependencies = { client: this, expiring: this.#sharedParts.expiring };
     const conditions = { ...request, guard: absoluteGuard(guard, this.#keySpace) };
-    return this.inOrder(request.key, options, (orderedOptions) => putIf(conditions, value, orderedOptions, dependencies));
+    return this.inOrder(request.key, options, (orderedOptions) =>
+      putIf(conditions, value, orderedOptions, dependencies),
+    );
   }
 
   async #commit(plan: TransactionPlan, options: CallOptions): Promise<TransactionResult> {
@@ -1068,7 +1137,9 @@ export class QuorateClient implements AsyncDisposable {
     const request = transactionRequest(this.#keySpace.plan(withAbsoluteGuards(plan)));
     const bytes = etcdserverpb.TxnRequest.encode(request).finish();
     const decode = (payload: Uint8Array): TransactionResult =>
-      transactionResult(this.#keySpace.answer(decodeMessage("TxnResponse", etcdserverpb.TxnResponse, payload)));
+      transactionResult(
+        this.#keySpace.answer(decodeMessage("TxnResponse", etcdserverpb.TxnResponse, payload)),
+      );
     if (hasWrites(plan))
       return this.#write(
         { kind: "txn", bytes: this.#withMarginFlag(bytes) },
@@ -1086,7 +1157,11 @@ export class QuorateClient implements AsyncDisposable {
     );
   }
 
-  /** Reads the store's current revision with an empty transaction, which needs no permission. A member would serve an empty transaction locally. So the request contains a nested transaction, which sends it through the Raft log. */
+  /**
+   * Reads the store's current revision with an empty transaction, which needs no permission. A member would
+   * serve an empty transaction locally. So the request contains a nested transaction, which sends it through
+   * the Raft log.
+   */
   #readRevision(): Promise<number> {
     const bytes = etcdserverpb.TxnRequest.encode({ success: [{ requestTxn: {} }] }).finish();
     const decode = (payload: Uint8Array): number => decodeHeader(payload).revision;
@@ -1207,12 +1282,7 @@ export class QuorateClient implements AsyncDisposable {
 
   #newSender(
     options: CallSenderOptions,
-    {
-      login,
-      spans,
-      policy,
-      knownStore,
-    }: Pick<SharedParts, "login" | "spans" | "policy" | "knownStore">,
+    { login, spans, policy, knownStore }: Pick<SharedParts, "login" | "spans" | "policy" | "knownStore">,
   ): CallSender {
     return new CallSender(options, {
       transport: this.#dependencies.requests ?? this.#transport,
@@ -1223,7 +1293,8 @@ export class QuorateClient implements AsyncDisposable {
       policy,
       onResponse: (response) => (knownStore.last = tryDecode(decodeHeader, response)),
       // While queues are still releasing their jobs, a closing client must be able to send.
-      isClosed: () => this.#closed && ![...this.#openResources].some((resource) => resource instanceof LooseEnds),
+      isClosed: () =>
+        this.#closed && ![...this.#openResources].some((resource) => resource instanceof LooseEnds),
       beforeWrite: () => this.#sharedParts.startingWatches.beforeWrite(),
     });
   }

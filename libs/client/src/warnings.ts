@@ -1,4 +1,7 @@
-/** The maximum number of distinct warnings per process. The limit keeps a program that causes ever new warnings from filling its memory or its log. */
+/**
+ * The maximum number of distinct warnings per process. The limit keeps a program that causes ever new
+ * warnings from filling its memory or its log.
+ */
 const WARNINGS_MAX = 256;
 const emittedWarnings = new Set<string>();
 

@@ -7,7 +7,10 @@ import { parseCertificates } from "@quorate/tls";
 export interface CredentialOptions {
   readonly brokerCredentials?: string | undefined;
   readonly brokerCertFile?: string | undefined;
-  /** True if the member runs its own NATS broker. The secret for that broker never expires, so it is not checked. */
+  /**
+   * True if the member runs its own NATS broker. The secret for that broker never expires, so it is not
+   * checked.
+   */
   readonly hasOwnBroker?: boolean;
 }
 
@@ -19,7 +22,10 @@ interface ValidityPeriod {
 
 const READ_INTERVAL_MS = 2000;
 const DAY_MS = 86_400_000;
-/** A credential with less than this fraction of its lifetime left is overdue for renewal. Renewal tools usually act earlier, when a third or a fifth of the lifetime is left. */
+/**
+ * A credential with less than this fraction of its lifetime left is overdue for renewal. Renewal tools
+ * usually act earlier, when a third or a fifth of the lifetime is left.
+ */
 const REMAINING_LIFETIME_FRACTION_MIN = 1 / 6;
 const USER_JWT = /-BEGIN NATS USER JWT-+\s+[\w-]+\.([\w-]+)\.[\w-]+\s/;
 const SEED_OR_PASSWORD = /^(?:SU[A-Z2-7]{56}|[^\s:]+:.+)$/;
@@ -35,9 +41,11 @@ export function credentialExpiries(): readonly CredentialFacts[] {
 }
 
 /**
- * Re-reads the credential files regularly, so that {@link credentialExpiries} reflects renewals. In a member process, the raft-node calls this function on behalf of all services.
+ * Re-reads the credential files regularly, so that {@link credentialExpiries} reflects renewals. In a member
+ * process, the raft-node calls this function on behalf of all services.
  *
- * @param otherCredentials Returns the expiries of credentials other than the broker credentials. The function is called regularly, and must not block.
+ * @param otherCredentials Returns the expiries of credentials other than the broker credentials. The function
+ *   is called regularly, and must not block.
  */
 export async function watchCredentials(
   { brokerCredentials, brokerCertFile, hasOwnBroker }: CredentialOptions,
@@ -45,7 +53,11 @@ export async function watchCredentials(
   clock: Clock = backgroundClock,
 ): Promise<Disposable> {
   const files = [
-    new CredentialFile("--broker-credentials", hasOwnBroker ? undefined : brokerCredentials, parseJwtValidity),
+    new CredentialFile(
+      "--broker-credentials",
+      hasOwnBroker ? undefined : brokerCredentials,
+      parseJwtValidity,
+    ),
     new CredentialFile("--broker-cert-file", brokerCertFile, parseCertificateChainValidity),
   ];
   await Promise.all(files.map((file) => file.read()));
@@ -72,7 +84,10 @@ class CredentialFile {
   #content: Buffer | undefined;
   #isReading = false;
 
-  /** @param parseValidity Extracts the validity period from the file's content. Returns `undefined` if the credential never expires, and throws if the file is incomplete. */
+  /**
+   * @param parseValidity Extracts the validity period from the file's content. Returns `undefined` if the
+   *   credential never expires, and throws if the file is incomplete.
+   */
   constructor(
     private readonly source: string,
     private readonly path: string | undefined,
@@ -92,7 +107,8 @@ class CredentialFile {
       const validity = this.parseValidity(content);
       this.expiry = validity && { source, path, expiresAt: validity.to, renewBy: renewalTime(validity) };
     } catch {
-      // The file may be in the middle of being replaced. The expiry of the last valid credential stays in effect.
+      // The file may be in the middle of being replaced. The expiry of the last valid credential stays in
+      // effect.
     } finally {
       this.#isReading = false;
     }

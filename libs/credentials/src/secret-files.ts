@@ -5,7 +5,10 @@ import type { Logger } from "@quorate/telemetry";
 
 const CHECK_INTERVAL_MS = 1000;
 
-/** Polls files that hold a secret, to detect when the secret is rotated. A partly written secret can look complete, so new contents are applied only when two consecutive polls have read the same bytes. */
+/**
+ * Polls files that hold a secret, to detect when the secret is rotated. A partly written secret can look
+ * complete, so new contents are applied only when two consecutive polls have read the same bytes.
+ */
 export class SecretFiles implements Disposable {
   readonly #stopPolling: () => void;
   #lastReadContents: string | undefined;
@@ -13,7 +16,10 @@ export class SecretFiles implements Disposable {
   #lastWarning: string | undefined;
   #isChecking = false;
 
-  /** @param apply Called with the files' contents in the order of `paths`, once at the start and then after each change. If `apply` throws, the old secret stays in use. */
+  /**
+   * @param apply Called with the files' contents in the order of `paths`, once at the start and then after
+   *   each change. If `apply` throws, the old secret stays in use.
+   */
   constructor(
     private readonly paths: readonly string[],
     private readonly apply: (contents: readonly Buffer[]) => Promise<void> | void,

@@ -1,6 +1,9 @@
 import { invariant, Heap, type HeapItem } from "@quorate/base";
 
-/** Identifies a flow (a group of requests that gets one share of a fair queue) by its name at each level of the hierarchy, such as user, connection and key prefix. All paths of one queue have the same length. */
+/**
+ * Identifies a flow (a group of requests that gets one share of a fair queue) by its name at each level of
+ * the hierarchy, such as user, connection and key prefix. All paths of one queue have the same length.
+ */
 export type FlowPath = readonly (string | number)[];
 
 /** A handle for an item in a `FairQueue`. Pass the handle to `take` or `remove`. */
@@ -17,10 +20,17 @@ interface QueueEntry<T> extends Ticket<T> {
   next: QueueEntry<T> | undefined;
 }
 
-/** Idle flows are deleted each time this many new flows have been created, so that ever new flow names can't exhaust the memory. */
+/**
+ * Idle flows are deleted each time this many new flows have been created, so that ever new flow names can't
+ * exhaust the memory.
+ */
 const NEW_FLOWS_MAX = 8192;
 
-/** A node in the fair queue's tree of flows. A flow represents a client, or a part of a client such as a connection. A flow has either child flows or items, never both. Times are virtual, as in weighted fair queuing: they are measured in units of cost. */
+/**
+ * A node in the fair queue's tree of flows. A flow represents a client, or a part of a client such as a
+ * connection. A flow has either child flows or items, never both. Times are virtual, as in weighted fair
+ * queuing: they are measured in units of cost.
+ */
 class Flow<T> implements HeapItem {
   /** The virtual start and finish time of the flow's next item, on its parent's clock. */
   virtualStart = 0;
@@ -32,7 +42,10 @@ class Flow<T> implements HeapItem {
   /** The item that this flow serves next. */
   first: QueueEntry<T> | undefined;
   last: QueueEntry<T> | undefined;
-  /** The virtual clock for the child flows: the total cost that each child would have been served so far if it had never been idle. */
+  /**
+   * The virtual clock for the child flows: the total cost that each child would have been served so far if it
+   * had never been idle.
+   */
   virtualTime = 0;
   children: Map<string | number, Flow<T>> | undefined;
   activeChildren: Heap<Flow<T>> | undefined;
@@ -83,7 +96,9 @@ export class FairQueue<T> {
     return this.#root.activeChildren?.items.length === 1;
   }
 
-  /** Returns the total cost of the items queued under a path. The path may be a prefix of the items' paths. */
+  /**
+   * Returns the total cost of the items queued under a path. The path may be a prefix of the items' paths.
+   */
   waitingCost(path: FlowPath = []): number {
     let flow: Flow<T> | undefined = this.#root;
     for (const name of path) flow = flow?.children?.get(name);
@@ -115,12 +130,18 @@ export class FairQueue<T> {
     return next?.item;
   }
 
-  /** Removes an item in order to serve it, even if it isn't the next item. The item's cost is charged to its flow and to the parent flows. */
+  /**
+   * Removes an item in order to serve it, even if it isn't the next item. The item's cost is charged to its
+   * flow and to the parent flows.
+   */
   take(ticket: Ticket<T>): void {
     this.#unlink(ticket as QueueEntry<T>, ticket.cost);
   }
 
-  /** Removes an item without serving it, so its flow is not charged. Does nothing if the item is no longer queued. */
+  /**
+   * Removes an item without serving it, so its flow is not charged. Does nothing if the item is no longer
+   * queued.
+   */
   remove(ticket: Ticket<T>): void {
     this.#unlink(ticket as QueueEntry<T>, 0);
   }
@@ -130,7 +151,10 @@ export class FairQueue<T> {
     propagateCostChange(this.#getOrCreateFlow(path), 0, cost);
   }
 
-  /** Returns the newest item of the flow with the largest backlog. Under overload, that item is rejected first. Takes O(active flows) time. */
+  /**
+   * Returns the newest item of the flow with the largest backlog. Under overload, that item is rejected
+   * first. Takes O(active flows) time.
+   */
   newestOfLargestFlow(): Ticket<T> | undefined {
     let flow = this.#root;
     while (flow.first !== undefined && flow.activeChildren !== undefined)
@@ -180,7 +204,10 @@ export class FairQueue<T> {
   }
 }
 
-/** Updates a flow and all its ancestors after the flow's queued cost has changed by `waitingDelta` and the flow was charged `chargedCost` for served work. */
+/**
+ * Updates a flow and all its ancestors after the flow's queued cost has changed by `waitingDelta` and the
+ * flow was charged `chargedCost` for served work.
+ */
 function propagateCostChange<T>(changedFlow: Flow<T>, waitingDelta: number, chargedCost: number): void {
   for (let flow = changedFlow; ;) {
     flow.waitingCost = flow.first === undefined ? 0 : flow.waitingCost + waitingDelta;
@@ -205,5 +232,8 @@ function propagateCostChange<T>(changedFlow: Flow<T>, waitingDelta: number, char
 }
 
 function finishesFirst<T>(a: Flow<T>, b: Flow<T>): boolean {
-  return a.virtualFinish < b.virtualFinish || (a.virtualFinish === b.virtualFinish && a.arrivalNumber < b.arrivalNumber);
+  return (
+    a.virtualFinish < b.virtualFinish ||
+    (a.virtualFinish === b.virtualFinish && a.arrivalNumber < b.arrivalNumber)
+  );
 }

@@ -51,6 +51,7 @@ export class RateLimit {
     const fullAt = Math.max(now, this.#bucketFullAtByKey.get(key) ?? now) + cost * this.#msPerToken;
     this.#bucketFullAtByKey.delete(key);
     this.#bucketFullAtByKey.set(key, fullAt);
-    if (this.#bucketFullAtByKey.size > KEYS_MAX) this.#bucketFullAtByKey.delete(this.#bucketFullAtByKey.keys().next().value!);
+    if (this.#bucketFullAtByKey.size > KEYS_MAX)
+      this.#bucketFullAtByKey.delete(this.#bucketFullAtByKey.keys().next().value!);
   }
 }

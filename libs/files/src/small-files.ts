@@ -73,7 +73,11 @@ export async function* readSmallLines(
 ): AsyncGenerator<Buffer> {
   const line = new BoundedBuffer(bytesMax, "a line");
   for await (let unscannedBytes of stream) {
-    for (let newlineIndex = unscannedBytes.indexOf(NEWLINE); newlineIndex >= 0; newlineIndex = unscannedBytes.indexOf(NEWLINE)) {
+    for (
+      let newlineIndex = unscannedBytes.indexOf(NEWLINE);
+      newlineIndex >= 0;
+      newlineIndex = unscannedBytes.indexOf(NEWLINE)
+    ) {
       line.add(unscannedBytes.subarray(0, newlineIndex));
       yield line.take();
       unscannedBytes = unscannedBytes.subarray(newlineIndex + 1);

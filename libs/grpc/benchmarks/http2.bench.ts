@@ -129,10 +129,15 @@ class Client {
     );
     this.#socket = connect({ port, host: "127.0.0.1", noDelay: true });
     this.#socket.on("data", (chunk: Buffer) => this.#read(chunk));
-    const window = Buffer.concat([Buffer.of(0, Setting.INITIAL_WINDOW_SIZE), encodeUint32s(WINDOW_BYTES_MAX)]);
+    const window = Buffer.concat([
+      Buffer.of(0, Setting.INITIAL_WINDOW_SIZE),
+      encodeUint32s(WINDOW_BYTES_MAX),
+    ]);
     this.#socket.write(PREFACE);
     this.#socket.write(frame(FrameType.SETTINGS, 0, 0, window));
-    this.#socket.write(frame(FrameType.WINDOW_UPDATE, 0, 0, encodeUint32s(WINDOW_BYTES_MAX - DEFAULT_WINDOW_BYTES)));
+    this.#socket.write(
+      frame(FrameType.WINDOW_UPDATE, 0, 0, encodeUint32s(WINDOW_BYTES_MAX - DEFAULT_WINDOW_BYTES)),
+    );
   }
 
   async run(requests: number): Promise<void> {

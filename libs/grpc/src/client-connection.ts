@@ -271,7 +271,8 @@ export class GrpcConnection implements Disposable {
     });
     const id = stream.id ?? 0;
     this.#openStreamCount += 1;
-    const reader = new MessageReader("", this.bytesMax.response); // no encoding, because this client never offers compression
+    // No encoding, because this client never offers compression.
+    const reader = new MessageReader("", this.bytesMax.response);
     let status: GrpcStatus | undefined;
     let errorSuffix = "";
     const readHeaders = (receivedHeaders: IncomingHttpHeaders): void => {

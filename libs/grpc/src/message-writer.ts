@@ -115,10 +115,12 @@ export class MessageWriter {
     writePrefix(chunk, startOffset, headLength + sharedTail.length);
     chunk.set(sharedTail, startOffset + PREFIX_BYTES + headLength);
     this.#usedBytes = startOffset + heads.length * length;
-    if (heads.length > 1) chunk.fill(chunk.subarray(startOffset, startOffset + length), startOffset + length, this.#usedBytes);
+    if (heads.length > 1)
+      chunk.fill(chunk.subarray(startOffset, startOffset + length), startOffset + length, this.#usedBytes);
     let offset = startOffset + PREFIX_BYTES;
     for (const head of heads) {
-      for (let byteIndex = 0; byteIndex < headLength; byteIndex += 1) chunk[offset + byteIndex] = head[byteIndex]!;
+      for (let byteIndex = 0; byteIndex < headLength; byteIndex += 1)
+        chunk[offset + byteIndex] = head[byteIndex]!;
       offset += length;
     }
   }

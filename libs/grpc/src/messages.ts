@@ -107,7 +107,10 @@ export class MessageReader {
     const compressionFlag = prefix[0]!;
     if (compressionFlag === 0) return new Uint8Array(message);
     if (compressionFlag === COMPRESSED_FLAG) return this.#decompress(message);
-    return { code: "unreadable-message", detail: `grpc: received unexpected payload format ${compressionFlag}` };
+    return {
+      code: "unreadable-message",
+      detail: `grpc: received unexpected payload format ${compressionFlag}`,
+    };
   }
 
   /** Returns the first chunk. If that chunk is shorter than `minLength`, all chunks are joined first. */

@@ -123,7 +123,8 @@ export class HttpAccess {
   }
 
   #allowsHost(host: string): boolean {
-    if (this.#hostWhitelist !== undefined) return this.#hostWhitelist.has("*") || this.#hostWhitelist.has(host);
+    if (this.#hostWhitelist !== undefined)
+      return this.#hostWhitelist.has("*") || this.#hostWhitelist.has(host);
     // Subdomains of `localhost` are safe from DNS rebinding, because browsers resolve them without DNS.
     const isLocal = host === "localhost" || host.endsWith(".localhost");
     return isLocal || isIP(host) !== 0 || (host !== "" && this.#knownHostNames.has(host));

@@ -92,7 +92,8 @@ async function listenOnUnixSocket(server: Server, path: string): Promise<void> {
   try {
     await startListening(server, { path });
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE" || !(await isStaleSocketFile(path))) throw error;
+    if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE" || !(await isStaleSocketFile(path)))
+      throw error;
     await unlink(path);
     await startListening(server, { path });
   }

@@ -58,7 +58,14 @@ export function rankingTable(
     ...(omittedLoads.length === 0 ? [] : [{ name: omittedLabel, ...sumLoads(omittedLoads) }]),
   ];
   return {
-    head: [RANKING_TITLES[ranking], "Share", "Requests/s", "Writes/s", "Bytes/s", ...(hasKeyColumn ? ["Recent key"] : [])],
+    head: [
+      RANKING_TITLES[ranking],
+      "Share",
+      "Requests/s",
+      "Writes/s",
+      "Bytes/s",
+      ...(hasKeyColumn ? ["Recent key"] : []),
+    ],
     rows: shownLoads.map((load) => [
       ranking === "prefixes" ? keyLabel(load.name) : truncateText(load.name),
       percentText(load[sortBy], total[sortBy]),

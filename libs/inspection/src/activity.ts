@@ -235,6 +235,9 @@ function mergePerSecondStats(seconds: readonly Second[]): Second[] {
   }));
 }
 
-function sumField<Field extends string>(items: readonly Readonly<Record<Field, number>>[], field: Field): number {
+function sumField<Field extends string>(
+  items: readonly Readonly<Record<Field, number>>[],
+  field: Field,
+): number {
   return items.reduce((total, item) => total + item[field], 0);
 }

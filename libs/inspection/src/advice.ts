@@ -159,7 +159,10 @@ export function unresponsiveMemberProblem(
       ? `${condition}, remove it: quorate member remove ${id}.`
       : `If ${name} is only restarting, wait: it catches up by itself.`;
   if (!isShownAsVoter({ role }))
-    return createProblem("It has no vote, so the majority doesn't need it.", removalAdvice("If it won't come"));
+    return createProblem(
+      "It has no vote, so the majority doesn't need it.",
+      removalAdvice("If it won't come"),
+    );
   if (hasAutoHeal !== true || isUnstarted)
     return createProblem(
       removalAdvice("If it won't come"),
@@ -220,7 +223,10 @@ export function noLeaderProblem(members: readonly MemberOverview[] = []): Proble
     silent: members.flatMap((member) =>
       member.state === undefined && isShownAsVoter(member) ? member.name : [],
     ),
-    at: mostUpToDateMember && { name: mostUpToDateMember.name, dataDir: mostUpToDateMember.state!.machine?.dataDir },
+    at: mostUpToDateMember && {
+      name: mostUpToDateMember.name,
+      dataDir: mostUpToDateMember.state!.machine?.dataDir,
+    },
     standbySite: respondingMembers.find(isStandby)?.site,
   } as const;
   const { restoredRevision, awaitedMembers } = mostUpToDateMember?.state!.machine ?? {};
@@ -341,7 +347,8 @@ export function leaderlessCopyProblem(members: readonly MemberOverview[]): Probl
   const movedMember = members.find(({ peerUrls: listedUrls, state }) => {
     const { peerUrls = [], vacated: formerPeerUrls = [] } = state?.machine ?? {};
     return (
-      formerPeerUrls.some((url) => listedUrls.includes(url)) && !peerUrls.some((url) => listedUrls.includes(url))
+      formerPeerUrls.some((url) => listedUrls.includes(url)) &&
+      !peerUrls.some((url) => listedUrls.includes(url))
     );
   });
   if (movedMember === undefined) return undefined;

@@ -7,7 +7,9 @@ const TIME_UNITS = [
 
 export function sizeText(bytes: number): string {
   const unitIndex = Math.min(SIZE_UNITS.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
-  return unitIndex === 0 ? `${Math.round(bytes)} B` : `${(bytes / 1024 ** unitIndex).toFixed(1)} ${SIZE_UNITS[unitIndex]!}`;
+  return unitIndex === 0
+    ? `${Math.round(bytes)} B`
+    : `${(bytes / 1024 ** unitIndex).toFixed(1)} ${SIZE_UNITS[unitIndex]!}`;
 }
 
 /**

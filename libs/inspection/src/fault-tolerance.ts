@@ -40,7 +40,9 @@ export function assessFaultTolerance({
   // mentions this only if the broker count limits the result.
   const dependsOnBrokers = failures < quorumMargin && limitingServices.some(({ kind }) => kind === "broker");
   const caveat = dependsOnBrokers && !isDevelopment ? ". A broker that no service uses can't be seen" : "";
-  const countTexts = limitingServices.map(({ kind, running }) => `${running} ${kind}${running === 1 ? "" : "s"}`);
+  const countTexts = limitingServices.map(
+    ({ kind, running }) => `${running} ${kind}${running === 1 ? "" : "s"}`,
+  );
   if (failures === 0)
     return {
       failures,
@@ -49,7 +51,10 @@ export function assessFaultTolerance({
       state: isDevelopment ? state : "warning",
       text: `one more failure may stop clients: only ${formatList(countTexts)} ${countTexts.length === 1 ? "is" : "are"} known to run${caveat}`,
     };
-  const limitingComponents = [...(quorumMargin === failures ? ["the voters"] : []), ...countTexts.map((count) => `the ${count}`)];
+  const limitingComponents = [
+    ...(quorumMargin === failures ? ["the voters"] : []),
+    ...countTexts.map((count) => `the ${count}`),
+  ];
   return {
     failures,
     state,

@@ -79,7 +79,8 @@ export function parseKeyText(text: string): Uint8Array {
 /** Returns the byte length of the UTF-8 character at `offset`, or 0 if it is invalid or must be escaped. */
 function printableCharLength(key: Uint8Array, offset: number): number {
   const firstByte = key[offset]!;
-  if (firstByte < 0xc0 || firstByte >= 0xf8) return firstByte >= 0x20 && firstByte < 0x7f && firstByte !== PERCENT ? 1 : 0;
+  if (firstByte < 0xc0 || firstByte >= 0xf8)
+    return firstByte >= 0x20 && firstByte < 0x7f && firstByte !== PERCENT ? 1 : 0;
   const length = firstByte < 0xe0 ? 2 : firstByte < 0xf0 ? 3 : 4;
   let codePoint = firstByte & (0x7f >> length);
   for (let byteOffset = offset + 1; byteOffset < offset + length; byteOffset += 1) {

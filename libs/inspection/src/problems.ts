@@ -163,7 +163,8 @@ export function getRemedyContext({ members }: BasicOverview): RemedyContext {
   const autoHealSettings = members.flatMap(({ state }) => state?.machine?.settings[HEALING_SETTING] ?? []);
   return {
     hasLeader: members.some(({ role }) => role === "leader") && hasMajority(members),
-    hasAutoHeal: autoHealSettings.length === 0 ? undefined : autoHealSettings.every((setting) => setting === "on"),
+    hasAutoHeal:
+      autoHealSettings.length === 0 ? undefined : autoHealSettings.every((setting) => setting === "on"),
     restoredRevision: members.flatMap(({ state }) => state?.machine?.restoredRevision ?? [])[0],
     awaitedMembers: members.find(({ state }) => state?.machine?.awaitedMembers)?.state!.machine!
       .awaitedMembers,
@@ -350,7 +351,12 @@ function clockProblems(members: readonly MemberOverview[]): Problem[] {
     .sort((a, b) => a.time - b.time);
   const slowestClock = clocks[0];
   const fastestClock = clocks.at(-1);
-  if (slowestClock === undefined || fastestClock === undefined || fastestClock.time - slowestClock.time <= CLOCK_SKEW_MS_MAX) return [];
+  if (
+    slowestClock === undefined ||
+    fastestClock === undefined ||
+    fastestClock.time - slowestClock.time <= CLOCK_SKEW_MS_MAX
+  )
+    return [];
   return [
     {
       subject: "clocks",

@@ -9,20 +9,22 @@ export function queueProblems(queues: readonly QueueFacts[]): Problem[] {
   const worstFirst = queues.toSorted(
     (a, b) => b.dead - a.dead || (b.oldestSeconds ?? 0) - (a.oldestSeconds ?? 0),
   );
-  const candidates = worstFirst.flatMap(({ name, dead: deadJobCount, isPaused, oldestSeconds: oldestJobWaitSeconds = 0 }) => [
-    deadJobCount > 0 && {
-      text: `${truncateText(name)} has ${numberText(deadJobCount)} dead ${deadJobCount === 1 ? "job" : "jobs"}`,
-      remedy:
-        "See why with `quorate queue dead`. Then use `quorate queue retry` or `quorate queue delete-dead`.",
-    },
-    oldestJobWaitSeconds > JOB_WAIT_SECONDS_MAX && {
-      text: `a job of ${truncateText(name)} has waited for ${durationText(oldestJobWaitSeconds)}`,
-      remedy:
-        isPaused === true
-          ? "The queue is paused. `quorate queue resume` lets its workers go on."
-          : "Start the workers of this queue, or more of them.",
-    },
-  ]);
+  const candidates = worstFirst.flatMap(
+    ({ name, dead: deadJobCount, isPaused, oldestSeconds: oldestJobWaitSeconds = 0 }) => [
+      deadJobCount > 0 && {
+        text: `${truncateText(name)} has ${numberText(deadJobCount)} dead ${deadJobCount === 1 ? "job" : "jobs"}`,
+        remedy:
+          "See why with `quorate queue dead`. Then use `quorate queue retry` or `quorate queue delete-dead`.",
+      },
+      oldestJobWaitSeconds > JOB_WAIT_SECONDS_MAX && {
+        text: `a job of ${truncateText(name)} has waited for ${durationText(oldestJobWaitSeconds)}`,
+        remedy:
+          isPaused === true
+            ? "The queue is paused. `quorate queue resume` lets its workers go on."
+            : "Start the workers of this queue, or more of them.",
+      },
+    ],
+  );
   const problems = candidates.filter((problem) => problem !== false);
   const omittedCount = problems.length - PROBLEMS_MAX;
   const omittedSummary = {

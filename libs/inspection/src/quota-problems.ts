@@ -24,7 +24,10 @@ const REMEDY_BY_QUOTA_RESOURCE: Partial<Record<QuotaLimitName, string>> = {
  */
 export function fullQuotaProblems(gauges: readonly QuotaGauge[]): Problem[] {
   return gauges
-    .filter(({ resource, limit, used }) => resource in REMEDY_BY_QUOTA_RESOURCE && used > limit * WARNING_USAGE_RATIO)
+    .filter(
+      ({ resource, limit, used }) =>
+        resource in REMEDY_BY_QUOTA_RESOURCE && used > limit * WARNING_USAGE_RATIO,
+    )
     .slice(0, PROBLEMS_MAX)
     .map(({ kind, name, resource, limit, used }) => ({
       subject: "quota",

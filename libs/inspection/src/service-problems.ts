@@ -9,8 +9,11 @@ import type { BrokerFacts, OwnedCredential, ServiceOverview } from "./processes"
 export function serviceProblems(services: readonly ServiceOverview[], time: number): Problem[] {
   return services.flatMap(({ kind, name, address, silentSince, isSeparate }) => {
     if (silentSince === undefined || isSeparate !== true) return [];
-    const isNoneOfKindRunning = services.every((other) => other.kind !== kind || other.silentSince !== undefined);
-    const consequenceText = kind === "backup agent" && isNoneOfKindRunning ? ", and no other agent makes backups" : "";
+    const isNoneOfKindRunning = services.every(
+      (other) => other.kind !== kind || other.silentSince !== undefined,
+    );
+    const consequenceText =
+      kind === "backup agent" && isNoneOfKindRunning ? ", and no other agent makes backups" : "";
     return {
       subject: `${kind} ${name}`,
       state: "warning",
@@ -38,7 +41,8 @@ export function lostBrokerProblem(broker: BrokerFacts | undefined, hasLeader: bo
 export function expiryText({ source, expiresAt }: OwnedCredential, time: number): string {
   const credentialKind =
     { "--broker-credentials": "user JWT", "--broker-cert-file": "certificate" }[source] ?? "access key";
-  const expiryPhrase = expiresAt <= time ? "has expired" : `expires in ${durationText((expiresAt - time) / 1000)}`;
+  const expiryPhrase =
+    expiresAt <= time ? "has expired" : `expires in ${durationText((expiresAt - time) / 1000)}`;
   return `the ${credentialKind} of ${source} ${expiryPhrase}`;
 }
 

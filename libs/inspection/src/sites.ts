@@ -44,7 +44,9 @@ export function groupBySite(members: readonly MemberOverview[]): SiteOverview[] 
       members: membersOfSite(name).map((member) => member.name),
       down: membersOfSite(name).flatMap((member) => (isUp(member) ? [] : member.name)),
       isLossSurvived: assessQuorum(membersIfSiteIsLost, summarizeWitness(members)).margin >= 0,
-      ...(standbySitesOf(members, isShownAsVoter).includes(name) && { standby: { lag: mostUpToDateStandby?.lag } }),
+      ...(standbySitesOf(members, isShownAsVoter).includes(name) && {
+        standby: { lag: mostUpToDateStandby?.lag },
+      }),
       roundTrips: siteNames.flatMap((site) => {
         const roundTripTimesMs = membersOfSite(name).flatMap(({ state }) =>
           membersOfSite(site).flatMap(({ id }) => state?.machine?.roundTripsMs[id] ?? []),

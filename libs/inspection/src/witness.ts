@@ -53,10 +53,13 @@ export function witnessText(
   { state, half: claimantIds = [], faults }: WitnessOverview,
   members: readonly MemberOverview[],
 ): string {
-  const claimantNames = members.flatMap(({ id, name }) => (claimantIds.includes(id) ? name : [])).join(" and ");
+  const claimantNames = members
+    .flatMap(({ id, name }) => (claimantIds.includes(id) ? name : []))
+    .join(" and ");
   const serveVerb = claimantIds.length === 1 ? "serves" : "serve";
   const disksText = claimantIds.length === 1 ? "one disk" : "their disks only";
-  if (state === "claimed") return `degraded mode: ${claimantNames} ${serveVerb} alone, so new writes may be on ${disksText}`;
+  if (state === "claimed")
+    return `degraded mode: ${claimantNames} ${serveVerb} alone, so new writes may be on ${disksText}`;
   if (state === "idle") return "it is idle, because the number of voters is odd";
   if (state === "open") return "either half of the voters may be lost";
   if (faults.length === 0)
@@ -84,7 +87,9 @@ export function witnessProblem(members: readonly MemberOverview[]): Problem | un
   const hasLeader = members.some(({ role }) => role === "leader");
   const remedy = witnessRemedy(witness, { hasLeader, hasUnresponsiveVoter: unresponsiveVoters.length > 0 });
   if (claimantIds === undefined) return { ...problem, remedy };
-  const lostClaimants = unresponsiveVoters.filter(({ id }) => claimantIds.includes(id)).map(({ name }) => name);
+  const lostClaimants = unresponsiveVoters
+    .filter(({ id }) => claimantIds.includes(id))
+    .map(({ name }) => name);
   // Unresponsive voters that have claimed the witness block the cluster only if there is no leader. With a
   // leader, the remaining voters are a majority and don't need the witness.
   if (lostClaimants.length > 0 && !hasLeader)

@@ -186,7 +186,11 @@ export class Lessor {
         // timer is not armed again, because the timer would be due at once, and the loop would never end.
         if (remainingMs <= checkpointEveryMs) continue;
         // Rounded up, so that the next leader never shortens the lease.
-        dueCheckpoints.push({ id: lease.id, sequence: lease.sequence, remainingSeconds: Math.ceil(remainingMs / 1000) });
+        dueCheckpoints.push({
+          id: lease.id,
+          sequence: lease.sequence,
+          remainingSeconds: Math.ceil(remainingMs / 1000),
+        });
         lease.checkpointed = true;
         lease.checkpointAt = now + checkpointEveryMs;
       }

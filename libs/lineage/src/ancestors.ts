@@ -33,7 +33,11 @@ export function ancestorsAfterRecovery(
 ): Ancestor[] {
   const inheritedAncestors = capForks(source, fork);
   const toAncestor = ({ clusterId, mark }: Lineage): Ancestor =>
-    inheritedAncestors.find((ancestor) => makesRedundant(ancestor, { clusterId, mark })) ?? { clusterId, mark, replacedAt };
+    inheritedAncestors.find((ancestor) => makesRedundant(ancestor, { clusterId, mark })) ?? {
+      clusterId,
+      mark,
+      replacedAt,
+    };
   const directAncestors = [
     { clusterId: source.clusterId, mark: source.mark, fork, replacedAt },
     ...otherClusters.map(toAncestor),
@@ -79,10 +83,15 @@ export function withLossConfirmed(lineage: Lineage, otherSide: Ancestor, now: nu
   const [sourceAncestor, ...otherAncestors] = lineage.ancestors;
   const isOtherSide = ({ clusterId }: Ancestor): boolean => clusterId === otherSide.clusterId;
   const otherSideAncestor = { ...(lineage.ancestors.find(isOtherSide) ?? otherSide), replacedAt };
-  const leadingAncestors = isOtherSide(sourceAncestor!) ? [otherSideAncestor] : [sourceAncestor!, otherSideAncestor];
+  const leadingAncestors = isOtherSide(sourceAncestor!)
+    ? [otherSideAncestor]
+    : [sourceAncestor!, otherSideAncestor];
   return {
     ...lineage,
-    ancestors: limitAncestors([...leadingAncestors, ...otherAncestors.filter((ancestor) => !isOtherSide(ancestor))]),
+    ancestors: limitAncestors([
+      ...leadingAncestors,
+      ...otherAncestors.filter((ancestor) => !isOtherSide(ancestor)),
+    ]),
   };
 }
 

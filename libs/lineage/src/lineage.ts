@@ -9,10 +9,18 @@
 //   original may still run.
 // - lineage: a cluster's identity, with its ancestors and its origin.
 
-/** The identity of a cluster, which distinguishes the cluster from all others, even from clusters with the same name and data. A bootstrap, a takeover from etcd, a restore, `--force-new-cluster` and `quorate recover` each create a new identity. */
+/**
+ * The identity of a cluster, which distinguishes the cluster from all others, even from clusters with the
+ * same name and data. A bootstrap, a takeover from etcd, a restore, `--force-new-cluster` and
+ * `quorate recover` each create a new identity.
+ */
 export interface ClusterIdentity {
   readonly clusterId: bigint;
-  /** A nonce that distinguishes two clusters with the same cluster id. Ids can repeat because they may be derived from flags or from etcd's restore. The nonce has 32 bits, and is never 0. `undefined` if the cluster has no nonce, for example because its id is random. Then only the cluster id is compared. */
+  /**
+   * A nonce that distinguishes two clusters with the same cluster id. Ids can repeat because they may be
+   * derived from flags or from etcd's restore. The nonce has 32 bits, and is never 0. `undefined` if the
+   * cluster has no nonce, for example because its id is random. Then only the cluster id is compared.
+   */
   readonly mark?: number | undefined;
 }
 
@@ -24,7 +32,10 @@ export interface LogEnd {
   readonly index: number;
 }
 
-/** The point at which a recovered cluster branches off the cluster that it replaces: the last log entry of the replica from which the recovered cluster was made. */
+/**
+ * The point at which a recovered cluster branches off the cluster that it replaces: the last log entry of the
+ * replica from which the recovered cluster was made.
+ */
 export interface Fork extends LogEnd {
   /** The newest revision that the replica knew to be committed. */
   readonly revision: number;
@@ -32,52 +43,100 @@ export interface Fork extends LogEnd {
 
 /** A cluster that `quorate recover` or a failover has replaced. */
 export interface Ancestor extends ClusterIdentity {
-  /** The last log entry that the replacing cluster has from this cluster. `undefined` if that entry was not recorded, or if the replacing cluster took its data from another cluster. */
+  /**
+   * The last log entry that the replacing cluster has from this cluster. `undefined` if that entry was not
+   * recorded, or if the replacing cluster took its data from another cluster.
+   */
   readonly fork?: Fork | undefined;
-  /** The time up to which the operator has accepted the loss of this cluster's writes, in milliseconds since 1970. This is the time of the recovery, unless `quorate recover --keep` has set a later time. `undefined` if the time was not recorded. */
+  /**
+   * The time up to which the operator has accepted the loss of this cluster's writes, in milliseconds since 1970.
+   * This is the time of the recovery, unless `quorate recover --keep` has set a later time. `undefined` if
+   * the time was not recorded.
+   */
   readonly replacedAt?: number | undefined;
-  /** Set if `quorate site failover` has replaced this cluster. This cluster's voters at other sites then rejoin the new cluster as standby members. */
+  /**
+   * Set if `quorate site failover` has replaced this cluster. This cluster's voters at other sites then
+   * rejoin the new cluster as standby members.
+   */
   readonly isFailover?: boolean | undefined;
-  /** Set if the replacing cluster continues this cluster's Raft log. After a failover the log is continued even without this flag, so check with {@link continuesLog}. */
+  /**
+   * Set if the replacing cluster continues this cluster's Raft log. After a failover the log is continued
+   * even without this flag, so check with {@link continuesLog}.
+   */
   readonly isInPlace?: boolean | undefined;
-  /** The revision at which the replacing cluster began. Set only on the replaced cluster whose data the replacing cluster started with. */
+  /**
+   * The revision at which the replacing cluster began. Set only on the replaced cluster whose data the
+   * replacing cluster started with.
+   */
   readonly nextRevision?: number | undefined;
 }
 
-/** Identifies one confirmation of a recovery by the operator. A later `quorate recover --keep` counts as another confirmation for the same recovered cluster. */
+/**
+ * Identifies one confirmation of a recovery by the operator. A later `quorate recover --keep` counts as
+ * another confirmation for the same recovered cluster.
+ */
 export interface RecoveryId {
   /** The id of the cluster that the recovery created. */
   readonly clusterId: bigint;
-  /** When the operator confirmed the recovery, in milliseconds since 1970. See {@link recoveryConfirmedAt}. */
+  /**
+   * When the operator confirmed the recovery, in milliseconds since 1970. See {@link recoveryConfirmedAt}.
+   */
   readonly orderedAt: number;
 }
 
-/** The cluster and the state from which a restore or `--force-new-cluster` has created a new cluster. Unlike a cluster that a recovery has replaced, this original cluster may still be running. */
+/**
+ * The cluster and the state from which a restore or `--force-new-cluster` has created a new cluster. Unlike a
+ * cluster that a recovery has replaced, this original cluster may still be running.
+ */
 export interface Origin extends ClusterIdentity {
   readonly index: number;
   readonly revision: number;
-  /** Identifies the branch of the backup history that was restored, by its number of rollbacks (see `Branch` in libs/backup). `undefined` means the original cluster's latest branch. */
+  /**
+   * Identifies the branch of the backup history that was restored, by its number of rollbacks (see `Branch`
+   * in libs/backup). `undefined` means the original cluster's latest branch.
+   */
   readonly rollbacks?: number | undefined;
-  /** Set if the new cluster's revision was bumped to a value derived from the wall clock, so that the new cluster has reused none of the original cluster's later revisions. */
+  /**
+   * Set if the new cluster's revision was bumped to a value derived from the wall clock, so that the new
+   * cluster has reused none of the original cluster's later revisions.
+   */
   readonly hasJumped?: boolean | undefined;
 }
 
 /** A cluster's identity, with the clusters that it has replaced. */
 export interface Lineage extends ClusterIdentity {
-  /** The clusters that this cluster has replaced. This cluster began with the data of the first cluster in the list (the source). */
+  /**
+   * The clusters that this cluster has replaced. This cluster began with the data of the first cluster in the
+   * list (the source).
+   */
   readonly ancestors: readonly Ancestor[];
-  /** The recoveries that were meant to replace this cluster but don't, because this cluster accepted writes after the operator confirmed them. */
+  /**
+   * The recoveries that were meant to replace this cluster but don't, because this cluster accepted writes
+   * after the operator confirmed them.
+   */
   readonly outlived?: readonly RecoveryId[] | undefined;
-  /** The last log index of the backup or replica that this cluster began with. Set only after a restore or `--force-new-cluster` from data that may lack writes. */
+  /**
+   * The last log index of the backup or replica that this cluster began with. Set only after a restore or
+   * `--force-new-cluster` from data that may lack writes.
+   */
   readonly restoredIndex?: number | undefined;
-  /** The cluster and state that this cluster was restored from. Only the backup code uses this field, to distinguish this cluster's earlier backups from the backups of unrelated clusters. */
+  /**
+   * The cluster and state that this cluster was restored from. Only the backup code uses this field, to
+   * distinguish this cluster's earlier backups from the backups of unrelated clusters.
+   */
   readonly origin?: Origin | undefined;
 }
 
-/** A wildcard that matches every `mark` (the nonce in a cluster's identity). The wildcard is used for a replaced cluster of which only the id is known, as from a backup that records no nonce. */
+/**
+ * A wildcard that matches every `mark` (the nonce in a cluster's identity). The wildcard is used for a
+ * replaced cluster of which only the id is known, as from a backup that records no nonce.
+ */
 export const ANY_MARK = 0xffff_ffff;
 
-/** The maximum number of replaced clusters that a cluster's lineage lists. Members of older replaced clusters are reported as belonging to an unrelated cluster. */
+/**
+ * The maximum number of replaced clusters that a cluster's lineage lists. Members of older replaced clusters
+ * are reported as belonging to an unrelated cluster.
+ */
 export const ANCESTORS_MAX = 4;
 
 export function isSameCluster(a: ClusterIdentity, b: ClusterIdentity): boolean {
@@ -85,9 +144,12 @@ export function isSameCluster(a: ClusterIdentity, b: ClusterIdentity): boolean {
 }
 
 /**
- * Finds a cluster among the clusters that `successor` has replaced. Returns `undefined` if `successor` hasn't replaced that cluster.
+ * Finds a cluster among the clusters that `successor` has replaced. Returns `undefined` if `successor` hasn't
+ * replaced that cluster.
  *
- * A cluster with a `mark` (identity nonce) matches only an entry with the same nonce. An entry without a nonce may refer to an older cluster with the same id. If that entry matched, members would give way to `successor` and drop data that were restored on purpose.
+ * A cluster with a `mark` (identity nonce) matches only an entry with the same nonce. An entry without a
+ * nonce may refer to an older cluster with the same id. If that entry matched, members would give way to
+ * `successor` and drop data that were restored on purpose.
  */
 export function findAncestor(
   successor: Pick<Lineage, "ancestors">,
@@ -98,32 +160,46 @@ export function findAncestor(
       clusterId === clusterIdentity.clusterId &&
       (clusterIdentity.mark === undefined || mark === clusterIdentity.mark || mark === ANY_MARK),
   );
-  // An entry with the wildcard nonce comes from a backup, which may belong to a different cluster with the same id. So the entry's branch point (`fork`) may not apply to this cluster, and is dropped.
+  // An entry with the wildcard nonce comes from a backup, which may belong to a different cluster with the
+  // same id. So the entry's branch point (`fork`) may not apply to this cluster, and is dropped.
   return ancestor?.mark === ANY_MARK && clusterIdentity.mark !== undefined
     ? { ...ancestor, fork: undefined }
     : ancestor;
 }
 
-/** Returns whether the replacing cluster continues the Raft log of this replaced cluster. If not, the replacing cluster was restored from a backup, and its terms started over. */
+/**
+ * Returns whether the replacing cluster continues the Raft log of this replaced cluster. If not, the
+ * replacing cluster was restored from a backup, and its terms started over.
+ */
 export function continuesLog({ isInPlace, isFailover }: Ancestor): boolean {
   return isInPlace === true || isFailover === true;
 }
 
 /**
- * Checks whether a member's log still lacks the recovery entry: the log entry with which a recovery starts the new cluster. A member that joins a recovered cluster must not take part in Raft before it has that entry.
+ * Checks whether a member's log still lacks the recovery entry: the log entry with which a recovery starts
+ * the new cluster. A member that joins a recovered cluster must not take part in Raft before it has that
+ * entry.
  *
- * @returns The position that the member's log must reach. `undefined` if a log that ends at `logEnd` has the recovery entry, or needs no such entry.
+ * @returns The position that the member's log must reach. `undefined` if a log that ends at `logEnd` has the
+ *   recovery entry, or needs no such entry.
  */
 export function missingRecoveryEntry(
   { ancestors: [sourceCluster] }: Pick<Lineage, "ancestors">,
   logEnd: LogEnd,
 ): LogEnd | undefined {
-  const branchPoint = sourceCluster !== undefined && continuesLog(sourceCluster) ? sourceCluster.fork : undefined;
-  // The recovery entry is the first entry with a higher term than the last entry inherited from the replaced cluster.
-  return branchPoint === undefined || logEnd.term > branchPoint.term ? undefined : { term: branchPoint.term + 1, index: 0 };
+  const branchPoint =
+    sourceCluster !== undefined && continuesLog(sourceCluster) ? sourceCluster.fork : undefined;
+  // The recovery entry is the first entry with a higher term than the last entry inherited from the replaced
+  // cluster.
+  return branchPoint === undefined || logEnd.term > branchPoint.term
+    ? undefined
+    : { term: branchPoint.term + 1, index: 0 };
 }
 
-/** Returns when the operator last confirmed a recovery for this cluster, in milliseconds since 1970. If one cluster was recovered several times independently, the recovery with the latest confirmation wins. */
+/**
+ * Returns when the operator last confirmed a recovery for this cluster, in milliseconds since 1970. If one
+ * cluster was recovered several times independently, the recovery with the latest confirmation wins.
+ */
 export function recoveryConfirmedAt({ ancestors }: Pick<Lineage, "ancestors">): number {
   return ancestors.reduce((latest, { replacedAt = 0 }) => Math.max(latest, replacedAt), 0);
 }
@@ -145,15 +221,24 @@ export function precedesRecovery(
 }
 
 /**
- * Returns the log index after which a restore or recovery may have lost writes, or 0 if there is no such index.
+ * Returns the log index after which a restore or recovery may have lost writes, or 0 if there is no such
+ * index.
  *
- * The lost writes may include the release of a lock, so a lease that was granted up to this index must not be renewed. If a recovery has recorded no `nextRevision`, the result is 0 and the leases stay valid, because their holders have relied on them since.
+ * The lost writes may include the release of a lock, so a lease that was granted up to this index must not be
+ * renewed. If a recovery has recorded no `nextRevision`, the result is 0 and the leases stay valid, because
+ * their holders have relied on them since.
  */
-export function lossIndexOf({ restoredIndex, ancestors: [sourceCluster] }: Omit<Lineage, "clusterId">): number {
+export function lossIndexOf({
+  restoredIndex,
+  ancestors: [sourceCluster],
+}: Omit<Lineage, "clusterId">): number {
   return restoredIndex ?? (sourceCluster?.nextRevision === undefined ? 0 : (sourceCluster.fork?.index ?? 0));
 }
 
-/** Derives a cluster's identity nonce (`mark`) as the FNV-1a hash of its initial members' random directory ids. So all initial members compute the same nonce without a vote. */
+/**
+ * Derives a cluster's identity nonce (`mark`) as the FNV-1a hash of its initial members' random directory
+ * ids. So all initial members compute the same nonce without a vote.
+ */
 export function deriveLineageMark(directoryIdsByMember: ReadonlyMap<bigint, string>): number {
   let hash = 0x811c9dc5;
   for (const character of [...directoryIdsByMember.values()].sort().join())

@@ -1,9 +1,12 @@
 import { findAncestor, isSameCluster, recoveryConfirmedAt, type Ancestor, type Lineage } from "./lineage";
 
 /**
- * Returns whether the cluster `lineage` takes precedence over the cluster `other`. That is the case if it has replaced `other` in a recovery, or if it kept accepting writes after the recovery that created `other`.
+ * Returns whether the cluster `lineage` takes precedence over the cluster `other`. That is the case if it has
+ * replaced `other` in a recovery, or if it kept accepting writes after the recovery that created `other`.
  *
- * Members, gateways, `quorate recover` and backups all rank clusters by this relation. The relation is not a partial order: of two unrelated clusters neither takes precedence, and after a cancelled recovery three clusters can form a cycle. `quorate recover` refuses to choose in such cases.
+ * Members, gateways, `quorate recover` and backups all rank clusters by this relation. The relation is not a
+ * partial order: of two unrelated clusters neither takes precedence, and after a cancelled recovery three
+ * clusters can form a cycle. `quorate recover` refuses to choose in such cases.
  */
 export function supersedes(lineage: Lineage, other: Lineage): boolean {
   if (hasOutlived(other, lineage)) return false;
@@ -11,9 +14,12 @@ export function supersedes(lineage: Lineage, other: Lineage): boolean {
 }
 
 /**
- * Returns the entry that describes how the cluster `successor` replaces the cluster `own`, or `undefined` if `successor` doesn't replace `own`.
+ * Returns the entry that describes how the cluster `successor` replaces the cluster `own`, or `undefined` if
+ * `successor` doesn't replace `own`.
  *
- * Two recoveries of one cluster may know nothing of each other, or may each list the other as replaced. Then the later recovery wins. If the later recovery doesn't list the earlier recovery, the result has `replacedAt: 0`, because the operator has not accepted the loss of any write of the earlier recovery.
+ * Two recoveries of one cluster may know nothing of each other, or may each list the other as replaced. Then
+ * the later recovery wins. If the later recovery doesn't list the earlier recovery, the result has
+ * `replacedAt: 0`, because the operator has not accepted the loss of any write of the earlier recovery.
  */
 export function findReplacement(successor: Lineage, own: Lineage): Ancestor | undefined {
   const ownAsAncestor = findAncestor(successor, own);
@@ -29,7 +35,10 @@ export function findReplacement(successor: Lineage, own: Lineage): Ancestor | un
     : undefined;
 }
 
-/** Returns whether both clusters were created by recovering the same earlier cluster. A cluster from `--force-new-cluster` doesn't count, because it only inherits the list of replaced clusters. */
+/**
+ * Returns whether both clusters were created by recovering the same earlier cluster. A cluster from
+ * `--force-new-cluster` doesn't count, because it only inherits the list of replaced clusters.
+ */
 function areRecoveriesOfSameCluster(a: Lineage, b: Lineage): boolean {
   return (
     [a, b].every(({ ancestors }) => ancestors[0]?.nextRevision !== undefined) &&
@@ -37,7 +46,10 @@ function areRecoveriesOfSameCluster(a: Lineage, b: Lineage): boolean {
   );
 }
 
-/** Returns whether a cluster kept accepting writes after the operator last confirmed the recovery that created `successor`. That recovery then doesn't replace the cluster. */
+/**
+ * Returns whether a cluster kept accepting writes after the operator last confirmed the recovery that created
+ * `successor`. That recovery then doesn't replace the cluster.
+ */
 export function hasOutlived({ outlived = [] }: Pick<Lineage, "outlived">, successor: Lineage): boolean {
   return outlived.some(
     (recovery) =>
@@ -45,7 +57,10 @@ export function hasOutlived({ outlived = [] }: Pick<Lineage, "outlived">, succes
   );
 }
 
-/** Sorts topologically by a relation such as {@link supersedes}, which can't serve as a comparator for `Array.sort`. Items that the relation doesn't order, or that form a cycle, keep their original order. */
+/**
+ * Sorts topologically by a relation such as {@link supersedes}, which can't serve as a comparator for
+ * `Array.sort`. Items that the relation doesn't order, or that form a cycle, keep their original order.
+ */
 export function sortTopologically<T>(items: readonly T[], precedes: (item: T, other: T) => boolean): T[] {
   const remaining = [...items];
   return items.map(() => {

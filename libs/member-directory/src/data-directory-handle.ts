@@ -9,7 +9,10 @@ import { isQuarantining, listQuarantined } from "./node/quarantine";
 import { readRecord, writeRecord } from "./record/record-file";
 import { RECORD_FILE } from "./record-schema";
 
-/** Access to a `--data-dir` of either kind: the directory of a separate raft-node, or the directory of `quorate member`, which has the raft-node's directory inside. */
+/**
+ * Access to a `--data-dir` of either kind: the directory of a separate raft-node, or the directory of
+ * `quorate member`, which has the raft-node's directory inside.
+ */
 export interface DataDirectoryHandle {
   readonly directory: string;
   readonly nodeDir: string;
@@ -18,7 +21,10 @@ export interface DataDirectoryHandle {
   write(record: MemberRecord): Promise<void>;
 }
 
-/** Detects whether a data directory belongs to a separate raft-node or to `quorate member`, and returns a handle for it. An empty directory is assumed to belong to `quorate member`. */
+/**
+ * Detects whether a data directory belongs to a separate raft-node or to `quorate member`, and returns a
+ * handle for it. An empty directory is assumed to belong to `quorate member`.
+ */
 export function dataDirectoryHandle(directory: string): DataDirectoryHandle {
   const isSeparateNode =
     [LOG_DIRECTORY, RECORD_FILE].some((name) => existsSync(join(directory, name))) ||

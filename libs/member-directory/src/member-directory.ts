@@ -8,11 +8,17 @@ export interface DirectoryOptions {
   readonly dataDir?: string | undefined;
 }
 
-/** The subdirectory that Quorate uses inside a data directory that it has taken over from etcd. etcd's own files are in `member/`. */
+/**
+ * The subdirectory that Quorate uses inside a data directory that it has taken over from etcd. etcd's own
+ * files are in `member/`.
+ */
 export const TAKEOVER_SUBDIRECTORY = "quorate";
 export const TAKEOVER_FILE = "takeover.json";
 
-/** Returns the absolute path of a member's directory, which is normally `--data-dir`. If `--data-dir` is an etcd data directory, the result is its subdirectory `quorate`, so that no file of etcd is touched. */
+/**
+ * Returns the absolute path of a member's directory, which is normally `--data-dir`. If `--data-dir` is an
+ * etcd data directory, the result is its subdirectory `quorate`, so that no file of etcd is touched.
+ */
 export function memberDirectory(options: DirectoryOptions): string {
   return resolveMemberDirectory(configuredDataDir(options));
 }
@@ -32,7 +38,10 @@ export function etcdDirectory(options: DirectoryOptions): string | undefined {
   return isEtcdDirectory(dataDir) && memberDirectory(options) !== dataDir ? dataDir : undefined;
 }
 
-/** Returns the absolute path of `--data-dir`. The default is `NAME.quorate`, or `NAME.etcd` if only the latter exists. */
+/**
+ * Returns the absolute path of `--data-dir`. The default is `NAME.quorate`, or `NAME.etcd` if only the latter
+ * exists.
+ */
 export function configuredDataDir({ dataDir, name }: DirectoryOptions): string {
   return resolve(dataDir ?? etcdDefaultDirectory(name) ?? `${name}.quorate`);
 }
@@ -42,14 +51,21 @@ export function etcdDefaultDirectory(name: string): string | undefined {
   return existsSync(`${name}.etcd`) && !existsSync(`${name}.quorate`) ? `${name}.etcd` : undefined;
 }
 
-/** Returns whether Quorate has taken over this etcd data directory. The result stays true if etcd's files have been moved away since. */
+/**
+ * Returns whether Quorate has taken over this etcd data directory. The result stays true if etcd's files have
+ * been moved away since.
+ */
 export function hasTakenOver(directory: string): boolean {
   return [MEMBER_FILE, TAKEOVER_FILE].some((name) =>
     existsSync(join(directory, TAKEOVER_SUBDIRECTORY, name)),
   );
 }
 
-/** Returns whether this is an etcd data directory that no Quorate member has used. etcd's files alone don't prove that, because an etcd that was started by mistake in a Quorate member's directory also leaves its files there. */
+/**
+ * Returns whether this is an etcd data directory that no Quorate member has used. etcd's files alone don't
+ * prove that, because an etcd that was started by mistake in a Quorate member's directory also leaves its
+ * files there.
+ */
 function isEtcdOnlyDirectory(directory: string): boolean {
   return isEtcdDirectory(directory) && !existsSync(join(directory, MEMBER_FILE));
 }

@@ -14,7 +14,8 @@ import { isQuarantining, listQuarantined } from "./node/quarantine";
 import { RECORD_FILE } from "./record-schema";
 
 /**
- * Reads what a raft-node's directory holds: the lifecycle record, the kind of data, and any unfinished operation or corruption.
+ * Reads what a raft-node's directory holds: the lifecycle record, the kind of data, and any unfinished
+ * operation or corruption.
  *
  * @throws {StorageFormatError} A newer build wrote the lifecycle record.
  */
@@ -42,12 +43,16 @@ function classifyContents(path: string, { membership, directoryId }: MemberRecor
   if (membership.state === "active") return pathExists(LOG_DIRECTORY) ? "member" : "log-lost";
   if (directoryId === undefined) {
     if (pathExists(ANCHOR_FILE) || pathExists("state")) return "log-lost";
-    return pathExists() && listDataDirectory(path).some((name) => name !== RECORD_FILE) ? "other-files" : "empty";
+    return pathExists() && listDataDirectory(path).some((name) => name !== RECORD_FILE)
+      ? "other-files"
+      : "empty";
   }
-  // A state without a log means an interrupted takeover from etcd. A normal member creates its log before its state, whereas a takeover creates the log last.
+  // A state without a log means an interrupted takeover from etcd. A normal member creates its log before its
+  // state, whereas a takeover creates the log last.
   if (pathExists("state") && !pathExists(LOG_DIRECTORY, "CURRENT")) return "half-taken-over";
   if (!pathExists(LOG_DIRECTORY)) return "empty";
-  // A member whose log has a term above 0 may have voted, even if its lifecycle record doesn't say that it was active.
+  // A member whose log has a term above 0 may have voted, even if its lifecycle record doesn't say that it
+  // was active.
   return (readAnchor(path)?.term ?? 0) > 0 ? "member" : "unused-log";
 }
 

@@ -5,7 +5,9 @@ import * as z from "zod";
 const OPTIONAL_NUMBER = z.number().optional();
 const URL_LIST = z.array(z.string());
 const CLUSTER_IDENTITY_SCHEMA = z.object({ clusterId: ID, mark: OPTIONAL_NUMBER });
-/** The schema of a `Fork`: the last log entry that a recovered cluster has from the cluster that it replaces. */
+/**
+ * The schema of a `Fork`: the last log entry that a recovered cluster has from the cluster that it replaces.
+ */
 export const FORK = z.object({ term: z.number(), index: z.number(), revision: z.number() });
 const OPTIONAL_BOOLEAN = z.boolean().optional();
 const REPLACED_CLUSTER_SCHEMA = CLUSTER_IDENTITY_SCHEMA.extend({
@@ -37,7 +39,10 @@ export const SUCCESSION = z.object({
   peerUrls: URL_LIST.optional(),
   formerPeers: URL_LIST.optional(),
 });
-/** The schema of the initial members' agreement on a new cluster's id. The members store the agreement and send it to each other. */
+/**
+ * The schema of the initial members' agreement on a new cluster's id. The members store the agreement and
+ * send it to each other.
+ */
 export const AGREEMENT = z.object({
   clusterId: ID,
   hasInitialBackup: z.boolean().optional(),
@@ -74,7 +79,10 @@ export const ADDRESSES = z.object({
 });
 const NONE_STATE_SCHEMA = z.object({ state: z.literal("none") });
 
-/** The schema of a stored `MemberRecord`. The field names are part of the file format, so renaming a field needs a migration. */
+/**
+ * The schema of a stored `MemberRecord`. The field names are part of the file format, so renaming a field
+ * needs a migration.
+ */
 export const RECORD = z.object({
   membership: z.discriminatedUnion("state", [
     z.object({ state: z.literal("blank") }),
@@ -102,9 +110,16 @@ export const RECORD = z.object({
   addresses: ADDRESSES,
   notedSuccessor: LINEAGE.optional(),
   proposedFailovers: z.array(ID).optional(),
-  etcdRestore: z.object({ revivedClusterId: ID.optional(), isMarked: OPTIONAL_BOOLEAN, writtenAt: OPTIONAL_NUMBER }),
+  etcdRestore: z.object({
+    revivedClusterId: ID.optional(),
+    isMarked: OPTIONAL_BOOLEAN,
+    writtenAt: OPTIONAL_NUMBER,
+  }),
 } satisfies Record<keyof MemberRecord, z.ZodType>);
 
-/** The file that holds a member's lifecycle record. The file is in the raft-node's directory, and is moved together with the raft-node's data. */
+/**
+ * The file that holds a member's lifecycle record. The file is in the raft-node's directory, and is moved
+ * together with the raft-node's data.
+ */
 export const RECORD_FILE = "lifecycle.json";
 export const RECORD_FORMAT = 2;

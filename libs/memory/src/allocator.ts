@@ -14,7 +14,12 @@ export interface NativeAllocator {
   trimInBackground(): void;
 }
 
-/** Tunes glibc's allocator to return freed memory to the operating system. By default, glibc keeps up to 64 MiB per thread, plus every gap between blocks that are in use. The `mallopt` calls have the same effect as the `MALLOC_*` environment variables, but don't depend on how the process was started. With another allocator, this function does nothing. */
+/**
+ * Tunes glibc's allocator to return freed memory to the operating system. By default, glibc keeps up to 64
+ * MiB per thread, plus every gap between blocks that are in use. The `mallopt` calls have the same effect as
+ * the `MALLOC_*` environment variables, but don't depend on how the process was started. With another
+ * allocator, this function does nothing.
+ */
 export function tuneAllocator({
   mmapThresholdBytes,
   arenas,
@@ -27,7 +32,8 @@ export function tuneAllocator({
     mallopt(M_MMAP_THRESHOLD, mmapThresholdBytes);
     mallopt(M_TRIM_THRESHOLD, 2 * mmapThresholdBytes);
     if (arenas !== undefined) mallopt(M_ARENA_MAX, arenas);
-    // Only one `malloc_trim` call is queued at a time. A hanging disk can block libuv's thread pool, and koffi (the FFI library) throws once 256 calls are waiting.
+    // Only one `malloc_trim` call is queued at a time. A hanging disk can block libuv's thread pool, and
+    // koffi (the FFI library) throws once 256 calls are waiting.
     let isTrimming = false;
     const trimInBackground = (): void => {
       if (isTrimming) return;

@@ -4,11 +4,17 @@ import type { Logger } from "@quorate/telemetry";
 /** The names of a client and of its connection, to which memory is charged. */
 type MemoryOwner = readonly [string, string];
 
-/** The last `fraction` of the memory limit is reserved for connections that each use at most `ownFractionMax` of the limit. So a client that opens very many watchers can't lock out small clients. */
+/**
+ * The last `fraction` of the memory limit is reserved for connections that each use at most `ownFractionMax`
+ * of the limit. So a client that opens very many watchers can't lock out small clients.
+ */
 const SMALL_CLIENT_RESERVE = { fraction: 1 / 8, ownFractionMax: 1 / 64 };
 
 export interface ClientMemoryOptions {
-  /** The soft limit, which is derived from `--memory-limit`. Exceeding the soft limit only causes a warning, because the process survives that. */
+  /**
+   * The soft limit, which is derived from `--memory-limit`. Exceeding the soft limit only causes a warning,
+   * because the process survives that.
+   */
   readonly advisedBytes: number;
   /** The hard limit, which follows from the memory of the container or machine. */
   readonly bytesMax: number;
@@ -31,12 +37,17 @@ export class ClientMemory {
     return this.#totalBytes;
   }
 
-  /** Returns an error message for the client if `bytes` more bytes would exceed the limit. Otherwise returns `undefined`. */
+  /**
+   * Returns an error message for the client if `bytes` more bytes would exceed the limit. Otherwise returns
+   * `undefined`.
+   */
   findRefusal(owner: MemoryOwner, bytes: number): string | undefined {
     const { bytesMax } = this.options;
     const ownerBytes = (this.#bytesByOwner.get(this.#keyOf(owner)) ?? 0) + bytes;
     const reservedBytes =
-      ownerBytes > SMALL_CLIENT_RESERVE.ownFractionMax * bytesMax ? SMALL_CLIENT_RESERVE.fraction * bytesMax + this.#pendingWatcherBytes : 0;
+      ownerBytes > SMALL_CLIENT_RESERVE.ownFractionMax * bytesMax
+        ? SMALL_CLIENT_RESERVE.fraction * bytesMax + this.#pendingWatcherBytes
+        : 0;
     if (this.#totalBytes + bytes <= bytesMax - reservedBytes) return undefined;
     return `quorate: too many watchers and streams: they may take ${formatMebibytes(bytesMax)} of this server's memory. Close some, or give the server more memory`;
   }
@@ -56,15 +67,21 @@ export class ClientMemory {
   }
 
   /**
-   * Reserves memory for watchers that the gateway has accepted, but that the fan-out process has not yet counted. Without this reservation, a burst of new watchers could use up the memory that is set aside for small clients.
+   * Reserves memory for watchers that the gateway has accepted, but that the fan-out process has not yet
+   * counted. Without this reservation, a burst of new watchers could use up the memory that is set aside for
+   * small clients.
    *
-   * @param bytes The number of bytes. Negative to release the reservation, once the watchers are created or abandoned.
+   * @param bytes The number of bytes. Negative to release the reservation, once the watchers are created or
+   *   abandoned.
    */
   reservePending(bytes: number): void {
     this.#pendingWatcherBytes += bytes;
   }
 
-  /** Returns the map key for a client's connection. The most recent key is cached, because one connection usually creates many watchers in a row. */
+  /**
+   * Returns the map key for a client's connection. The most recent key is cached, because one connection
+   * usually creates many watchers in a row.
+   */
   #keyOf(owner: MemoryOwner): string {
     if (this.#cachedOwnerKey?.owner !== owner) this.#cachedOwnerKey = { owner, name: owner.join(" ") };
     return this.#cachedOwnerKey.name;

@@ -3,9 +3,12 @@ import type { IncompleteRequests } from "./incomplete-requests";
 import type { MemoryPressure } from "./memory-pressure";
 
 /**
- * Counts the requests that arrive in fragments over NATS against the memory limit for incomplete requests, but only under memory pressure.
+ * Counts the requests that arrive in fragments over NATS against the memory limit for incomplete requests,
+ * but only under memory pressure.
  *
- * Without memory pressure, such requests are not counted. The client library sends the first fragment of all its requests before any second fragment. So a harmless burst of requests would briefly exceed the limit, and be refused.
+ * Without memory pressure, such requests are not counted. The client library sends the first fragment of all
+ * its requests before any second fragment. So a harmless burst of requests would briefly exceed the limit,
+ * and be refused.
  */
 export function fragmentedRequestLimit(
   incompleteRequests: IncompleteRequests,

@@ -1,7 +1,10 @@
 import { setAlignedInterval, type Clock } from "@quorate/base";
 import type { QuietMs } from "./quiet-time";
 
-/** The interval between two `malloc_trim` calls, for an idle and for a busy process. A busy process is trimmed less often, because it would need the pages again at once, which multiplies its page faults. */
+/**
+ * The interval between two `malloc_trim` calls, for an idle and for a busy process. A busy process is trimmed
+ * less often, because it would need the pages again at once, which multiplies its page faults.
+ */
 const TRIM_INTERVAL_MS = { quiet: 5000, busy: 60_000 };
 const QUIET_AFTER_MS = 15_000;
 

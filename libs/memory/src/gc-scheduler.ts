@@ -28,7 +28,10 @@ export interface GcSchedulerDependencies {
   readonly clock: Clock;
   readonly measure: () => HeapUsage;
   readonly collect: (gcKind: GcKind) => void;
-  /** Returns whether a full garbage collection has run since the last call, including one that V8 started itself. */
+  /**
+   * Returns whether a full garbage collection has run since the last call, including one that V8 started
+   * itself.
+   */
   readonly hasFullGcRun: () => boolean;
   /** Returns how much more the process may allocate before it is under memory pressure. */
   readonly headroomBytes: () => number;
@@ -56,9 +59,16 @@ const IDLE_ALLOCATION_BYTES_MAX = 1024 * 1024;
  * thread.
  */
 const ALLOCATED_BYTES_BEFORE_SHRINK = 8 * 1024 * 1024;
-/** The maximum size of a heap that the scheduler shrinks. Shrinking a larger heap would pause the thread for too long, and V8 collects such a heap incrementally later. */
+/**
+ * The maximum size of a heap that the scheduler shrinks. Shrinking a larger heap would pause the thread for
+ * too long, and V8 collects such a heap incrementally later.
+ */
 const SHRINKABLE_BYTES_MAX = 64 * 1024 * 1024;
-/** The interval of routine full garbage collections. Under a light load, V8 lets garbage pile up for half an hour. So the scheduler collects a small heap at this interval, unless V8 has done so in the meantime. V8's own collections are preferable, because they keep the optimized code. */
+/**
+ * The interval of routine full garbage collections. Under a light load, V8 lets garbage pile up for half an
+ * hour. So the scheduler collects a small heap at this interval, unless V8 has done so in the meantime. V8's
+ * own collections are preferable, because they keep the optimized code.
+ */
 const ROUTINE_GC_INTERVAL_MS = 300_000;
 
 /**
@@ -69,7 +79,10 @@ const ROUTINE_GC_INTERVAL_MS = 300_000;
 export class GcScheduler {
   #checkIntervalMs = CHECK_INTERVAL_MS.usual;
   #usedBytes: number;
-  /** The thread's lowest memory usage since the last minor garbage collection. Anything above this level may be garbage. */
+  /**
+   * The thread's lowest memory usage since the last minor garbage collection. Anything above this level may
+   * be garbage.
+   */
   #lowestBytesSinceYoungGc: number;
   #lowestBytesSinceFullGc: number;
   #nextFullGcAt = -Infinity;
@@ -106,7 +119,8 @@ export class GcScheduler {
       this.check();
       this.start();
     };
-    if (this.#checkIntervalMs === CHECK_INTERVAL_MS.max) setAlignedTimer(clock, CHECK_INTERVAL_MS.max, checkAndReschedule);
+    if (this.#checkIntervalMs === CHECK_INTERVAL_MS.max)
+      setAlignedTimer(clock, CHECK_INTERVAL_MS.max, checkAndReschedule);
     else clock.setTimer(this.#checkIntervalMs, checkAndReschedule);
   }
 
@@ -141,7 +155,11 @@ export class GcScheduler {
     this.#checkIntervalMs = Math.min(this.#checkIntervalMs, safeIntervalMs);
   }
 
-  /** Returns how many bytes of garbage are tolerated now. Garbage collections cost time, and objects that survive two minor collections need a full collection. So garbage may fill a third of the process's memory headroom. */
+  /**
+   * Returns how many bytes of garbage are tolerated now. Garbage collections cost time, and objects that
+   * survive two minor collections need a full collection. So garbage may fill a third of the process's memory
+   * headroom.
+   */
   #toleratedGarbageBytes(): number {
     return Math.max(this.options.garbageBytes, this.dependencies.headroomBytes() / 3);
   }
@@ -156,11 +174,13 @@ export class GcScheduler {
   #collectGarbage(): void {
     const { clock, headroomBytes } = this.dependencies;
     const toleratedBytes = this.#toleratedGarbageBytes();
-    this.#lowestBytesSinceYoungGc = Math.min(this.#lowestBytesSinceYoungGc, this.#usedBytes); // V8 may have collected garbage on its own
+    // V8 may have collected garbage on its own.
+    this.#lowestBytesSinceYoungGc = Math.min(this.#lowestBytesSinceYoungGc, this.#usedBytes);
     if (this.#usedBytes - this.#lowestBytesSinceYoungGc > toleratedBytes) this.#collect("young");
     this.#lowestBytesSinceFullGc = Math.min(this.#lowestBytesSinceFullGc, this.#usedBytes);
     const mayRunFullGc = clock.now() >= this.#nextFullGcAt || headroomBytes() < -this.options.garbageBytes;
-    if (this.#lowestBytesSinceYoungGc - this.#lowestBytesSinceFullGc > toleratedBytes && mayRunFullGc) this.#collect("all");
+    if (this.#lowestBytesSinceYoungGc - this.#lowestBytesSinceFullGc > toleratedBytes && mayRunFullGc)
+      this.#collect("all");
   }
 
   #collect(gcKind: GcKind): void {
@@ -179,10 +199,12 @@ export class GcScheduler {
 
   #isIdleAfterWork(growthBytes: number): boolean {
     const now = this.dependencies.clock.now();
-    // If the heap got smaller, V8 has collected garbage. The collection hides how much the thread allocated since the last check, so the idle period restarts.
+    // If the heap got smaller, V8 has collected garbage. The collection hides how much the thread allocated
+    // since the last check, so the idle period restarts.
     if (growthBytes < 0) this.#idleSince = now;
     else this.#recentlyAllocatedBytes += growthBytes;
-    if (this.#recentlyAllocatedBytes <= IDLE_ALLOCATION_BYTES_MAX && now - this.#idleSince < IDLE_MS) return false;
+    if (this.#recentlyAllocatedBytes <= IDLE_ALLOCATION_BYTES_MAX && now - this.#idleSince < IDLE_MS)
+      return false;
     const isIdle = this.#recentlyAllocatedBytes <= IDLE_ALLOCATION_BYTES_MAX;
     if (!isIdle) {
       this.#allocatedBytesSinceShrink += this.#recentlyAllocatedBytes;
@@ -191,7 +213,8 @@ export class GcScheduler {
     this.#recentlyAllocatedBytes = 0;
     this.#idleSince = now;
     if (!isIdle || this.#allocatedBytesSinceShrink < ALLOCATED_BYTES_BEFORE_SHRINK) return false;
-    // Shrinking the heap also drops compiled code, which V8 must compile again when the load returns. So wait first.
+    // Shrinking the heap also drops compiled code, which V8 must compile again when the load returns. So wait
+    // first.
     return now - this.#lastBusyAt >= (this.options.shrinkAfterMs ?? IDLE_MS);
   }
 }

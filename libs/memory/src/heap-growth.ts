@@ -1,7 +1,11 @@
 import { setAlignedInterval, type Clock } from "@quorate/base";
 import { CPU_SAMPLE_MS, type QuietMs } from "./quiet-time";
 
-/** How much a heap may grow before V8's next full garbage collection, in percent. A busy process needs the large value, or V8 would collect several times a second. A quiet process needs the small value, or its heap would grow too large for the routine collections of `GcScheduler`. */
+/**
+ * How much a heap may grow before V8's next full garbage collection, in percent. A busy process needs the
+ * large value, or V8 would collect several times a second. A quiet process needs the small value, or its heap
+ * would grow too large for the routine collections of `GcScheduler`.
+ */
 const GROWTH_PERCENT = { busy: 300, quiet: 40 };
 const QUIET_AFTER_MS = 60_000;
 
@@ -12,7 +16,10 @@ export interface HeapGrowthDependencies {
   readonly setGrowthPercent: (percent: number) => void;
 }
 
-/** Sets V8's heap growth limit to a high value while the process is busy, and to a low value while it is quiet. Runs until the process ends. */
+/**
+ * Sets V8's heap growth limit to a high value while the process is busy, and to a low value while it is
+ * quiet. Runs until the process ends.
+ */
 export function adaptHeapGrowth({ clock, quietMs, setGrowthPercent }: HeapGrowthDependencies): void {
   let percent = GROWTH_PERCENT.busy;
   setGrowthPercent(percent);

@@ -21,10 +21,16 @@ export interface IncompleteRequest {
   giveUp(reason: "too-late" | "too-many"): void;
 }
 
-/** The minimum number of bytes that must arrive in each timeout period. A large request over a slow network may take longer than the timeout in total, as long as it keeps up this rate. */
+/**
+ * The minimum number of bytes that must arrive in each timeout period. A large request over a slow network
+ * may take longer than the timeout in total, as long as it keeps up this rate.
+ */
 export const PROGRESS_BYTES = 64 * 1024;
 
-/** A request counts as well ahead of its host's other requests if it has received this multiple of their average bytes. */
+/**
+ * A request counts as well ahead of its host's other requests if it has received this multiple of their
+ * average bytes.
+ */
 const AHEAD_OF_AVERAGE_FACTOR = 1.25;
 /** A request counts as still growing if it has made progress within this time. */
 const RECENT_PROGRESS_MS = 1000;
@@ -80,12 +86,16 @@ export class IncompleteRequests {
    * @param bytes The total size that has arrived so far.
    */
   track(request: IncompleteRequest, bytes: number): void {
-    const hostRequests = this.#hosts.getOrInsertComputed(request.host, () => ({ requests: new Map(), bytes: 0 }));
+    const hostRequests = this.#hosts.getOrInsertComputed(request.host, () => ({
+      requests: new Map(),
+      bytes: 0,
+    }));
     const previous = this.#requests.get(request);
     const addedBytes = bytes - (previous?.bytes ?? 0);
     this.#bytes += addedBytes;
     hostRequests.bytes += addedBytes;
-    const isBelowMinimumProgress = previous !== undefined && bytes - previous.bytesAtProgress < PROGRESS_BYTES;
+    const isBelowMinimumProgress =
+      previous !== undefined && bytes - previous.bytesAtProgress < PROGRESS_BYTES;
     const progress = isBelowMinimumProgress
       ? { ...previous, bytes }
       : { bytes, progressedAt: this.clock.now(), bytesAtProgress: bytes };
@@ -113,12 +123,18 @@ export class IncompleteRequests {
     this.#timer = undefined;
   }
 
-  /** Picks the request to refuse when the memory limit is exceeded. Requests that are well ahead of the average and still growing are spared. Otherwise no request could finish during a flood of requests. */
+  /**
+   * Picks the request to refuse when the memory limit is exceeded. Requests that are well ahead of the
+   * average and still growing are spared. Otherwise no request could finish during a flood of requests.
+   */
   #pickVictim(): IncompleteRequest {
     const host = [...this.#hosts.values()].reduce((largest, other) =>
       other.bytes > largest.bytes ? other : largest,
     );
-    const aheadThresholdBytes = Math.max(PROGRESS_BYTES, (AHEAD_OF_AVERAGE_FACTOR * host.bytes) / host.requests.size);
+    const aheadThresholdBytes = Math.max(
+      PROGRESS_BYTES,
+      (AHEAD_OF_AVERAGE_FACTOR * host.bytes) / host.requests.size,
+    );
     const now = this.clock.now();
     for (const [request, { bytes, progressedAt }] of host.requests)
       if (bytes <= aheadThresholdBytes || now - progressedAt > RECENT_PROGRESS_MS) return request;
@@ -138,7 +154,10 @@ export class IncompleteRequests {
       Math.max(0, oldest.progressedAt + this.options.timeoutMs - this.clock.now()),
       () => {
         const [oldestEntry] = this.#requests;
-        if (oldestEntry !== undefined && this.clock.now() - oldestEntry[1].progressedAt >= this.options.timeoutMs)
+        if (
+          oldestEntry !== undefined &&
+          this.clock.now() - oldestEntry[1].progressedAt >= this.options.timeoutMs
+        )
           this.#refuseRequest(oldestEntry[0], "too-late");
         this.#timer = this.#startTimer();
       },

@@ -9,7 +9,10 @@ import { NO_PRESSURE, type MemoryPressure } from "./memory-pressure";
  */
 export const INITIAL_WINDOW_BYTES = 65_535;
 
-/** A large request whose size is known. Flow control makes its client wait for permission to send the remaining bytes. */
+/**
+ * A large request whose size is known. Flow control makes its client wait for permission to send the
+ * remaining bytes.
+ */
 export interface LargeRequest {
   /** True until the whole request has arrived. */
   readonly isIncomplete: boolean;
@@ -29,14 +32,22 @@ interface AdmittedRequest {
  */
 const ADMITTED_BYTES_MAX_UNDER_PRESSURE = 3 * 1024 * 1024;
 const CHECK_INTERVAL_MS = 500;
-/** An admitted request that hasn't fully arrived after this time stops counting against the limit on admitted bytes, so that a slow client doesn't block other clients. The request isn't refused, and may still complete. */
+/**
+ * An admitted request that hasn't fully arrived after this time stops counting against the limit on admitted
+ * bytes, so that a slow client doesn't block other clients. The request isn't refused, and may still
+ * complete.
+ */
 const ARRIVAL_TIMEOUT_MS = 2000;
 /** A request that has waited for this long is refused. */
 const WAIT_MS_MAX = 20_000;
 /** The delay after which the client of a refused request should retry. */
 export const RETRY_AFTER_MS = 1000;
 
-/** Admission control for large requests: clients may send them only as fast as earlier large requests complete. If all clients sent at once, half-received requests would fill the memory of a small gateway. The gateway would then spend its time reading requests that it has to refuse. */
+/**
+ * Admission control for large requests: clients may send them only as fast as earlier large requests
+ * complete. If all clients sent at once, half-received requests would fill the memory of a small gateway. The
+ * gateway would then spend its time reading requests that it has to refuse.
+ */
 export class LargeRequests {
   readonly #queue = new FairQueue<LargeRequest>();
   readonly #waiting = new Map<
@@ -78,7 +89,8 @@ export class LargeRequests {
       this.#admittedBytes += bytes;
       request.admit(bytes);
     }
-    if (this.#waiting.size > 0) this.#timer ??= this.clock.setTimer(CHECK_INTERVAL_MS, () => this.#checkTimeouts());
+    if (this.#waiting.size > 0)
+      this.#timer ??= this.clock.setTimer(CHECK_INTERVAL_MS, () => this.#checkTimeouts());
   }
 
   #dequeue(request: LargeRequest): void {

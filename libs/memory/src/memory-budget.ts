@@ -9,7 +9,10 @@ const MIB = 1024 * KIB;
  */
 const BASELINE_BYTES = 176 * MIB;
 
-/** The minimum memory size from which the budgets are computed. A container with less memory than the minimum memory limit gets smaller budgets, but never smaller than the budgets for this size. */
+/**
+ * The minimum memory size from which the budgets are computed. A container with less memory than the minimum
+ * memory limit gets smaller budgets, but never smaller than the budgets for this size.
+ */
 const BUDGET_BASIS_BYTES_MIN = 256 * MIB;
 
 /** The peak memory usage of one lease. The peak occurs while a new leader loads the leases. */
@@ -64,14 +67,26 @@ export interface MemoryBudget {
   readonly queueBytes: number;
   /** The maximum total size of partly received requests, across all listening ports. */
   readonly incompleteBytes: number;
-  /** The maximum total size of the large requests that clients may be sending at the same time. Further large requests wait. `undefined` means no limit, which saves a round trip. */
+  /**
+   * The maximum total size of the large requests that clients may be sending at the same time. Further large
+   * requests wait. `undefined` means no limit, which saves a round trip.
+   */
   readonly largeRequestBytes: number | undefined;
   readonly largeResponseBytes: number;
-  /** How many bytes of changes the applier collects before it writes them. A log entry with more changes is written in several steps. */
+  /**
+   * How many bytes of changes the applier collects before it writes them. A log entry with more changes is
+   * written in several steps.
+   */
   readonly applyStepBytes: number;
-  /** How many bytes of key-values the applier reads for the responses of one apply batch. Further key-values are read while their response is being sent. */
+  /**
+   * How many bytes of key-values the applier reads for the responses of one apply batch. Further key-values
+   * are read while their response is being sent.
+   */
   readonly applyResponseBytes: number;
-  /** The maximum size of a response that is buffered in full. The gateway buffers a response to send it over NATS or as JSON, and the applier buffers a response to sort it in one pass. */
+  /**
+   * The maximum size of a response that is buffered in full. The gateway buffers a response to send it over
+   * NATS or as JSON, and the applier buffers a response to sort it in one pass.
+   */
   readonly wholeResponseBytes: number;
   /** The maximum size of the events that are buffered for the client of one watch stream. */
   readonly watchStreamBytes: number;
@@ -82,7 +97,10 @@ export interface MemoryBudget {
   readonly watchWindowsBytes: number;
   /** The buffered chunks of all running snapshot transfers and backups together. */
   readonly transferBytes: number;
-  /** How many bytes of rows a gateway sorts in memory while it converts a snapshot for a client. A gateway converts one snapshot at a time. */
+  /**
+   * How many bytes of rows a gateway sorts in memory while it converts a snapshot for a client. A gateway
+   * converts one snapshot at a time.
+   */
   readonly sortBytes: number;
   readonly connections: number;
   /** The memory for clients' watchers and open gRPC streams. See `ClientMemory`. */
@@ -107,7 +125,10 @@ export interface MemoryBudget {
   /** The number of `malloc` arenas. `undefined` means one for each thread, which is faster. */
   readonly arenas: number | undefined;
 
-  /** By how much the NATS broker's heap may grow between two garbage collections, in percent. Because the limit is relative, the broker's memory usage follows its number of connections. */
+  /**
+   * By how much the NATS broker's heap may grow between two garbage collections, in percent. Because the
+   * limit is relative, the broker's memory usage follows its number of connections.
+   */
   readonly brokerGrowthPercent: number;
   /**
    * The broker's soft memory limit. Near it, the broker collects garbage continuously. It can't be changed
@@ -120,7 +141,10 @@ export interface MemoryBudget {
 }
 
 /**
- * Divides the memory limit of a member into budgets. The memtables and the minimum cache sizes fill up under any load, and together take less than half of the memory. The budgets for queues and responses are overcommitted, because they are never all full at once. Backpressure from `pressureBytes` on keeps them within the remaining memory. Above a limit of 2 GiB, only the caches grow.
+ * Divides the memory limit of a member into budgets. The memtables and the minimum cache sizes fill up under
+ * any load, and together take less than half of the memory. The budgets for queues and responses are
+ * overcommitted, because they are never all full at once. Backpressure from `pressureBytes` on keeps them
+ * within the remaining memory. Above a limit of 2 GiB, only the caches grow.
  *
  * @param configuredLimit The value of `--memory-limit`.
  */
@@ -181,7 +205,10 @@ export function memoryBudget(
   };
 }
 
-/** Returns the budget that results from using all memory of the container or machine. If clients push the usage beyond this budget, the operating system may kill this process. */
+/**
+ * Returns the budget that results from using all memory of the container or machine. If clients push the
+ * usage beyond this budget, the operating system may kill this process.
+ */
 export function hardLimitBudget(): MemoryBudget {
   return memoryBudget(hardMemoryLimit());
 }

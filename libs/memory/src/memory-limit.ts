@@ -25,7 +25,8 @@ export interface AvailableMemory {
 }
 
 /**
- * Returns the effective memory limit. A container with too little memory is not an error, because the member may have run in it for years and must still start after an upgrade.
+ * Returns the effective memory limit. A container with too little memory is not an error, because the member
+ * may have run in it for years and must still start after an upgrade.
  *
  * @param configuredLimit The value of `--memory-limit`.
  */
@@ -55,7 +56,9 @@ function availableMemory(): AvailableMemory {
 }
 
 /**
- * Returns the lowest memory limit of this process's cgroup and its parents, in cgroup v1 or v2. Node's `constrainedMemory` isn't used, because it misses the limit of a Kubernetes pod or a systemd slice, and mistakes a memory reservation for a limit.
+ * Returns the lowest memory limit of this process's cgroup and its parents, in cgroup v1 or v2. Node's
+ * `constrainedMemory` isn't used, because it misses the limit of a Kubernetes pod or a systemd slice, and
+ * mistakes a memory reservation for a limit.
  *
  * @param root The directory with `proc` and `sys`.
  */

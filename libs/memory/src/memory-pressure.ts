@@ -26,7 +26,10 @@ export interface PressureGaugeDependencies {
   readonly trim: () => void;
 }
 
-/** The interval at which the allocator's free pages are released to the operating system when the process is near its memory limit. `growing` applies while the RSS grows, and `steady` otherwise. */
+/**
+ * The interval at which the allocator's free pages are released to the operating system when the process is
+ * near its memory limit. `growing` applies while the RSS grows, and `steady` otherwise.
+ */
 const TRIM_INTERVAL_MS = { growing: 30, steady: 1000 };
 
 /**
@@ -49,7 +52,8 @@ export class PressureGauge {
     const { pressureBytes, criticalBytes, garbageBytes } = this.budget;
     let bytes = this.dependencies.residentBytes();
     const sinceTrimMs = this.dependencies.clock.now() - this.#trimmedAt;
-    // If the RSS hasn't grown, trimming frees little. So trim less often then, because a process may stay near its limit for days.
+    // If the RSS hasn't grown, trimming frees little. So trim less often then, because a process may stay
+    // near its limit for days.
     const hasGrown = bytes > this.#bytesAfterTrim + garbageBytes / 4;
     const trimIntervalMs = hasGrown ? TRIM_INTERVAL_MS.growing : TRIM_INTERVAL_MS.steady;
     if (bytes > pressureBytes && sinceTrimMs >= trimIntervalMs) bytes = this.#trim();

@@ -39,7 +39,10 @@ export class ProcessMemory implements MemoryPressure {
   readonly clients: ClientMemory;
   /** The limit on partly received requests, which all ports of this process share. */
   readonly incomplete: IncompleteRequests;
-  /** Called when a client reaches one of the memory limits. The gateway of this process counts these calls in a metric. */
+  /**
+   * Called when a client reaches one of the memory limits. The gateway of this process counts these calls in
+   * a metric.
+   */
   limitReached: (limit: "body-time" | "incomplete-requests" | "unread-answers") => void = () => undefined;
   onPressure: () => void = () => undefined;
   readonly #sharedStats = new SharedMemoryStats();
@@ -70,7 +73,8 @@ export class ProcessMemory implements MemoryPressure {
       residentBytes: () => residentBytes() + this.#brokerRss(),
       trim: () => allocator.trim(),
     });
-    // By default, V8 frees buffers some time after a garbage collection, and counts them as used until the next collection. Only a process with much memory can afford this delay.
+    // By default, V8 frees buffers some time after a garbage collection, and counts them as used until the
+    // next collection. Only a process with much memory can afford this delay.
     if (budget.limit.bytes < AMPLE_BYTES) setFlagsFromString("--no-concurrent-array-buffer-sweeping");
     returnFreePages(backgroundClock, quietTimeOfProcess(), () => allocator.trimInBackground());
     this.#measure();
@@ -105,7 +109,10 @@ export class ProcessMemory implements MemoryPressure {
     const rssBytes = residentBytes();
     const code = readProcStatusBytes("self", "RssFile");
     const heaps = THREADS.reduce((bytes, thread) => bytes + this.#sharedStats.heapBytes(thread), 0);
-    const allocatedBufferBytes = THREADS.reduce((bytes, thread) => bytes + this.#sharedStats.bufferBytes(thread), 0);
+    const allocatedBufferBytes = THREADS.reduce(
+      (bytes, thread) => bytes + this.#sharedStats.bufferBytes(thread),
+      0,
+    );
     // Only the written pages of a buffer are resident, so the allocated bytes may exceed the resident bytes.
     const nativeBytes = Math.max(0, rssBytes - code - heaps);
     const buffers = Math.min(allocatedBufferBytes, nativeBytes);
@@ -140,7 +147,10 @@ export function processMemory(): ProcessMemory | undefined {
   return instance;
 }
 
-/** Returns this process's tracker of partly received requests, or a new tracker if the process has no memory limit. */
+/**
+ * Returns this process's tracker of partly received requests, or a new tracker if the process has no memory
+ * limit.
+ */
 export function incompleteRequests(): IncompleteRequests {
   return instance?.incomplete ?? new IncompleteRequests(INCOMPLETE_REQUEST_DEFAULTS, systemClock);
 }

@@ -4,11 +4,15 @@ export const CPU_SAMPLE_MS = 1000;
 /** A process is busy if its CPU usage within one sample reaches this fraction of a core. */
 const BUSY_CPU_USAGE = 0.25;
 
-/** Returns how many milliseconds have passed since the process was last busy. Actions that save memory slow the process down, so they wait for a quiet period. */
+/**
+ * Returns how many milliseconds have passed since the process was last busy. Actions that save memory slow
+ * the process down, so they wait for a quiet period.
+ */
 export type QuietMs = () => number;
 
 /**
- * Samples the CPU usage until the process exits, and returns a function that reports the time since the process was last busy. The process counts as busy at the time of this call.
+ * Samples the CPU usage until the process exits, and returns a function that reports the time since the
+ * process was last busy. The process counts as busy at the time of this call.
  *
  * @param cpuTimeMs Returns the CPU time that all threads have used so far.
  */

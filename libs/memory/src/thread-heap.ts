@@ -29,7 +29,10 @@ export function shareBudget(
   } satisfies SharedBudget);
 }
 
-/** Starts a scheduler of garbage collections that keeps this thread's heap within the process's memory budget. Returns `undefined` if the process has no budget. */
+/**
+ * Starts a scheduler of garbage collections that keeps this thread's heap within the process's memory budget.
+ * Returns `undefined` if the process has no budget.
+ */
 export function startGcScheduler(thread: ThreadName, onChecked?: () => void): GcScheduler | undefined {
   const budget = getEnvironmentData(SHARED_BUDGET_KEY) as SharedBudget | undefined;
   if (budget === undefined) return undefined;
@@ -50,7 +53,10 @@ export function startGcScheduler(thread: ThreadName, onChecked?: () => void): Gc
   return scheduler;
 }
 
-/** Returns a function that reports whether a full garbage collection has run since its last call. V8 allocates a new symbol in the old generation, so only a full collection clears a weak reference to the symbol. */
+/**
+ * Returns a function that reports whether a full garbage collection has run since its last call. V8 allocates
+ * a new symbol in the old generation, so only a full collection clears a weak reference to the symbol.
+ */
 export function fullCollectionProbe(): () => boolean {
   let reference = new WeakRef(Symbol());
   return () => {
@@ -66,7 +72,9 @@ let gcFunction = (globalThis as { gc?: GcFunction }).gc;
 
 function collect(gcKind: GcKind): void {
   if (gcFunction === undefined) {
-    // `--expose-gc` is reset at once, because V8 refuses precompiled modules while a flag is changed. Another thread may reset the flag before this thread has got the `gc` function. The next call then tries again to get it.
+    // `--expose-gc` is reset at once, because V8 refuses precompiled modules while a flag is changed. Another
+    // thread may reset the flag before this thread has got the `gc` function. The next call then tries again
+    // to get it.
     setFlagsFromString("--expose-gc");
     gcFunction = runInNewContext("globalThis.gc") as GcFunction | undefined;
     setFlagsFromString("--no-expose-gc");

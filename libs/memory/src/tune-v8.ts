@@ -45,8 +45,10 @@ export function tuneV8(memoryLimit: number | undefined): void {
  * code about every two minutes.
  */
 function stopMemoryReducer(): void {
-  if (performance.now() < MEMORY_REDUCER_START_DELAY_MS) return setFlagsFromString("--memory-reducer-gc-count=0");
-  // V8's memory reducer may already have begun a collection, and V8 would abort if `--memory-reducer-gc-count` were lowered then. So the reducer's next runs are postponed instead.
+  if (performance.now() < MEMORY_REDUCER_START_DELAY_MS)
+    return setFlagsFromString("--memory-reducer-gc-count=0");
+  // V8's memory reducer may already have begun a collection, and V8 would abort if
+  // `--memory-reducer-gc-count` were lowered then. So the reducer's next runs are postponed instead.
   for (const flag of ["--memory-reducer-delay-ms", "--gc-memory-reducer-start-delay-ms"])
     setFlagsFromString(`${flag}=${DELAY_MS_MAX}`);
 }

@@ -2,7 +2,10 @@ import { hideCredentials, hideQuotedCredentials } from "@quorate/base";
 
 /** One option with an invalid value. */
 export interface ConfigurationProblem {
-  /** The flag or environment variable, such as `--port` or `QUORATE_PORT`. Empty if the problem is an invalid combination of options. */
+  /**
+   * The flag or environment variable, such as `--port` or `QUORATE_PORT`. Empty if the problem is an invalid
+   * combination of options.
+   */
   readonly source: string;
   /** The value as text; `undefined` if it is missing or a secret. */
   readonly given: string | undefined;
@@ -15,7 +18,10 @@ export interface ConfigurationProblem {
   readonly isTransient?: boolean;
 }
 
-/** An invalid combination of options: either just the error message, or the message (`allowed`) with the flag `isTransient`. */
+/**
+ * An invalid combination of options: either just the error message, or the message (`allowed`) with the flag
+ * `isTransient`.
+ */
 export type BrokenRule = string | Pick<ConfigurationProblem, "allowed" | "isTransient">;
 
 /** A process was started with invalid options. The message lists all problems, one per line. */
@@ -29,7 +35,10 @@ export class ConfigurationError extends Error {
     );
   }
 
-  /** The process's exit code: 64 if all problems are transient, and otherwise 2. Quorate's systemd units restart a process after exit code 64, but not after 2. */
+  /**
+   * The process's exit code: 64 if all problems are transient, and otherwise 2. Quorate's systemd units
+   * restart a process after exit code 64, but not after 2.
+   */
   get exitCode(): 2 | 64 {
     return this.problems.every(({ isTransient }) => isTransient === true) ? 64 : 2;
   }
@@ -45,7 +54,9 @@ export interface OptionSummary {
   /** The option needs no value: `--flag` and `--no-flag`. */
   readonly isSwitch: boolean;
   readonly description: string;
-  /** The allowed values, as a phrase that can follow "needs" in an error message, such as "a whole number". */
+  /**
+   * The allowed values, as a phrase that can follow "needs" in an error message, such as "a whole number".
+   */
   readonly allowed: string | undefined;
   readonly unit: string | undefined;
   /** `undefined` if there is no default, or if the option is a secret. */

@@ -13,7 +13,10 @@ import {
 export interface OptionDefinition<Schema extends z.ZodType = z.ZodType> {
   /** Checks and converts the text; see `schemas.ts`. A `z.boolean()` makes a switch. */
   readonly schema: Schema;
-  /** One line for the help text and the reference manual. It states the option's purpose and, for a limit, what happens when the limit is reached. */
+  /**
+   * One line for the help text and the reference manual. It states the option's purpose and, for a limit,
+   * what happens when the limit is reached.
+   */
   readonly description: string;
   /** Unit of a number: `ms`, `bytes`. */
   readonly unit?: string;
@@ -26,20 +29,32 @@ export interface OptionDefinition<Schema extends z.ZodType = z.ZodType> {
   readonly flag?: string;
   /** Name of the variable. Default: `QUORATE_` and the flag's name in upper snake case. */
   readonly env?: string;
-  /** A second name for the option, with its own flag and `QUORATE_*` environment variable. If both flags or both variables are set, the main name wins. */
+  /**
+   * A second name for the option, with its own flag and `QUORATE_*` environment variable. If both flags or
+   * both variables are set, the main name wins.
+   */
   readonly alias?: Alias<z.output<Schema>>;
-  /** The value that the option takes when its flag is given without a value. Setting this makes the flag's value optional. */
+  /**
+   * The value that the option takes when its flag is given without a value. Setting this makes the flag's
+   * value optional.
+   */
   readonly preset?: string;
   /** The value never appears in errors or in the help text. */
   readonly secret?: boolean;
-  /** True if the value may contain a password, as a URL may. An invalid value is then left out of errors, because the password can't be located in it. */
+  /**
+   * True if the value may contain a password, as a URL may. An invalid value is then left out of errors,
+   * because the password can't be located in it.
+   */
   readonly mayHoldPassword?: boolean;
 }
 
 /** Another name of an option, with its own syntax for values. */
 interface Alias<Value = unknown> {
   readonly flag: string;
-  /** The schema that parses values given under the alias, in place of the option's own schema. Both schemas produce the same type. */
+  /**
+   * The schema that parses values given under the alias, in place of the option's own schema. Both schemas
+   * produce the same type.
+   */
   readonly schema: z.ZodType<Value>;
 }
 
@@ -223,11 +238,15 @@ function readFlags(
 
 function commanderOptions(setting: ResolvedOption, flag: string): CommanderOption[] {
   const valuePlaceholder = setting.option.preset === undefined ? " <value>" : " [value]";
-  const commanderOption = new CommanderOption(`--${flag}${setting.isSwitch ? "" : valuePlaceholder}`, formatHelp(setting));
+  const commanderOption = new CommanderOption(
+    `--${flag}${setting.isSwitch ? "" : valuePlaceholder}`,
+    formatHelp(setting),
+  );
   commanderOption.hideHelp(flag !== setting.flag);
   if (!setting.isSwitch) return [commanderOption];
   commanderOption.optional = true; // accepts --switch=false, without showing a value in the help text
-  return [commanderOption, new CommanderOption(`--no-${flag}`).hideHelp()]; // --no-FLAG also overrides the environment variable
+  // --no-FLAG also overrides the environment variable.
+  return [commanderOption, new CommanderOption(`--no-${flag}`).hideHelp()];
 }
 
 function summarizeSetting({ flag, env, aliases, isSwitch, option }: ResolvedOption): OptionSummary {
@@ -244,7 +263,10 @@ function summarizeSetting({ flag, env, aliases, isSwitch, option }: ResolvedOpti
   };
 }
 
-/** Returns the description of the values that a schema allows. For an optional or transformed schema, the description is taken from the wrapped schema. */
+/**
+ * Returns the description of the values that a schema allows. For an optional or transformed schema, the
+ * description is taken from the wrapped schema.
+ */
 function describeAllowedValues(schema: z.ZodType): string | undefined {
   if (schema.description !== undefined) return schema.description;
   if (schema instanceof z.ZodPipe) return describeAllowedValues(schema.in as z.ZodType);
@@ -270,7 +292,11 @@ function formatHelp(setting: ResolvedOption): string {
   return `${description} (${details.join("; ")})`;
 }
 
-function findRawValue(setting: ResolvedOption, flags: ReadonlyMap<string, unknown>, env: Environment): RawValue {
+function findRawValue(
+  setting: ResolvedOption,
+  flags: ReadonlyMap<string, unknown>,
+  env: Environment,
+): RawValue {
   const { aliases, option } = setting;
   for (const { flag, schema } of [setting, ...aliases])
     if (flags.has(flag)) return { source: `--${flag}`, value: flags.get(flag), schema };
@@ -316,7 +342,9 @@ function formatValue(value: unknown): string {
   return typeof value === "string" ? value : (JSON.stringify(value) ?? String(value));
 }
 
-/** Returns a comma-separated list of flags: one for each option in `names` whose value is set and not false. */
+/**
+ * Returns a comma-separated list of flags: one for each option in `names` whose value is set and not false.
+ */
 export function listSetFlags<Options>(options: Options, names: readonly (keyof Options & string)[]): string {
   return names.flatMap((name) => (options[name] ? `--${flagName(name)}` : [])).join(", ");
 }

@@ -24,8 +24,10 @@ export function dnsSearchNames(
     const [keyword, ...values] = line.trim().split(/\s+/);
     if (keyword === "search") domains = values;
     if (keyword === "domain" && values.length > 0) domains = values.slice(0, 1);
-    const ndotsOption = keyword === "options" ? values.findLast((value) => value.startsWith("ndots:")) : undefined;
-    if (ndotsOption !== undefined) ndots = Math.min(Number.parseInt(ndotsOption.split(":")[1]!, 10) || 0, NDOTS_MAX);
+    const ndotsOption =
+      keyword === "options" ? values.findLast((value) => value.startsWith("ndots:")) : undefined;
+    if (ndotsOption !== undefined)
+      ndots = Math.min(Number.parseInt(ndotsOption.split(":")[1]!, 10) || 0, NDOTS_MAX);
   }
   domains = domains.filter((domain) => domain !== ".");
   if (domains.length === 0) domains = /\.(.+)/.exec(host)?.slice(1) ?? [];

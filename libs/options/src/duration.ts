@@ -8,7 +8,8 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   m: 60_000,
   h: 3_600_000,
 };
-// The two Unicode signs for "micro" are written as escapes, because a single character above 255 makes V8 store the program's whole source with two bytes per character.
+// The two Unicode signs for "micro" are written as escapes, because a single character above 255 makes V8
+// store the program's whole source with two bytes per character.
 const DURATION_PART = /(\d+(?:\.\d*)?|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h)/g;
 
 /**

@@ -35,7 +35,10 @@ export function explainError(error: Error): string {
   return reason === error.message ? reason : `${reason} (${error.message})`;
 }
 
-/** Checks whether files can be created in the nearest existing parent directory of `path`. Returns the error code if they can't, and otherwise `undefined`. */
+/**
+ * Checks whether files can be created in the nearest existing parent directory of `path`. Returns the error
+ * code if they can't, and otherwise `undefined`.
+ */
 function parentDirectoryError(path: string): string | undefined {
   const parent = dirname(path);
   if (parent !== path && !existsSync(parent)) return parentDirectoryError(parent);

@@ -5,7 +5,9 @@ import type { Advice } from "./cluster-advice";
 
 /** The file system of a directory. */
 export interface FileSystem {
-  /** The name of the file system type, as `mount` shows it, or its Linux magic number if the type is unknown. */
+  /**
+   * The name of the file system type, as `mount` shows it, or its Linux magic number if the type is unknown.
+   */
   readonly kind: string;
   /** Free space for processes without privileges. */
   readonly freeBytes: number;
@@ -73,7 +75,10 @@ const UNFINISHED_FIRST_FILES = [
   "topology.json.tmp",
 ];
 
-/** Lists the entries of a data directory, except `lost+found` and the temporary files that a crash during the first start can leave. So a new volume counts as empty. */
+/**
+ * Lists the entries of a data directory, except `lost+found` and the temporary files that a crash during the
+ * first start can leave. So a new volume counts as empty.
+ */
 export function listDataDirectory(directory: string): string[] {
   return readdirSync(directory, { withFileTypes: true })
     .filter((entry) => !(entry.name === "lost+found" && entry.isDirectory()))
@@ -81,7 +86,10 @@ export function listDataDirectory(directory: string): string[] {
     .filter((name) => !UNFINISHED_FIRST_FILES.includes(name));
 }
 
-/** Returns advice if this type of file system is unsuitable for a data directory. The advice's text has no subject and begins with a verb, such as "is in memory". */
+/**
+ * Returns advice if this type of file system is unsuitable for a data directory. The advice's text has no
+ * subject and begins with a verb, such as "is in memory".
+ */
 export function fileSystemAdvice(kind: string): Advice | undefined {
   return ADVICE_BY_FILE_SYSTEM_TYPE[kind];
 }

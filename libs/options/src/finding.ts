@@ -1,6 +1,8 @@
 import type { Advice } from "./cluster-advice";
 
-/** The result of one check that `quorate check`, `quorate doctor` or the takeover of an etcd cluster performs. */
+/**
+ * The result of one check that `quorate check`, `quorate doctor` or the takeover of an etcd cluster performs.
+ */
 export interface Finding {
   /** What was checked, in a word or two. */
   readonly subject: string;

@@ -1,6 +1,9 @@
 import { matching } from "./schemas";
 
-/** Matches the zone id (the network interface) of a link-local IPv6 address. RFC 6874 requires `%25` before the zone in a URL, but people often write `%`. */
+/**
+ * Matches the zone id (the network interface) of a link-local IPv6 address. RFC 6874 requires `%25` before
+ * the zone in a URL, but people often write `%`.
+ */
 const IPV6_ZONE_PATTERN = /%(?:25)?([\w.-]+)(?=\])/;
 const HOST_AND_PORT = /(?:[^\s/:,[\]]+|\[[0-9a-fA-F:]+(?:%[\w.-]+)?\]):\d{1,5}/.source;
 
@@ -64,7 +67,10 @@ export function isLocalUrl(url: string): boolean {
   return socketPathOf(url) !== undefined || /^(?:localhost|127\..*|::1)$/.test(parseListenUrl(url).host);
 }
 
-/** Returns `url` with another port, such as the one that the system chose for port 0. The URL of a Unix socket is returned unchanged. */
+/**
+ * Returns `url` with another port, such as the one that the system chose for port 0. The URL of a Unix socket
+ * is returned unchanged.
+ */
 export function withPort(url: string, port: number): string {
   return socketPathOf(url) === undefined ? `${url.slice(0, url.lastIndexOf(":"))}:${port}` : url;
 }

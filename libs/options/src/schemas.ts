@@ -2,7 +2,8 @@ import { isServerAddress } from "@quorate/base";
 import * as z from "zod";
 import { parseDurationMs } from "./duration";
 
-// Schemas for option values, which arrive as text in a flag or an environment variable. Each schema's description appears in the help text, and after the word "needs" in error messages.
+// Schemas for option values, which arrive as text in a flag or an environment variable. Each schema's
+// description appears in the help text, and after the word "needs" in error messages.
 
 /** A whole number from `min` to `max`, both included. */
 export function integer(min: number, max: number): z.ZodType<number> {
@@ -40,7 +41,10 @@ export function size(min: number): z.ZodType<number> {
   );
 }
 
-/** The schema of a duration in etcd's notation, such as `1h30m`. It yields milliseconds. See {@link parseDurationMs}. */
+/**
+ * The schema of a duration in etcd's notation, such as `1h30m`. It yields milliseconds. See
+ * {@link parseDurationMs}.
+ */
 export function duration(example: string): z.ZodType<number> {
   return textParsingSchema(parseDurationMs, (milliseconds) => milliseconds >= 0, `a time such as ${example}`);
 }
@@ -86,7 +90,10 @@ export function listOf<T>(itemSchema: z.ZodType<T>): z.ZodType<readonly T[]> {
     .describe(`a list with commas, each ${itemSchema.description ?? "item of the right kind"}`);
 }
 
-/** The schema of a boolean option. On the command line it is `--name`, `--no-name` or `--name=false`, and its environment variable is true or false. */
+/**
+ * The schema of a boolean option. On the command line it is `--name`, `--no-name` or `--name=false`, and its
+ * environment variable is true or false.
+ */
 export function onOrOff(): z.ZodBoolean {
   return z.boolean().describe("true or false");
 }

@@ -34,7 +34,8 @@ export const SERVICE_OPTIONS = {
     schema: matching(/[A-Za-z0-9_-]{1,64}/, "1 to 64 letters, digits, '_' or '-'"),
     description: "Name of the cluster; part of every NATS subject",
     default: "default",
-    // `quorate member` calls this option --initial-cluster-token, as etcd does, so that name is accepted here too.
+    // `quorate member` calls this option --initial-cluster-token, as etcd does, so that name is accepted here
+    // too.
     alias: {
       flag: "initial-cluster-token",
       schema: matching(/.*/s, "any text").transform(clusterNameFromToken),

@@ -3,7 +3,10 @@ import { integer, listOf, matching, oneOf, onOrOff, text } from "./schemas";
 import { selfSignedCertificate, selfSignedFiles, type TlsOptions } from "@quorate/tls";
 import { listSetFlags, type OptionsOf } from "./define-options";
 
-/** Maps the IANA names of all TLS 1.2 cipher suites that etcd accepts to OpenSSL's names. The suites that map to `undefined` are so weak that OpenSSL doesn't have them. */
+/**
+ * Maps the IANA names of all TLS 1.2 cipher suites that etcd accepts to OpenSSL's names. The suites that map
+ * to `undefined` are so weak that OpenSSL doesn't have them.
+ */
 const TLS12_SUITES: ReadonlyMap<string, string | undefined> = new Map([
   ["TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "ECDHE-ECDSA-AES128-GCM-SHA256"],
   ["TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", "ECDHE-ECDSA-AES256-GCM-SHA384"],
@@ -98,18 +101,23 @@ export const TLS_SETTINGS = {
  * The TLS options of a server that has only health probes and metrics. It doesn't generate self-signed
  * certificates.
  */
-export const PROBE_TLS_SETTINGS = (({ autoTls: _, selfSignedCertValidity: __, ...otherSettings }) => otherSettings)(
-  TLS_SETTINGS,
-);
+export const PROBE_TLS_SETTINGS = (({ autoTls: _, selfSignedCertValidity: __, ...otherSettings }) =>
+  otherSettings)(TLS_SETTINGS);
 
 /** The values of {@link TLS_SETTINGS}. */
 export type TlsSettings = Partial<TlsValues> &
   Pick<TlsValues, "clientCertAuth" | "tlsMinVersion" | "tlsMaxVersion">;
 type TlsValues = OptionsOf<typeof TLS_SETTINGS>;
 
-/** The additional settings that {@link toTlsOptions} needs to generate a self-signed certificate for `--auto-tls`. */
+/**
+ * The additional settings that {@link toTlsOptions} needs to generate a self-signed certificate for
+ * `--auto-tls`.
+ */
 export interface AutoTlsSettings {
-  /** The directory that stores the self-signed certificate across restarts. Without this directory, each start generates a new certificate. */
+  /**
+   * The directory that stores the self-signed certificate across restarts. Without this directory, each start
+   * generates a new certificate.
+   */
   readonly autoTlsDirectory?: string | undefined;
   /** The URLs whose hosts the certificate names. */
   readonly listenClientUrls?: readonly string[];
@@ -117,7 +125,10 @@ export interface AutoTlsSettings {
   readonly advertiseClientUrls?: readonly string[];
 }
 
-/** Returns an error message for each invalid combination of TLS settings. As in etcd, the certificate files are ignored if no URL uses TLS. */
+/**
+ * Returns an error message for each invalid combination of TLS settings. As in etcd, the certificate files
+ * are ignored if no URL uses TLS.
+ */
 export function checkTlsSettings(settings: TlsSettings, urls: readonly string[]): string[] {
   const { certFile, keyFile, autoTls } = settings;
   const problems: string[] = [];
@@ -144,7 +155,10 @@ export function checkTlsSettings(settings: TlsSettings, urls: readonly string[])
   return problems;
 }
 
-/** Returns an error message if the settings restrict clients by their certificates, although none of `urls` uses TLS. */
+/**
+ * Returns an error message if the settings restrict clients by their certificates, although none of `urls`
+ * uses TLS.
+ */
 export function checkClientCertificates(settings: TlsSettings, urls: readonly string[]): string[] {
   const restrictingFlags = listSetFlags(settings, [
     "trustedCaFile",
@@ -158,7 +172,9 @@ export function checkClientCertificates(settings: TlsSettings, urls: readonly st
   ];
 }
 
-/** Returns a warning for each TLS setting that has no effect, or a different effect than its name suggests. */
+/**
+ * Returns a warning for each TLS setting that has no effect, or a different effect than its name suggests.
+ */
 export function tlsWarnings(settings: TlsSettings): string[] {
   const { certFile, trustedCaFile, clientCertAuth } = settings;
   const warnings: string[] = [];
@@ -167,7 +183,8 @@ export function tlsWarnings(settings: TlsSettings): string[] {
   const weakSuites =
     settings.cipherSuites?.filter((name) => TLS12_SUITES.has(name) && TLS12_SUITES.get(name) === undefined) ??
     [];
-  if (weakSuites.length > 0) warnings.push(`--cipher-suites: ${weakSuites.join(", ")} can't be offered, as too weak`);
+  if (weakSuites.length > 0)
+    warnings.push(`--cipher-suites: ${weakSuites.join(", ")} can't be offered, as too weak`);
   if (clientCertAuth && trustedCaFile === undefined)
     warnings.push("--client-cert-auth without --trusted-ca-file accepts the CAs that the system trusts");
   return warnings;

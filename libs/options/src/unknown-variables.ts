@@ -13,7 +13,10 @@ const CLI_VARIABLES = [
   "QUORATE_USER",
 ];
 
-/** Returns the names of the `QUORATE_*` environment variables that are set, but not among `knownNames`. An empty variable counts as unset. */
+/**
+ * Returns the names of the `QUORATE_*` environment variables that are set, but not among `knownNames`. An
+ * empty variable counts as unset.
+ */
 export function unknownVariables(env: Environment, knownNames: readonly string[]): string[] {
   return Object.keys(env).filter(
     (name) =>
@@ -21,8 +24,14 @@ export function unknownVariables(env: Environment, knownNames: readonly string[]
   );
 }
 
-/** Returns a warning that lists the unknown environment variables, if there are any. Unknown variables are not an error, because several programs can share an environment, and Kubernetes sets such variables for a Service named quorate or etcd. */
+/**
+ * Returns a warning that lists the unknown environment variables, if there are any. Unknown variables are not
+ * an error, because several programs can share an environment, and Kubernetes sets such variables for a
+ * Service named quorate or etcd.
+ */
 export function variableWarnings(unknownNames: readonly string[]): string[] {
   if (unknownNames.length === 0) return [];
-  return [`ignoring ${unknownNames.join(", ")}: this program has no such option; --help lists those that it has`];
+  return [
+    `ignoring ${unknownNames.join(", ")}: this program has no such option; --help lists those that it has`,
+  ];
 }

@@ -3,9 +3,15 @@ import { createSocket } from "node:dgram";
 import { createServer, connect, type AddressInfo } from "node:net";
 
 const LOOPBACK = "127.0.0.1";
-/** The range from which `reserve` picks ports. The range lies below the ephemeral ports, so that no outgoing connection takes a chosen port before its server listens. */
+/**
+ * The range from which `reserve` picks ports. The range lies below the ephemeral ports, so that no outgoing
+ * connection takes a chosen port before its server listens.
+ */
 const RESERVED_RANGE = { lowest: 10_000, highest: 32_000, missesMax: 1000 };
-/** The range from which `choose` picks fallback ports. The range lies above Linux's ephemeral ports, and away from the ports that people usually give their servers. */
+/**
+ * The range from which `choose` picks fallback ports. The range lies above Linux's ephemeral ports, and away
+ * from the ports that people usually give their servers.
+ */
 const FALLBACK_RANGE = { lowest: 61_000, highest: 65_536, tries: 20 };
 
 /**
@@ -34,7 +40,8 @@ export function freePort(host = LOOPBACK, preferred = 0): Promise<number> {
 }
 
 /**
- * Locks a TCP port number, so that other Quorate processes don't choose it before its server listens. The lock works by binding the UDP port with the same number, which Quorate uses for nothing else.
+ * Locks a TCP port number, so that other Quorate processes don't choose it before its server listens. The
+ * lock works by binding the UDP port with the same number, which Quorate uses for nothing else.
  *
  * @returns A function that releases the lock, or `undefined` if another process holds it.
  */

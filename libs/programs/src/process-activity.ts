@@ -2,7 +2,10 @@ import { readdir, readFile } from "node:fs/promises";
 
 /** What the operating system knows about an unresponsive process. */
 export interface ProcessActivity {
-  /** True if one of the process's threads is running, runnable, or in uninterruptible sleep, such as while it waits for a page of its memory. */
+  /**
+   * True if one of the process's threads is running, runnable, or in uninterruptible sleep, such as while it
+   * waits for a page of its memory.
+   */
   readonly isRunnable: boolean;
   /** The CPU time that the process has used, in milliseconds. */
   readonly cpuTimeMs: number;
@@ -11,7 +14,10 @@ export interface ProcessActivity {
 /** The length of a clock tick in `/proc`. It is the same on every architecture that Node supports. */
 const TICK_MS = 10;
 
-/** Reads the activity of a process from `/proc`. Returns `undefined` if that fails, as it does on all systems but Linux. */
+/**
+ * Reads the activity of a process from `/proc`. Returns `undefined` if that fails, as it does on all systems
+ * but Linux.
+ */
 export async function processActivity(pid: number): Promise<ProcessActivity | undefined> {
   try {
     const statFields = await readStatFields(`/proc/${pid}`);

@@ -18,7 +18,12 @@ export interface LaunchOptions {
   readonly isDetached?: boolean;
   /** Lets this process exit while the child still runs. */
   readonly isBackground?: boolean;
-  /** Runs the program under a guard: a wrapper shell that notices when this parent process exits or is killed. The guard then sends `signal` to the program, and deletes `directory`. The reported `pid` is the shell's. Without a guard, the program is killed when the parent exits normally, but survives if the parent is killed. */
+  /**
+   * Runs the program under a guard: a wrapper shell that notices when this parent process exits or is killed.
+   * The guard then sends `signal` to the program, and deletes `directory`. The reported `pid` is the shell's.
+   * Without a guard, the program is killed when the parent exits normally, but survives if the parent is
+   * killed.
+   */
   readonly guard?: { readonly signal: "INT" | "KILL"; readonly directory?: string };
 }
 
@@ -48,7 +53,11 @@ export interface SupervisionHooks {
   readonly changed?: () => void;
 }
 
-/** The script of the guard, a wrapper shell that stops the program when this parent process dies. The shell's standard input closes when the parent exits, even if the parent was killed. Until then, each input line names a signal to forward to the program. */
+/**
+ * The script of the guard, a wrapper shell that stops the program when this parent process dies. The shell's
+ * standard input closes when the parent exits, even if the parent was killed. Until then, each input line
+ * names a signal to forward to the program.
+ */
 const GUARD_SCRIPT =
   'last=$1; folder=$2; shift 2; exec 3<&0; "$@" 3<&- & child=$!; ' +
   '{ while read -r signal <&3; do kill -"$signal" "$child"; done; ' +
@@ -119,7 +128,8 @@ export class SupervisedProcess {
     const child = this.#child;
     if (child === undefined) return;
     this.signal("SIGKILL");
-    // The guard (the wrapper shell) gets time to forward the signal before it is killed too, because only the guard can reap the program.
+    // The guard (the wrapper shell) gets time to forward the signal before it is killed too, because only the
+    // guard can reap the program.
     const timer = startTimer(GUARD_TIMEOUT_MS, () => killWithGuard(child));
     child.once("close", () => timer.cancel());
   }
@@ -197,7 +207,8 @@ function spawnChild({
   const child = spawn(program, args, {
     stdio: [guard === undefined ? "ignore" : "pipe", outputTarget, outputTarget],
     env,
-    detached: isDetached || guard !== undefined, // the wrapper shell must survive Ctrl-C, so that it can stop the program
+    // The wrapper shell must survive Ctrl-C, so that it can stop the program.
+    detached: isDetached || guard !== undefined,
   });
   if (typeof outputTarget === "number") closeSync(outputTarget);
   for (const input of [child.stdout, child.stderr])
@@ -209,7 +220,10 @@ function spawnChild({
   return child;
 }
 
-/** Kills a child process. If the child runs under a guard (a wrapper shell), the whole process group is killed, because the guard may hang too. */
+/**
+ * Kills a child process. If the child runs under a guard (a wrapper shell), the whole process group is
+ * killed, because the guard may hang too.
+ */
 function killWithGuard(child: ChildProcess): void {
   try {
     process.kill(child.stdin ? -child.pid! : child.pid!, "SIGKILL");

@@ -1,6 +1,10 @@
-// Finds abandoned jobs: the jobs of dead workers. When a worker's lease expires, the `taken` keys of its jobs are deleted, and no key points to these jobs any more.
+// Finds abandoned jobs: the jobs of dead workers. When a worker's lease expires, the `taken` keys of its jobs
+// are deleted, and no key points to these jobs any more.
 //
-// But the store can count the keys of a range without reading them all. A range of ids contains abandoned jobs if it has more keys in `jobs` than in `ready` and `taken` together, so a binary search finds them. An index of the running jobs would cost two more writes for each job, and workers in other languages would have to maintain that index too.
+// But the store can count the keys of a range without reading them all. A range of ids contains abandoned
+// jobs if it has more keys in `jobs` than in `ready` and `taken` together, so a binary search finds them. An
+// index of the running jobs would cost two more writes for each job, and workers in other languages would
+// have to maintain that index too.
 import { concatBytes } from "@quorate/base";
 import { AFTER_DIGITS, encodeUtf8, type QueueLayout } from "./queue-layout";
 import type { KeyRange, ReadRanges, StoredKey } from "./queue-store";
@@ -14,7 +18,10 @@ export interface SearchedIds {
   readonly from?: string;
   /** The exclusive end of the range. */
   readonly to?: string | undefined;
-  /** True if another queue, such as `NAME/jobs`, has keys among the keys of this queue. See `QueueLayout.nested`. */
+  /**
+   * True if another queue, such as `NAME/jobs`, has keys among the keys of this queue. See
+   * `QueueLayout.nested`.
+   */
   readonly hasNested: boolean;
 }
 
@@ -32,7 +39,10 @@ export function findAbandonedJobs(
   async function* search(start: Uint8Array, end?: Uint8Array): AsyncGenerator<readonly StoredKey[], void> {
     const ranges = COUNTED_KEY_PARTS.map((part): KeyRange => {
       const wholePartRange = layout.all(part);
-      return { start: concatBytes([wholePartRange.start, start]), end: end ? concatBytes([wholePartRange.start, end]) : wholePartRange.end };
+      return {
+        start: concatBytes([wholePartRange.start, start]),
+        end: end ? concatBytes([wholePartRange.start, end]) : wholePartRange.end,
+      };
     });
     const [jobs, ready, taken, ...firstAndLastJob] = await read([
       ...ranges.map((range) => ({ ...range, countOnly: true })),

@@ -47,7 +47,10 @@ export class JobFinder {
       ?.keyText;
   }
 
-  /** Finds the full stored id of a job, given only the generated prefix of that id. By default, a tracing span shows only this prefix for a job with a caller-chosen id. */
+  /**
+   * Finds the full stored id of a job, given only the generated prefix of that id. By default, a tracing span
+   * shows only this prefix for a job with a caller-chosen id.
+   */
   async #findByGeneratedId(generatedId: string): Promise<string | undefined> {
     const { layout, store } = this;
     const parts = ["jobs", "dead"] as const;
@@ -57,7 +60,10 @@ export class JobFinder {
     return key && (layout.idOf("jobs", key) ?? layout.idOf("dead", key));
   }
 
-  /** Resolves an application's job id to the id that is stored in the job's keys. The key in `names` points only to the newest job with that id, so finding an older job takes a scan. */
+  /**
+   * Resolves an application's job id to the id that is stored in the job's keys. The key in `names` points
+   * only to the newest job with that id, so finding an older job takes a scan.
+   */
   async #resolveStoredId(tx: JobTransaction, id: string, choice: JobChoice): Promise<string | undefined> {
     const { layout, store } = this;
     const [job, deadKey, nameKey, idKey] = await Promise.all([
@@ -72,14 +78,17 @@ export class JobFinder {
     if (byGeneratedId !== undefined) return byGeneratedId;
     const hasId = (storedId: string): boolean => chosenPartOf(storedId) === escapedId(id);
     if (choice === "newest") {
-      // The key in `names` may be missing: a worker may have deleted it when it finished an older job with the same id.
+      // The key in `names` may be missing: a worker may have deleted it when it finished an older job with
+      // the same id.
       if (!isOfUnnamedJob(idKey, nameKey)) return (nameKey ?? idKey)?.text || undefined;
       const jobs = await jobsAddedWith(idKey!, layout, store);
       const matchingId = jobs.map((key) => layout.idOf("jobs", key)!).find(hasId);
       if (matchingId !== undefined) return matchingId;
     }
     for (let remainingRange = layout.all("dead"); ;) {
-      const { results } = await store.read([{ ...remainingRange, limit: DEAD_JOB_KEYS_PER_READ, keysOnly: true }]);
+      const { results } = await store.read([
+        { ...remainingRange, limit: DEAD_JOB_KEYS_PER_READ, keysOnly: true },
+      ]);
       const { keyValues } = results[0]!;
       const storedId = keyValues.map((key) => layout.idOf("dead", key)!).find(hasId);
       if (storedId !== undefined || keyValues.length < DEAD_JOB_KEYS_PER_READ) return storedId;

@@ -9,11 +9,17 @@ import type { JobTransaction, StoredKey } from "./queue-store";
 export interface ChangeDependencies {
   /** Returns the milliseconds since 1970. Delays are stored by this clock. */
   readonly wallClock: () => number;
-  /** Returns the caller's trace context. A retried job gets this context, unless the job has stored the context of its original `add` call. */
+  /**
+   * Returns the caller's trace context. A retried job gets this context, unless the job has stored the
+   * context of its original `add` call.
+   */
   readonly traceparent?: () => string | undefined;
 }
 
-/** The writes that cancel, reschedule or retry a job that no worker is running. Each method returns false, and writes nothing, if the job is in the wrong state. */
+/**
+ * The writes that cancel, reschedule or retry a job that no worker is running. Each method returns false, and
+ * writes nothing, if the job is in the wrong state.
+ */
 export class JobChanges {
   constructor(
     private readonly layout: QueueLayout,
@@ -58,12 +64,16 @@ export class JobChanges {
     deleteAll(tx, [dead, causes, excused]);
     if (!hasPayloadCopy(job)) tx.put(this.layout.of("jobs", id), dead.value);
     const storedTraceparent = parseCause(dead, causes)?.traceparent;
-    const traceparent = typeof storedTraceparent === "string" ? storedTraceparent : this.dependencies.traceparent?.();
+    const traceparent =
+      typeof storedTraceparent === "string" ? storedTraceparent : this.dependencies.traceparent?.();
     if ((ready ?? taken) === undefined) this.enqueue(tx, id, 0, traceparent ?? "");
     return true;
   }
 
-  /** Returns whether a key in `names` points to a job that still exists. Such a key can be stale: it is not deleted when its job becomes dead, and a worker in another language may leave it behind. */
+  /**
+   * Returns whether a key in `names` points to a job that still exists. Such a key can be stale: it is not
+   * deleted when its job becomes dead, and a worker in another language may leave it behind.
+   */
   async leadsToLiveJob(tx: JobTransaction, name: StoredKey | undefined): Promise<boolean> {
     return name !== undefined && (await tx.get(this.layout.of("jobs", name.text))) !== undefined;
   }

@@ -14,15 +14,24 @@ export interface Cause {
   readonly stack?: string | undefined;
   readonly time: string;
   readonly attempts: number;
-  /** Set if the job has run out of attempts. A worker that was cut off by a partition may still report that one attempt doesn't count (excuse it), which revives the job. */
+  /**
+   * Set if the job has run out of attempts. A worker that was cut off by a partition may still report that
+   * one attempt doesn't count (excuse it), which revives the job.
+   */
   readonly excused?: Excused;
   /** The trace context of the `add` call that created the job. */
   readonly traceparent?: string | undefined;
 }
 
-/** Records a job's *excused* takes. A take is one delivery of the job to a worker. An excused take doesn't count as an attempt, because it ended through no fault of the job. */
+/**
+ * Records a job's *excused* takes. A take is one delivery of the job to a worker. An excused take doesn't
+ * count as an attempt, because it ended through no fault of the job.
+ */
 export interface Excused {
-  /** The number of excused takes (deliveries that don't count as attempts). It is negative if the job's key was recreated, so that the earlier attempts still count. */
+  /**
+   * The number of excused takes (deliveries that don't count as attempts). It is negative if the job's key
+   * was recreated, so that the earlier attempts still count.
+   */
   readonly takes: number;
   /** The revisions of the most recent excused takes, so that no take is excused twice. */
   readonly revisions: readonly number[];
@@ -32,11 +41,18 @@ export interface Excused {
   readonly wasClosed?: true | undefined;
   /** The trace context of the `add` call. It is moved here once the job is suspected of crashing a worker. */
   readonly traceparent?: string | undefined;
-  /** The id of an older job with the same caller-chosen id, which was running when this job was added. This job starts only when the older job is finished or dead. */
+  /**
+   * The id of an older job with the same caller-chosen id, which was running when this job was added. This
+   * job starts only when the older job is finished or dead.
+   */
   readonly after?: string | undefined;
 }
 
-/** Returns whether a job has the same payload in both `jobs` and `dead`. That is the case between the two transactions that move a large payload. The payloads are compared because another producer may have reused a dead job's key. */
+/**
+ * Returns whether a job has the same payload in both `jobs` and `dead`. That is the case between the two
+ * transactions that move a large payload. The payloads are compared because another producer may have reused
+ * a dead job's key.
+ */
 export function hasPayloadCopy({ jobs, dead }: JobKeys): boolean {
   if (jobs === undefined || jobs.value.length !== dead?.value.length) return false;
   return jobs.value.every((byte, index) => byte === dead.value[index]);
@@ -61,7 +77,10 @@ export function countAttempts(job: StoredKey, excused: StoredKey | undefined): n
   return Math.max(0, job.version - 1 - parseExcused(job, excused).takes);
 }
 
-/** Parses why a job died from its key in `causes`. That key may be left over from an earlier death of the job, so it counts only if it has the same revision as the `dead` key. */
+/**
+ * Parses why a job died from its key in `causes`. That key may be left over from an earlier death of the job,
+ * so it counts only if it has the same revision as the `dead` key.
+ */
 export function parseCause(dead: StoredKey, cause: StoredKey | undefined): Cause | undefined {
   const fields = cause?.modRevision === dead.modRevision ? parseFields<Cause>(cause) : {};
   return fields.reason === undefined ? undefined : (fields as Cause);

@@ -14,7 +14,9 @@ const DEFAULT_PAGE_JOBS = 100;
 const PAGE_BYTES_MAX = 4 * 1024 * 1024;
 /** The maximum number of jobs that one transaction reads. Each job takes two operations. */
 const JOBS_PER_READ = 32;
-/** The maximum number of keys that the search for running jobs reads at once from each end of the key range. */
+/**
+ * The maximum number of keys that the search for running jobs reads at once from each end of the key range.
+ */
 const KEYS_PER_SCAN_MAX = 2000;
 
 export interface PageRequest {
@@ -39,8 +41,16 @@ interface ListedJob {
   readonly taken?: StoredKey;
 }
 
-/** Finds the first `count` jobs of a listing, starting at the sort key `from`. The first read pins the revision for all later reads. */
-type FindListedJobs = (from: string, count: number, layout: QueueLayout, read: ReadRanges) => Promise<ListedJob[]>;
+/**
+ * Finds the first `count` jobs of a listing, starting at the sort key `from`. The first read pins the
+ * revision for all later reads.
+ */
+type FindListedJobs = (
+  from: string,
+  count: number,
+  layout: QueueLayout,
+  read: ReadRanges,
+) => Promise<ListedJob[]>;
 
 const JOB_FINDERS_BY_STATE: Readonly<Record<JobState, FindListedJobs>> = {
   waiting: findWaiting,
@@ -49,7 +59,10 @@ const JOB_FINDERS_BY_STATE: Readonly<Record<JobState, FindListedJobs>> = {
   dead: findDead,
 };
 
-/** Reads one page of the jobs in a state. Jobs are sorted by id, except delayed jobs, which are sorted by due time. */
+/**
+ * Reads one page of the jobs in a state. Jobs are sorted by id, except delayed jobs, which are sorted by due
+ * time.
+ */
 export async function readPage(
   state: JobState,
   { after, limit = DEFAULT_PAGE_JOBS }: PageRequest,
@@ -92,7 +105,10 @@ function atOneRevision(store: QueueStore): ReadRanges {
   };
 }
 
-/** Returns the first jobs of the list that fit into one read. Their payload sizes are estimated from their ids, most of which encode the size. */
+/**
+ * Returns the first jobs of the list that fit into one read. Their payload sizes are estimated from their
+ * ids, most of which encode the size.
+ */
 function firstBatch(listedJobs: readonly ListedJob[]): readonly ListedJob[] {
   let bytes = 0;
   const end = listedJobs.findIndex(({ id }) => (bytes += estimatePayloadBytes(id) ?? 0) > PAGE_BYTES_MAX);
@@ -148,7 +164,12 @@ async function findDelayed(...[from, count, layout, read]: Parameters<FindListed
   }));
 }
 
-/** Finds the running jobs. Running and delayed jobs both have a key in `taken`, and differ only in whether that key has a lease. A separate key for running jobs would cost two more writes for each job. But the number of running jobs is known, and they are usually among the oldest or the newest jobs. So the search scans inward from both ends, and stops when it has found them all. */
+/**
+ * Finds the running jobs. Running and delayed jobs both have a key in `taken`, and differ only in whether
+ * that key has a lease. A separate key for running jobs would cost two more writes for each job. But the
+ * number of running jobs is known, and they are usually among the oldest or the newest jobs. So the search
+ * scans inward from both ends, and stops when it has found them all.
+ */
 async function findRunning(...[from, count, layout, read]: Parameters<FindListedJobs>): Promise<ListedJob[]> {
   const counts = [layout.all("taken"), layout.delays].map((range) => ({ ...range, countOnly: true }));
   const [taken, delayed] = await read(counts);

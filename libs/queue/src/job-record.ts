@@ -11,7 +11,9 @@ export type JobState = "waiting" | "delayed" | "running" | "dead";
 export interface JobRecord {
   /** The id that `add` has returned. */
   readonly id: string;
-  /** The id that is stored in the job's keys. Several jobs can share a caller-chosen `id`, but not this id. */
+  /**
+   * The id that is stored in the job's keys. Several jobs can share a caller-chosen `id`, but not this id.
+   */
   readonly uniqueId: string;
   readonly state: JobState;
   /** The payload. */
@@ -20,7 +22,10 @@ export interface JobRecord {
   readonly payload: StoredKey;
   /** All keys of the job that were read. */
   readonly keys: Partial<JobKeys>;
-  /** The number of attempts that the job has used, including a running attempt. Missing for a dead job without a `reason`. */
+  /**
+   * The number of attempts that the job has used, including a running attempt. Missing for a dead job without
+   * a `reason`.
+   */
   readonly attempts?: number;
   /** When a delayed job is due. */
   readonly dueTime?: Date;

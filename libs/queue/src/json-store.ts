@@ -1,4 +1,5 @@
-// A queue store that uses etcd's HTTP/JSON API, for browsers. In that API, bytes are base64, 64-bit numbers are strings, and fields that are zero are omitted.
+// A queue store that uses etcd's HTTP/JSON API, for browsers. In that API, bytes are base64, 64-bit numbers
+// are strings, and fields that are zero are omitted.
 import { encodeUtf8 } from "./queue-layout";
 import type { Found, JobTransaction, QueueStore, Read, StoredKey } from "./queue-store";
 
@@ -17,7 +18,10 @@ interface TxnJson {
   }[];
 }
 
-/** How often a transaction is tried when it conflicts. A job changes only a few times in its life, so a conflict seldom repeats. */
+/**
+ * How often a transaction is tried when it conflicts. A job changes only a few times in its life, so a
+ * conflict seldom repeats.
+ */
 const ATTEMPTS_MAX = 10;
 
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -60,7 +64,10 @@ export function jsonQueueStore(send: SendTxn): QueueStore {
   return store;
 }
 
-/** One attempt of an optimistic transaction. All its reads see the same revision, plus the transaction's own earlier writes. */
+/**
+ * One attempt of an optimistic transaction. All its reads see the same revision, plus the transaction's own
+ * earlier writes.
+ */
 class JsonTransaction implements JobTransaction {
   readonly #reads = new Map<string, Promise<StoredKey | undefined>>();
   /** The buffered writes, by key. The value `undefined` deletes the key. */
@@ -86,7 +93,10 @@ class JsonTransaction implements JobTransaction {
     this.#writes.set(key, undefined);
   }
 
-  /** Builds the txn request that performs the buffered writes if none of the keys that were read has changed. Returns `undefined` if there are no writes. */
+  /**
+   * Builds the txn request that performs the buffered writes if none of the keys that were read has changed.
+   * Returns `undefined` if there are no writes.
+   */
   async request(): Promise<object | undefined> {
     if (this.#writes.size === 0) return undefined;
     const compare = [...this.#reads].map(async ([key, storedKey]) =>
@@ -102,7 +112,8 @@ class JsonTransaction implements JobTransaction {
       this.#revision?.then((revision) => this.store.read(reads, revision)) ?? this.store.read(reads);
     if (this.#revision === undefined) {
       this.#revision = result.then(({ revision }) => revision);
-      this.#revision.catch(() => undefined); // prevents an unhandled rejection; the `await` below throws the error
+      // Prevents an unhandled rejection; the `await` below throws the error.
+      this.#revision.catch(() => undefined);
     }
     return (await result).results[0]!.keyValues[0];
   }

@@ -34,7 +34,13 @@ export class QueueJobs {
   async summary(): Promise<QueueSummary> {
     const { layout } = this;
     const pauseKeyRange = { start: encodeUtf8(layout.pauseKey) };
-    const ranges = [layout.all("jobs"), layout.all("taken"), layout.delays, layout.all("dead"), pauseKeyRange];
+    const ranges = [
+      layout.all("jobs"),
+      layout.all("taken"),
+      layout.delays,
+      layout.all("dead"),
+      pauseKeyRange,
+    ];
     const countRequests = ranges.map((range) => ({ ...range, countOnly: true }));
     const { results } = await this.store.read([...countRequests, layout.nested]);
     const [jobs = 0, taken = 0, delayed = 0, dead = 0, pauseKeyCount = 0] = results.map(({ count }) => count);
@@ -77,7 +83,10 @@ export class QueueJobs {
     return this.#change(id, "oldest dead", (tx, job) => this.#changes.deleteDead(tx, job));
   }
 
-  /** Moves the oldest dead job with this id back into the queue. If the payload is so large that the transaction exceeds the request size limit, the payload is first copied by a separate request. */
+  /**
+   * Moves the oldest dead job with this id back into the queue. If the payload is so large that the
+   * transaction exceeds the request size limit, the payload is first copied by a separate request.
+   */
   async retry(id: string): Promise<boolean> {
     const { layout, store } = this;
     let dead: StoredKey | undefined;
@@ -91,7 +100,8 @@ export class QueueJobs {
     }
     const uniqueId = layout.idOf("dead", dead)!;
     if (!(await store.copy(dead, layout.of("jobs", uniqueId)))) return false;
-    // To workers, the copied payload looks like an abandoned job. So a worker completes the retry if the following transaction fails, and a worker may also complete it first.
+    // To workers, the copied payload looks like an abandoned job. So a worker completes the retry if the
+    // following transaction fails, and a worker may also complete it first.
     await this.#change(
       uniqueId,
       "newest",

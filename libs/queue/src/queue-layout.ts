@@ -36,21 +36,33 @@ export const PARTS = [
 ] as const;
 export type Part = (typeof PARTS)[number];
 
-/** The suffix, after the queue's name, of the key that marks the queue as paused. No caller-chosen id can collide with this key, because slashes in such ids are escaped. The key is under `names/` because of nested queues: any other new key of the queue `app/jobs` would look like a job to the workers of the queue `app`. */
+/**
+ * The suffix, after the queue's name, of the key that marks the queue as paused. No caller-chosen id can
+ * collide with this key, because slashes in such ids are escaped. The key is under `names/` because of nested
+ * queues: any other new key of the queue `app/jobs` would look like a job to the workers of the queue `app`.
+ */
 export const PAUSE_SUFFIX = "/names/queue/paused";
 
 /** A string that sorts after all ids that begin with a digit. */
 export const AFTER_DIGITS = ":";
-/** Matches a key of a nested queue. A queue is nested if its keys lie within the key range of another queue: for example, `app/jobs` is nested in `app`. */
+/**
+ * Matches a key of a nested queue. A queue is nested if its keys lie within the key range of another queue:
+ * for example, `app/jobs` is nested in `app`.
+ */
 const NESTED_KEY = /(?:^|\/)(?:(?:jobs|ready|taken|dead|causes|delayed|excused)\/\d{16}|(?:names|ids)\/)/;
-/** The number of digits to which a time in milliseconds since 1970 is padded. Padded times sort correctly as text. */
+/**
+ * The number of digits to which a time in milliseconds since 1970 is padded. Padded times sort correctly as
+ * text.
+ */
 const TIME_DIGITS = 16;
 
 const encoder = new TextEncoder();
 
 /** Builds and parses the keys of one queue. Programs in other languages use the same layout. */
 export class QueueLayout {
-  /** The key that exists while the queue is paused. A worker can take a job only while this key is missing. */
+  /**
+   * The key that exists while the queue is paused. A worker can take a job only while this key is missing.
+   */
   readonly pauseKey: string;
 
   constructor(readonly name: string) {
@@ -81,7 +93,9 @@ export class QueueLayout {
     return { start: encodeUtf8(this.of(part, from)), end: encodeUtf8(end) };
   }
 
-  /** The range of the keys under `NAME/delayed/`. It excludes the keys of a nested queue named `NAME/delayed`. */
+  /**
+   * The range of the keys under `NAME/delayed/`. It excludes the keys of a nested queue named `NAME/delayed`.
+   */
   get delays(): KeyRange {
     return this.between("delayed", "0", AFTER_DIGITS);
   }
@@ -91,7 +105,8 @@ export class QueueLayout {
     const start = this.of(part);
     if (!keyText.startsWith(start)) return undefined;
     const id = keyText.slice(start.length);
-    // An id with invalid UTF-8 would encode back to a different key, so workers would try to take the job for ever.
+    // An id with invalid UTF-8 would encode back to a different key, so workers would try to take the job for
+    // ever.
     if (id.includes("\uFFFD")) throw this.refusal(`the id of a job must be UTF-8: ${keyText}`);
     if (NESTED_KEY.test(id))
       throw this.refusal(
@@ -100,7 +115,10 @@ export class QueueLayout {
     return id;
   }
 
-  /** The read request that finds the keys of a nested queue, such as `NAME/jobs`, among this queue's keys in `jobs`. Pass its result to {@link nestedCountOf}. */
+  /**
+   * The read request that finds the keys of a nested queue, such as `NAME/jobs`, among this queue's keys in
+   * `jobs`. Pass its result to {@link nestedCountOf}.
+   */
   get nested(): Read {
     return { ...this.between("jobs", AFTER_DIGITS), limit: 1, keysOnly: true };
   }

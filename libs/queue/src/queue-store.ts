@@ -1,4 +1,5 @@
-// The interface that the job operations need from a key-value store. One implementation is in the client library, and another is in json-store.ts.
+// The interface that the job operations need from a key-value store. One implementation is in the client
+// library, and another is in json-store.ts.
 
 /** One version of a key. */
 export interface StoredKey {
@@ -39,7 +40,10 @@ export interface Found {
   readonly count: number;
 }
 
-/** An optimistic transaction. Its writes take effect atomically, and only if none of the keys that it read has changed. */
+/**
+ * An optimistic transaction. Its writes take effect atomically, and only if none of the keys that it read has
+ * changed.
+ */
 export interface JobTransaction {
   get(key: string): Promise<StoredKey | undefined>;
   put(key: string, value: string | Uint8Array): void;

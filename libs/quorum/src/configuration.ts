@@ -7,7 +7,10 @@ import type { ByRole, MemberRole } from "./member-role";
 export interface VoterSets<Id> {
   readonly incoming: readonly Id[];
   readonly outgoing: readonly Id[];
-  /** The key of the object in the witness store that half of the `incoming` voters may claim to break a tie. Only a set with an even number of voters has such a key, and a key is never reused for another set. */
+  /**
+   * The key of the object in the witness store that half of the `incoming` voters may claim to break a tie.
+   * Only a set with an even number of voters has such a key, and a key is never reused for another set.
+   */
   readonly incomingObject?: string;
   /** Like `incomingObject`, for the `outgoing` voters. */
   readonly outgoingObject?: string;

@@ -1,9 +1,15 @@
-/** Returns the size of a majority of `voterCount` voters. Any two majorities share a voter, and all of Raft's safety rests on that. */
+/**
+ * Returns the size of a majority of `voterCount` voters. Any two majorities share a voter, and all of Raft's
+ * safety rests on that.
+ */
 export function majorityOf(voterCount: number): number {
   return (voterCount >> 1) + 1;
 }
 
-/** Returns the minimum number of voters that the cluster needs to serve requests. With an unclaimed witness, any half of the voters is enough, which equals the majority of a cluster with one voter less. */
+/**
+ * Returns the minimum number of voters that the cluster needs to serve requests. With an unclaimed witness,
+ * any half of the voters is enough, which equals the majority of a cluster with one voter less.
+ */
 export function neededVoters(voterCount: number, hasWitness: boolean): number {
   return majorityOf(voterCount - Number(hasWitness));
 }
@@ -31,7 +37,10 @@ export function includesMajority<Voter>(
   return isMajority(voters.filter((voter) => isIncluded(voter)).length, voters.length);
 }
 
-/** Returns how many of the live voters may fail before the majority is lost. If the majority is lost already, the result is minus the number of missing voters. */
+/**
+ * Returns how many of the live voters may fail before the majority is lost. If the majority is lost already,
+ * the result is minus the number of missing voters.
+ */
 export function toleratedFailures(liveCount: number, voterCount: number): number {
   return liveCount - majorityOf(voterCount);
 }

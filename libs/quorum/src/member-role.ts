@@ -19,7 +19,10 @@ export function hasVote({ role }: { readonly role: MemberRole }): boolean {
 
 const LEARNER_FLAGS: ByRole<boolean> = { voter: false, learner: true };
 
-/** Converts a role to the `isLearner` flag. etcd's API, the messages between members and the stored formats have this flag in place of a role. */
+/**
+ * Converts a role to the `isLearner` flag. etcd's API, the messages between members and the stored formats
+ * have this flag in place of a role.
+ */
 export function isLearnerRole(role: MemberRole): boolean {
   return LEARNER_FLAGS[role];
 }

@@ -14,7 +14,11 @@ export type Claims<Id> = ReadonlyMap<string, readonly Id[]>;
 
 export type VoteResult = "won" | "lost" | "pending";
 
-/** Returns the greatest value that a quorum has reached. For match indexes, this is the index that may be committed. For acknowledged heartbeat rounds, it is the round that is confirmed. Takes O(n^2) for n voters, but voters are few, and no sorting is needed. */
+/**
+ * Returns the greatest value that a quorum has reached. For match indexes, this is the index that may be
+ * committed. For acknowledged heartbeat rounds, it is the round that is confirmed. Takes O(n^2) for n voters,
+ * but voters are few, and no sorting is needed.
+ */
 export function quorumValue<Id>(
   configuration: VoterSets<Id>,
   valueOf: (member: Id) => number,
@@ -51,7 +55,8 @@ export function voteResult<Id>(
 }
 
 /**
- * Whether the members that `isIncluded` selects can commit an entry and elect a leader without any other member.
+ * Whether the members that `isIncluded` selects can commit an entry and elect a leader without any other
+ * member.
  */
 export function isQuorum<Id>(
   configuration: VoterSets<Id>,
@@ -62,10 +67,13 @@ export function isQuorum<Id>(
 }
 
 /**
- * Whether the members that `isIncluded` selects are a quorum, or would be one if they got the witness claims that
- * they need.
+ * Whether the members that `isIncluded` selects are a quorum, or would be one if they got the witness claims
+ * that they need.
  */
-export function couldBeQuorum<Id>(configuration: VoterSets<Id>, isIncluded: (member: Id) => boolean): boolean {
+export function couldBeQuorum<Id>(
+  configuration: VoterSets<Id>,
+  isIncluded: (member: Id) => boolean,
+): boolean {
   return (
     couldBeQuorumOfSet(configuration.incoming, configuration.incomingObject, isIncluded) &&
     couldBeQuorumOfSet(configuration.outgoing, configuration.outgoingObject, isIncluded)
@@ -73,8 +81,8 @@ export function couldBeQuorum<Id>(configuration: VoterSets<Id>, isIncluded: (mem
 }
 
 /**
- * Whether every quorum of each voter set contains a member that `isIncluded` selects, whichever half may claim
- * the set's witness object.
+ * Whether every quorum of each voter set contains a member that `isIncluded` selects, whichever half may
+ * claim the set's witness object.
  */
 export function intersectsEveryQuorum<Id>(
   configuration: VoterSets<Id>,

@@ -1,11 +1,17 @@
 /**
- * The purpose of a learner, which decides when it gets a vote. "joining": becomes a voter once it is stable. "spare": replaces an unresponsive voter. "standby": gets a vote only from a switchover or a failover between sites.
+ * The purpose of a learner, which decides when it gets a vote. "joining": becomes a voter once it is stable.
+ * "spare": replaces an unresponsive voter. "standby": gets a vote only from a switchover or a failover
+ * between sites.
  *
- * A standing is not a `MemberRole`, because it changes no quorum. A voter that a switchover demotes to a standby keeps voting until the switchover has ended.
+ * A standing is not a `MemberRole`, because it changes no quorum. A voter that a switchover demotes to a
+ * standby keeps voting until the switchover has ended.
  */
 export type Standing = "joining" | "spare" | "standby";
 
-/** Messages and status reports carry this flag in place of a {@link Standing}. In a member's description of itself, the flag means that the member was started with `--standby`. */
+/**
+ * Messages and status reports carry this flag in place of a {@link Standing}. In a member's description of
+ * itself, the flag means that the member was started with `--standby`.
+ */
 export interface StandbyFlag {
   readonly isStandby?: boolean | undefined;
 }

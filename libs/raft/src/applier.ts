@@ -4,7 +4,11 @@ import { entrySize } from "./log/entry-size";
 import type { RaftLog } from "./log/raft-log";
 import type { LogIndex } from "./types";
 
-/** The maximum number of outstanding `apply` batches: one batch is applied while the next waits. More batches are allowed while their total size is below that of one full batch, because the shell (the I/O layer) may merge them. */
+/**
+ * The maximum number of outstanding `apply` batches: one batch is applied while the next waits. More batches
+ * are allowed while their total size is below that of one full batch, because the shell (the I/O layer) may
+ * merge them.
+ */
 const APPLIES_OUTSTANDING_MAX = 2;
 
 /**
@@ -18,7 +22,10 @@ export class Applier {
   #dispatchedIndex: LogIndex;
   #isStateIntact: boolean;
   #isPaused = false;
-  /** The batches that aren't reported as applied yet. `bytesBefore` is the value of `#bytesDispatched` before the batch was dispatched. */
+  /**
+   * The batches that aren't reported as applied yet. `bytesBefore` is the value of `#bytesDispatched` before
+   * the batch was dispatched.
+   */
   readonly #outstandingBatches = new Deque<{ readonly last: LogIndex; readonly bytesBefore: number }>();
   #bytesDispatched = 0;
 
@@ -46,20 +53,31 @@ export class Applier {
     const lastApplicableIndex = Math.min(this.#log.settledCommit, this.#log.durable) as LogIndex;
     if (this.#dispatchedIndex >= lastApplicableIndex) return undefined;
     if (this.#hasTooManyOutstanding) return undefined;
-    const entries = this.#log.entries((this.#dispatchedIndex + 1) as LogIndex, lastApplicableIndex, this.#batchBytesMax);
+    const entries = this.#log.entries(
+      (this.#dispatchedIndex + 1) as LogIndex,
+      lastApplicableIndex,
+      this.#batchBytesMax,
+    );
     if (entries === undefined) return undefined; // the log is fetching them
     const last = entries[entries.length - 1]!.index;
     invariant(entries[0]!.index === this.#dispatchedIndex + 1, "entries are applied without a gap", {
       handed: this.#dispatchedIndex,
     });
-    invariant(last <= lastApplicableIndex, "only committed and durable entries are applied", { last, to: lastApplicableIndex });
+    invariant(last <= lastApplicableIndex, "only committed and durable entries are applied", {
+      last,
+      to: lastApplicableIndex,
+    });
     this.#dispatchedIndex = last;
     if (!this.#isPaused) this.#outstandingBatches.push({ last, bytesBefore: this.#bytesDispatched });
     for (const entry of entries) this.#bytesDispatched += entrySize(entry);
     return { kind: "apply", entries };
   }
 
-  /** Records that the state machine can't apply the entry after `applied`. Later entries are still dispatched to be read, because one of them may decide what happens to the blocked entry. No entry is applied before `unpause`. */
+  /**
+   * Records that the state machine can't apply the entry after `applied`. Later entries are still dispatched
+   * to be read, because one of them may decide what happens to the blocked entry. No entry is applied before
+   * `unpause`.
+   */
   pause(): void {
     this.#isPaused = true;
     this.#outstandingBatches.drain();

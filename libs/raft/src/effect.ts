@@ -12,9 +12,13 @@ import type {
 } from "./types";
 
 /**
- * An action that the pure Raft core asks of its shell, the layer that does the I/O. Effects must be performed in the order given. The core batches the effects of all inputs of one turn, so a burst of proposals becomes one `persist` and one append per follower.
+ * An action that the pure Raft core asks of its shell, the layer that does the I/O. Effects must be performed
+ * in the order given. The core batches the effects of all inputs of one turn, so a burst of proposals becomes
+ * one `persist` and one append per follower.
  *
- * Effects never wait for each other. Some messages may be sent only after a sync (an append acknowledgement, a vote, thesis §3.8). The core holds these messages back, and emits them as `send` after the shell has reported `persisted`. So a shell can't break that rule.
+ * Effects never wait for each other. Some messages may be sent only after a sync (an append acknowledgement,
+ * a vote, thesis §3.8). The core holds these messages back, and emits them as `send` after the shell has
+ * reported `persisted`. So a shell can't break that rule.
  */
 export type RaftEffect =
   | { readonly kind: "send"; readonly envelopes: readonly Envelope[] }
@@ -38,13 +42,22 @@ export type RaftEffect =
   | { readonly kind: "apply"; readonly entries: readonly Entry[] }
   /** Read entries from the log store, starting at `from`: at least one entry, at most `bytesMax` bytes. */
   | { readonly kind: "fetch"; readonly from: LogIndex; readonly to: LogIndex; readonly bytesMax: number }
-  /** Compact the log up to `upTo`, in one or more steps. With each step, store where the log now starts, and report `compacted`. `configuration` is the membership at the applied index, which is never below `upTo`. */
+  /**
+   * Compact the log up to `upTo`, in one or more steps. With each step, store where the log now starts, and
+   * report `compacted`. `configuration` is the membership at the applied index, which is never below `upTo`.
+   */
   | { readonly kind: "compact"; readonly upTo: LogIndex; readonly configuration: Configuration }
-  /** Open a snapshot (a read view of the applied state) for the member `to`, under the id `transfer`. Each receiver has at most one open snapshot. */
+  /**
+   * Open a snapshot (a read view of the applied state) for the member `to`, under the id `transfer`. Each
+   * receiver has at most one open snapshot.
+   */
   | { readonly kind: "open-snapshot"; readonly to: MemberId; readonly transfer: number }
   /** Close the snapshot that `open-snapshot` has opened. */
   | { readonly kind: "close-snapshot"; readonly to: MemberId; readonly transfer: number }
-  /** Download the snapshot with the id `transfer` from the member `from`, and stage it. Replaces an earlier download. */
+  /**
+   * Download the snapshot with the id `transfer` from the member `from`, and stage it. Replaces an earlier
+   * download.
+   */
   | {
       readonly kind: "fetch-snapshot";
       readonly from: MemberId;
@@ -53,7 +66,10 @@ export type RaftEffect =
     }
   /** Stop fetching this snapshot and delete its staged data. */
   | { readonly kind: "discard-snapshot"; readonly transfer: number }
-  /** Replace the applied state with the staged snapshot. The log has already been durably reset to start after the snapshot, so there is no way back. */
+  /**
+   * Replace the applied state with the staged snapshot. The log has already been durably reset to start after
+   * the snapshot, so there is no way back.
+   */
   | { readonly kind: "install-snapshot"; readonly transfer: number; readonly index: LogIndex }
   | { readonly kind: "proposed"; readonly id: number; readonly index: LogIndex; readonly term: Term }
   /** The proposal was refused. Its command is in no member's log and never will be. */
@@ -74,16 +90,28 @@ export type RaftEffect =
       /** Leader only: an entry of its own term is committed, so reads and lease expiry may begin. */
       readonly established: boolean;
     }
-  /** A message of the leader shows that this member once acknowledged an entry that its log no longer holds. Repair mode begins without a restart. Store `lost`, and pass it as `repairUntil` at the next start. */
+  /**
+   * A message of the leader shows that this member once acknowledged an entry that its log no longer holds.
+   * Repair mode begins without a restart. Store `lost`, and pass it as `repairUntil` at the next start.
+   */
   | { readonly kind: "loss-noticed"; readonly lost: EntryId }
-  /** Repair mode has ended: the durable log is again at least as up-to-date as it was before it lost entries. */
+  /**
+   * Repair mode has ended: the durable log is again at least as up-to-date as it was before it lost entries.
+   */
   | { readonly kind: "repaired"; readonly last: EntryId }
-  /** Read a witness object, and report `witness-answered`. `claim` lists half of the voters. If it is given and the object is unclaimed, first store the list in the object by an atomic and durable compare-and-swap. Never create the object. */
+  /**
+   * Read a witness object, and report `witness-answered`. `claim` lists half of the voters. If it is given
+   * and the object is unclaimed, first store the list in the object by an atomic and durable
+   * compare-and-swap. Never create the object.
+   */
   | { readonly kind: "ask-witness"; readonly object: string; readonly claim?: readonly MemberId[] }
   /** The response to `transfer-leadership`. */
   | { readonly kind: "transfer-ended"; readonly id: number; readonly outcome: TransferOutcome };
 
-/** The outcome of a leadership transfer. Only "done" means that the target is now the leader. A failed transfer changes nothing in the log. */
+/**
+ * The outcome of a leadership transfer. Only "done" means that the target is now the leader. A failed
+ * transfer changes nothing in the log.
+ */
 export type TransferOutcome =
   | "done"
   /** This member isn't the leader. */
@@ -104,7 +132,10 @@ export type TransferOutcome =
 /** A request to reset the log so that it starts after a snapshot. */
 export interface LogRestart {
   readonly snapshot: SnapshotHead;
-  /** True: the entries after the snapshot are kept, because the log holds the snapshot's last entry. False: all entries are deleted. */
+  /**
+   * True: the entries after the snapshot are kept, because the log holds the snapshot's last entry. False:
+   * all entries are deleted.
+   */
   readonly keepsEntries: boolean;
 }
 

@@ -3,7 +3,11 @@ export interface ForwardedReadLimits {
   readonly timeoutTicks: number;
 }
 
-/** The read-index requests of a member that isn't the leader. They are forwarded to the leader in batches, one batch at a time. Reads that arrive meanwhile join the next batch, so the leader's load does not grow with the number of reads. */
+/**
+ * The read-index requests of a member that isn't the leader. They are forwarded to the leader in batches, one
+ * batch at a time. Reads that arrive meanwhile join the next batch, so the leader's load does not grow with
+ * the number of reads.
+ */
 export class ForwardedReads {
   readonly #limits: ForwardedReadLimits;
   readonly #nextBatchId: () => number;
@@ -59,7 +63,9 @@ export class ForwardedReads {
   tick(): readonly number[] {
     if (this.#batchInFlight === undefined) return [];
     this.#batchInFlight.ticks += 1;
-    return this.#batchInFlight.ticks < this.#limits.timeoutTicks ? [] : this.completeBatch(this.#batchInFlight.id);
+    return this.#batchInFlight.ticks < this.#limits.timeoutTicks
+      ? []
+      : this.completeBatch(this.#batchInFlight.id);
   }
 
   /** Removes and returns all pending reads, because the leader or the term changed. */

@@ -20,7 +20,11 @@ export type Message =
       readonly term: Term;
       readonly granted: boolean;
       readonly committed: CommittedHint;
-      /** Set if the voter has lost log entries, and so can't confirm that the candidate's log is complete. `unsure` and `tail` are sent only with `granted: false`, so older versions see a plain refusal. See `last-resort.ts`. */
+      /**
+       * Set if the voter has lost log entries, and so can't confirm that the candidate's log is complete.
+       * `unsure` and `tail` are sent only with `granted: false`, so older versions see a plain refusal. See
+       * `last-resort.ts`.
+       */
       readonly unsure?: true;
       readonly tail?: AppendMessage;
     }
@@ -50,14 +54,19 @@ export type Message =
       readonly kind: "read-index-response";
       readonly term: Term;
       readonly id: number;
-      /** The read index. `undefined` if the member that was asked isn't the leader, or has lost its leadership meanwhile. */
+      /**
+       * The read index. `undefined` if the member that was asked isn't the leader, or has lost its leadership
+       * meanwhile.
+       */
       readonly index: LogIndex | undefined;
     };
 
 /**
  * The last entry that the sender knows to be committed. Members of older versions send `undefined`.
  *
- * The receiver may hold this entry without knowing that it is committed, and so may not have applied an earlier membership change. Without the hint, the receiver would ask the wrong members for votes, and could refuse its own vote to a candidate with the current configuration.
+ * The receiver may hold this entry without knowing that it is committed, and so may not have applied an
+ * earlier membership change. Without the hint, the receiver would ask the wrong members for votes, and could
+ * refuse its own vote to a candidate with the current configuration.
  */
 export type CommittedHint = EntryId | undefined;
 
@@ -85,7 +94,11 @@ export interface AppendResponse {
     | { readonly kind: "rejected"; readonly previous: LogIndex; readonly hint: EntryId };
 }
 
-/** Offers a snapshot to a follower that needs entries which the leader has compacted. The message carries no data. The follower downloads the snapshot by its `transfer` id, and then sends an append response with the snapshot's index. */
+/**
+ * Offers a snapshot to a follower that needs entries which the leader has compacted. The message carries no
+ * data. The follower downloads the snapshot by its `transfer` id, and then sends an append response with the
+ * snapshot's index.
+ */
 export interface InstallSnapshotMessage {
   readonly kind: "install-snapshot";
   readonly term: Term;

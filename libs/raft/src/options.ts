@@ -9,7 +9,10 @@ export interface RaftOptions {
    * least 2.
    */
   readonly electionTimeoutTicks: number;
-  /** For how many ticks this member has certainly heard from no leader when it starts. Default: 0, since it may have heard from a leader just before the start. */
+  /**
+   * For how many ticks this member has certainly heard from no leader when it starts. Default: 0, since it
+   * may have heard from a leader just before the start.
+   */
   readonly initialLeaderlessTicks?: number;
   /**
    * Interval of a leader's heartbeats. Well below `electionTimeoutTicks`, so that one lost heartbeat causes
@@ -25,16 +28,26 @@ export interface RaftOptions {
   readonly inflightMessagesMax: number;
   /** Maximum bytes of unacknowledged appends per follower. One message may exceed this limit. */
   readonly inflightBytesMax: number;
-  /** The initial and minimum congestion window, in bytes, for a learner or a lagging voter. The window grows with the measured speed of the link. */
+  /**
+   * The initial and minimum congestion window, in bytes, for a learner or a lagging voter. The window grows
+   * with the measured speed of the link.
+   */
   readonly pacedBytesMin: number;
-  /** Maximum bytes of uncommitted entries in a leader's log, including entries of former leaders. Beyond this limit, proposals are refused as "overloaded". The same limit applies to the unapplied entries that are cached in memory. */
+  /**
+   * Maximum bytes of uncommitted entries in a leader's log, including entries of former leaders. Beyond this
+   * limit, proposals are refused as "overloaded". The same limit applies to the unapplied entries that are
+   * cached in memory.
+   */
   readonly uncommittedBytesMax: number;
   /**
    * Bytes of entries kept in memory after they are applied and durable, so that slow followers need no
    * `fetch`.
    */
   readonly cacheBytesMax: number;
-  /** Maximum number of reads that wait for a heartbeat round, counting both local and forwarded reads. Beyond this limit, reads fail as "overloaded". */
+  /**
+   * Maximum number of reads that wait for a heartbeat round, counting both local and forwarded reads. Beyond
+   * this limit, reads fail as "overloaded".
+   */
   readonly pendingReadsMax: number;
   /** Maximum bytes of entries in one `apply` effect. A single larger entry is applied alone. */
   readonly applyBytesMax: number;
@@ -43,7 +56,10 @@ export interface RaftOptions {
    * snapshot.
    */
   readonly logKeepEntries: number;
-  /** Maximum bytes of the entries that `logKeepEntries` keeps. The limit is four times as high while a snapshot is being sent. */
+  /**
+   * Maximum bytes of the entries that `logKeepEntries` keeps. The limit is four times as high while a
+   * snapshot is being sent.
+   */
   readonly logKeepBytesMax: number;
 }
 

@@ -18,9 +18,9 @@ interface QueuedMessage {
  * the longer log would then elect it.
  *
  * A message that acknowledges entries stays true while it waits, unless the term changes. Within a term, a
- * follower acknowledges only entries that match the leader's log. That log never shrinks, and a follower truncates
- * or restarts its own log only where the two do not match. So entries that a truncation removes were
- * acknowledged in an earlier term, and those messages are dropped because of their term.
+ * follower acknowledges only entries that match the leader's log. That log never shrinks, and a follower
+ * truncates or restarts its own log only where the two do not match. So entries that a truncation removes
+ * were acknowledged in an earlier term, and those messages are dropped because of their term.
  */
 export class Outbox {
   readonly #persistence: Persistence;
@@ -32,7 +32,10 @@ export class Outbox {
     this.#persistence = dependencies.persistence;
   }
 
-  /** Queues a message until the current term and vote are durable. There is no wait unless they have just changed. */
+  /**
+   * Queues a message until the current term and vote are durable. There is no wait unless they have just
+   * changed.
+   */
   send(to: MemberId, term: Term, message: Message): void {
     this.#enqueue({ envelope: { to, message }, term, afterWriteId: this.#persistence.hardStateId });
   }
@@ -53,12 +56,14 @@ export class Outbox {
       const stillWaiting: QueuedMessage[] = [];
       for (const queuedMessage of this.#awaitingSync) {
         if (queuedMessage.term !== term) continue;
-        if (queuedMessage.afterWriteId <= this.#persistence.persistedId) envelopes.push(queuedMessage.envelope);
+        if (queuedMessage.afterWriteId <= this.#persistence.persistedId)
+          envelopes.push(queuedMessage.envelope);
         else stillWaiting.push(queuedMessage);
       }
       this.#awaitingSync = stillWaiting;
     }
-    for (const queuedMessage of this.#readyToSend) if (queuedMessage.term === term) envelopes.push(queuedMessage.envelope);
+    for (const queuedMessage of this.#readyToSend)
+      if (queuedMessage.term === term) envelopes.push(queuedMessage.envelope);
     this.#readyToSend = [];
     return envelopes;
   }

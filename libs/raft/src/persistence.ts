@@ -4,7 +4,10 @@ import type { Entry, HardState, LogIndex } from "./types";
 
 interface OutstandingWrite {
   readonly id: number;
-  /** The last index that this write makes durable, lowered by any later truncation. 0 if there is no such entry. */
+  /**
+   * The last index that this write makes durable, lowered by any later truncation. 0 if there is no such
+   * entry.
+   */
   validTo: LogIndex;
 }
 
@@ -27,13 +30,18 @@ export class Persistence {
   #draftTruncateFrom: LogIndex | undefined;
   #draftHasHardState = false;
   #draftRestart: LogRestart | undefined;
-  /** The index of the last entry that was issued to the disk, lowered by a truncation that is still pending. */
+  /**
+   * The index of the last entry that was issued to the disk, lowered by a truncation that is still pending.
+   */
   #lastIssuedIndex: LogIndex;
   #lastIssuedCommit: LogIndex;
   /** The write that contains the current term and vote. */
   #hardStateWriteId = 0;
   /** Configuration entries whose commit isn't durable yet, each with the write that makes it durable. */
-  readonly #unsyncedConfigurationCommits = new Deque<{ readonly first: LogIndex; readonly writeId: number }>();
+  readonly #unsyncedConfigurationCommits = new Deque<{
+    readonly first: LogIndex;
+    readonly writeId: number;
+  }>();
 
   constructor(lastIndex: LogIndex, hardState: HardState) {
     this.#durableIndex = lastIndex;
@@ -73,11 +81,15 @@ export class Persistence {
       this.#draftTruncateFrom = index;
       this.#lastIssuedIndex = (index - 1) as LogIndex;
     }
-    for (const write of this.#outstandingWrites) write.validTo = Math.min(write.validTo, index - 1) as LogIndex;
+    for (const write of this.#outstandingWrites)
+      write.validTo = Math.min(write.validTo, index - 1) as LogIndex;
     this.#durableIndex = Math.min(this.#durableIndex, index - 1) as LogIndex;
   }
 
-  /** Records that the log is reset to start after a snapshot. No other changes may be pending, because a write performs `restart` first. */
+  /**
+   * Records that the log is reset to start after a snapshot. No other changes may be pending, because a write
+   * performs `restart` first.
+   */
   restart(restart: LogRestart): void {
     invariant(this.#draftIsEmpty, "a write begins with the restart of the log");
     this.#draftRestart = restart;
@@ -94,7 +106,10 @@ export class Persistence {
     this.#hardStateWriteId = this.#lastIssuedWriteId + 1;
   }
 
-  /** Forces a write of the commit index, because that index now covers configuration entries. `first` is the index of the first such entry. `firstUnsettled` returns `first` until the write is durable. */
+  /**
+   * Forces a write of the commit index, because that index now covers configuration entries. `first` is the
+   * index of the first such entry. `firstUnsettled` returns `first` until the write is durable.
+   */
   persistCommit(first: LogIndex): void {
     this.#draftHasHardState = true;
     this.#unsyncedConfigurationCommits.push({ first, writeId: this.latestId });
@@ -105,7 +120,10 @@ export class Persistence {
     return this.#unsyncedConfigurationCommits.peek()?.first;
   }
 
-  /** Returns the pending changes as one `persist` effect, or `undefined` if there are none. A new commit index is stored with the other changes, but does not cause a write by itself. */
+  /**
+   * Returns the pending changes as one `persist` effect, or `undefined` if there are none. A new commit index
+   * is stored with the other changes, but does not cause a write by itself.
+   */
   take(hardState: HardState): RaftEffect | undefined {
     if (this.#draftIsEmpty) return undefined;
     const entries = this.#draftEntries;
@@ -121,7 +139,10 @@ export class Persistence {
       entries,
       hardState: withHardState ? hardState : undefined,
     };
-    this.#outstandingWrites.push({ id: this.#lastIssuedWriteId, validTo: lastEntryIndex ?? snapshotIndex ?? (0 as LogIndex) });
+    this.#outstandingWrites.push({
+      id: this.#lastIssuedWriteId,
+      validTo: lastEntryIndex ?? snapshotIndex ?? (0 as LogIndex),
+    });
     this.#lastIssuedIndex = lastEntryIndex ?? this.#lastIssuedIndex;
     this.#lastIssuedCommit = hardState.commit;
     this.#draftEntries = [];
@@ -133,14 +154,18 @@ export class Persistence {
 
   /** Write `id` and all before it are durable. */
   complete(id: number): void {
-    invariant(id <= this.#lastIssuedWriteId, "only issued writes become durable", { id, last: this.#lastIssuedWriteId });
+    invariant(id <= this.#lastIssuedWriteId, "only issued writes become durable", {
+      id,
+      last: this.#lastIssuedWriteId,
+    });
     for (let write = this.#outstandingWrites.peek(); write !== undefined && write.id <= id;) {
       this.#outstandingWrites.shift();
       this.#durableIndex = Math.max(this.#durableIndex, write.validTo) as LogIndex;
       this.#persistedWriteId = write.id;
       write = this.#outstandingWrites.peek();
     }
-    while ((this.#unsyncedConfigurationCommits.peek()?.writeId ?? Infinity) <= this.#persistedWriteId) this.#unsyncedConfigurationCommits.shift();
+    while ((this.#unsyncedConfigurationCommits.peek()?.writeId ?? Infinity) <= this.#persistedWriteId)
+      this.#unsyncedConfigurationCommits.shift();
   }
 
   get #draftIsEmpty(): boolean {

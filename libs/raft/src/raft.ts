@@ -232,13 +232,15 @@ export class Raft {
       return;
     }
 
-    // A pre-vote doesn't raise the voter's term, so a response may have an older term. If such a response carries an "unsure" vote or missing log entries (see `last-resort.ts`), it must still be handled.
+    // A pre-vote doesn't raise the voter's term, so a response may have an older term. If such a response
+    // carries an "unsure" vote or missing log entries (see `last-resort.ts`), it must still be handled.
     if (message.kind === "pre-vote-response" && message.term < this.#member.term) {
       if (message.unsure ?? message.tail) this.#role.receive(from, message);
       return;
     }
 
-    // Ignore a `timeout-now` of another term: it is late, or this member can't have the sender's complete log.
+    // Ignore a `timeout-now` of another term: it is late, or this member can't have the sender's complete
+    // log.
     if (message.kind === "timeout-now" && message.term !== this.#member.term) return;
 
     if (message.term < this.#member.term) return this.#respondToStaleMessage(from, message);
@@ -254,7 +256,11 @@ export class Raft {
     else this.#role.receive(from, message);
   }
 
-  /** Advances the commit index from another member's hint. A leader ignores such hints, because it decides on commits itself. If the hint shows that a running campaign uses an outdated configuration, the member stops campaigning. */
+  /**
+   * Advances the commit index from another member's hint. A leader ignores such hints, because it decides on
+   * commits itself. If the hint shows that a running campaign uses an outdated configuration, the member
+   * stops campaigning.
+   */
   #learnCommitted(committed: CommittedHint): void {
     if (committed === undefined || this.#role.role === "leader") return;
     this.#member.learnCommitted(committed);
@@ -263,9 +269,11 @@ export class Raft {
   }
 
   /**
-   * Responds to a message from an older term, without changing this member's state. The response tells the sender the new term: a deposed leader resigns, and a member stuck in an old term can continue.
+   * Responds to a message from an older term, without changing this member's state. The response tells the
+   * sender the new term: a deposed leader resigns, and a member stuck in an old term can continue.
    *
-   * A vote request gets no response. Its sender may be a candidate of the current term by now, and would count the refusal. The sender learns the term from its next pre-vote instead.
+   * A vote request gets no response. Its sender may be a candidate of the current term by now, and would
+   * count the refusal. The sender learns the term from its next pre-vote instead.
    */
   #respondToStaleMessage(from: MemberId, message: Message): void {
     const { term } = this.#member;
@@ -273,7 +281,8 @@ export class Raft {
       case "append":
       case "heartbeat":
       case "install-snapshot":
-        // Respond with round 0, because the message's round belongs to the older term. The sender may lead the current term by now, and would count that round.
+        // Respond with round 0, because the message's round belongs to the older term. The sender may lead
+        // the current term by now, and would count that round.
         return this.#member.send(from, { kind: "heartbeat-response", term, round: 0, needsSnapshot: false });
       case "read-index":
         return this.#member.send(from, {
@@ -299,7 +308,8 @@ export class Raft {
   #campaignNow(term: Term): void {
     const { role, leader } = this.#role;
     const isWaitingForLeader = role === "pre-candidate" || (role === "follower" && leader === undefined);
-    if (isWaitingForLeader && this.#member.term === term && this.#member.mayCampaign) this.#transitions.preCampaign();
+    if (isWaitingForLeader && this.#member.term === term && this.#member.mayCampaign)
+      this.#transitions.preCampaign();
   }
 
   #follow(term: Term, leader: MemberId | undefined): void {

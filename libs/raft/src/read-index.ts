@@ -52,7 +52,9 @@ export class ReadIndexQueue {
 
   get pending(): number {
     const readsInRound =
-      this.#roundInProgress === undefined ? 0 : this.#roundInProgress.reads.local.length + this.#roundInProgress.reads.peers.length;
+      this.#roundInProgress === undefined
+        ? 0
+        : this.#roundInProgress.reads.local.length + this.#roundInProgress.reads.peers.length;
     return this.#localReads.length + this.#peerReads.length + readsInRound;
   }
 
@@ -81,12 +83,19 @@ export class ReadIndexQueue {
    * @param index The current commit index.
    */
   begin(roundNumber: number, index: LogIndex): void {
-    this.#roundInProgress = { number: roundNumber, index, reads: { local: this.#localReads, peers: this.#peerReads } };
+    this.#roundInProgress = {
+      number: roundNumber,
+      index,
+      reads: { local: this.#localReads, peers: this.#peerReads },
+    };
     this.#localReads = [];
     this.#peerReads = [];
   }
 
-  /** Ends the current heartbeat round if a quorum has acknowledged that round or a later round, and returns the confirmed reads. */
+  /**
+   * Ends the current heartbeat round if a quorum has acknowledged that round or a later round, and returns
+   * the confirmed reads.
+   */
   confirm(quorumRound: number): { readonly index: LogIndex; readonly reads: ReadBatch } | undefined {
     const round = this.#roundInProgress;
     if (round === undefined || quorumRound < round.number) return undefined;

@@ -10,7 +10,11 @@ export interface RaftStart {
   readonly compactedChain: number;
   /** The first entry of each term after `compacted`, in ascending order. */
   readonly termRuns: readonly EntryId[];
-  /** The newest entries, without a gap up to the last entry. The list is empty only if the log is empty. An uncommitted entry that is left out is assumed to be a membership change. That assumption may keep a member whose applying is paused from campaigning. */
+  /**
+   * The newest entries, without a gap up to the last entry. The list is empty only if the log is empty. An
+   * uncommitted entry that is left out is assumed to be a membership change. That assumption may keep a
+   * member whose applying is paused from campaigning.
+   */
   readonly tail: readonly Entry[];
   /**
    * The applied index of the state machine; `apply` continues after it. If it is below `compacted`, the state
@@ -18,6 +22,10 @@ export interface RaftStart {
    * applies entries until a snapshot has replaced its state.
    */
   readonly applied: LogIndex;
-  /** The newest entry that this member once held and has lost. If this is set, the member starts in repair mode (see `RepairMode`). Only then may `applied` and the commit index lie beyond the end of the log. `applied` must not lie beyond this entry. */
+  /**
+   * The newest entry that this member once held and has lost. If this is set, the member starts in repair
+   * mode (see `RepairMode`). Only then may `applied` and the commit index lie beyond the end of the log.
+   * `applied` must not lie beyond this entry.
+   */
   readonly repairUntil?: EntryId | undefined;
 }

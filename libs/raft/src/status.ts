@@ -44,9 +44,17 @@ export interface WitnessStatus {
   readonly object: WitnessObjectState["kind"] | undefined;
   /** The confirmed witness claims that this leader counts in its quorums. */
   readonly claims: Claims<MemberId>;
-  /** The members that have announced their shutdown, possibly including the leader. Such members may still seem active. */
+  /**
+   * The members that have announced their shutdown, possibly including the leader. Such members may still
+   * seem active.
+   */
   readonly stopping: readonly MemberId[];
-  /** Whether every voter has durably stored the current voter set and witness object, and so would use them after a crash. Earlier witness objects can then be deleted. If the current object is unclaimed, the cluster then also survives the loss of either half of the voters, provided that the other half can apply entries. The leader's Raft core doesn't know whether other members can. */
+  /**
+   * Whether every voter has durably stored the current voter set and witness object, and so would use them
+   * after a crash. Earlier witness objects can then be deleted. If the current object is unclaimed, the
+   * cluster then also survives the loss of either half of the voters, provided that the other half can apply
+   * entries. The leader's Raft core doesn't know whether other members can.
+   */
   readonly isChangeFinished: boolean;
   /** Whether the shell should create a new witness object, and propose it for the same voters. */
   readonly isRenewalDue: boolean;
@@ -57,7 +65,9 @@ export interface PeerStatus {
   readonly state: Progress["state"];
   readonly match: LogIndex;
   readonly next: LogIndex;
-  /** True if nothing can be sent until a probe gets its response, or until the flow-control window has room. */
+  /**
+   * True if nothing can be sent until a probe gets its response, or until the flow-control window has room.
+   */
   readonly paused: boolean;
   readonly inflight: number;
   /** True if the member has answered a message that was sent within the last election timeout. */

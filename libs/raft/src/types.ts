@@ -35,12 +35,17 @@ export interface Entry extends EntryId {
 /** "empty": a new leader appends it. "command": opaque to Raft. "configuration": changes the members. */
 export type EntryType = "empty" | "command" | "configuration";
 
-/** The Raft state that must be durable before the member sends any message that depends on it (thesis §3.8). */
+/**
+ * The Raft state that must be durable before the member sends any message that depends on it (thesis §3.8).
+ */
 export interface HardState {
   readonly term: Term;
   /** The candidate that got this member's vote in this term. */
   readonly vote: MemberId | undefined;
-  /** The commit index. Storing it only saves work after a restart, so no message waits for it to be durable. The commit of a configuration change is the exception. */
+  /**
+   * The commit index. Storing it only saves work after a restart, so no message waits for it to be durable.
+   * The commit of a configuration change is the exception.
+   */
   readonly commit: LogIndex;
 }
 

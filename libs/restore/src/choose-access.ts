@@ -12,7 +12,10 @@ import {
 import { NO_AUTH_OR_QUOTAS, type AuthAndQuotas } from "@quorate/state-machine";
 import { readAccess } from "./read-access";
 
-/** Selects the backup that users, roles and quotas are taken from: the last backup before the restore point, or the first backup after it. */
+/**
+ * Selects the backup that users, roles and quotas are taken from: the last backup before the restore point,
+ * or the first backup after it.
+ */
 export type AccessSide = "earlier" | "later";
 
 /** A backup that the operator may choose as the source of the restored users, roles and quotas. */
@@ -37,7 +40,8 @@ export class AccessChoiceError extends Error {
 }
 
 /**
- * Returns the users, roles and quotas of the backup that `usersFrom` selects. Returns `undefined` if no choice is needed, because the restore yields the users, roles and quotas of the restore point anyway.
+ * Returns the users, roles and quotas of the backup that `usersFrom` selects. Returns `undefined` if no
+ * choice is needed, because the restore yields the users, roles and quotas of the restore point anyway.
  *
  * @throws {AccessChoiceError}
  */
@@ -52,7 +56,8 @@ export async function chooseAccess(
   const readAccessOfBackup = (backupChain: BackupChain): Promise<AuthAndQuotas | undefined> =>
     readAccess(readLastOfChain(repository, backupChain)).catch((error: unknown) => {
       const isBackupUnusable = error instanceof BackupCorruptError || error instanceof BackupUnreadableError;
-      // If the corrupt or unreadable backup is part of the chain being restored, rethrow, so that the caller looks for another chain.
+      // If the corrupt or unreadable backup is part of the chain being restored, rethrow, so that the caller
+      // looks for another chain.
       if (isBackupUnusable && !plan.point.chain.includes(backupChain.chain.at(-1)!)) return undefined;
       throw error;
     });
@@ -60,7 +65,8 @@ export async function chooseAccess(
     earlier: surroundingBackups.earlier && (await readAccessOfBackup(surroundingBackups.earlier)),
     later: await readAccessOfBackup(surroundingBackups.later),
   };
-  // Without an earlier backup, compare with the empty state. Every change of the users is counted in the state, so an empty later state proves that there were never any users.
+  // Without an earlier backup, compare with the empty state. Every change of the users is counted in the
+  // state, so an empty later state proves that there were never any users.
   if (isDeepStrictEqual(accessBySide.earlier ?? NO_AUTH_OR_QUOTAS, accessBySide.later)) return undefined;
   const chosen = usersFrom && accessBySide[usersFrom];
   if (chosen !== undefined) return chosen;

@@ -12,7 +12,10 @@ import { openState } from "./open-state";
 /** One backup of the chain that a state is restored from. */
 export interface RestoredBackup {
   readonly kind: "full" | "incremental";
-  /** The backup's chunks, each an encoded `SnapshotRows`. The data is valid only if all chunks can be read without an error. The stream may hold several incremental backups, separated by an empty chunk. */
+  /**
+   * The backup's chunks, each an encoded `SnapshotRows`. The data is valid only if all chunks can be read
+   * without an error. The stream may hold several incremental backups, separated by an empty chunk.
+   */
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
@@ -29,18 +32,30 @@ export interface StateRestoreRequest {
   /** The full backup comes first. */
   readonly backups: readonly RestoredBackup[];
   readonly revision: number;
-  /** The hash to check the restored state against. The check is skipped unless this hash was taken at the requested revision. */
+  /**
+   * The hash to check the restored state against. The check is skipped unless this hash was taken at the
+   * requested revision.
+   */
   readonly expected?: ExpectedHash | undefined;
   /** The users, roles and quotas to restore. Default: those of the last backup. */
   readonly access?: AuthAndQuotas | undefined;
-  /** The new cluster to bootstrap from the restored state. If this is missing, the state keeps the identity of the original cluster. */
+  /**
+   * The new cluster to bootstrap from the restored state. If this is missing, the state keeps the identity of
+   * the original cluster.
+   */
   readonly bootstrap?: RestoreBootstrap | undefined;
-  /** True if the restore shares its thread with other work. The restore then blocks the thread for only a few milliseconds at a time. */
+  /**
+   * True if the restore shares its thread with other work. The restore then blocks the thread for only a few
+   * milliseconds at a time.
+   */
   readonly sharesThread?: boolean;
   readonly progress?: (rows: number) => void;
 }
 
-/** Raising the restored revision as requested would make it so high that the cluster could run out of revisions. */
+/**
+ * Raising the restored revision as requested would make it so high that the cluster could run out of
+ * revisions.
+ */
 export class RevisionLimitError extends Error {
   override readonly name = "RevisionLimitError";
   readonly code = "revision-limit";
@@ -68,7 +83,11 @@ export class HashMismatchError extends Error {
   }
 }
 
-/** The number of rows that are hashed before yielding to the event loop: at most 1 MiB for rows of ordinary size. Steps are short because the backup agent may be writing a segment of a continuous backup on the same thread. That write takes dozens of event loop turns, and each turn waits for one step. */
+/**
+ * The number of rows that are hashed before yielding to the event loop: at most 1 MiB for rows of ordinary
+ * size. Steps are short because the backup agent may be writing a segment of a continuous backup on the same
+ * thread. That write takes dozens of event loop turns, and each turn waits for one step.
+ */
 const HASH_ROWS_PER_STEP = 250;
 /** The compaction work per step for a restore that has its thread to itself: 16 MiB at most. */
 const COMPACTION_WORK_PER_STEP = 4000;

@@ -25,7 +25,11 @@ export interface EventBatch {
 /** A batch ends after this many events or bytes have been read, whether or not they match the filter. */
 const BATCH_LIMITS = { events: 1000, bytes: 4 * 1024 * 1024 };
 
-/** The event history of a chain of backups, replayed into a temporary directory. A normal restore compacts the history as far as the cluster had compacted it. This replay skips that compaction, so the history reaches back to the last compaction before the full backup. */
+/**
+ * The event history of a chain of backups, replayed into a temporary directory. A normal restore compacts the
+ * history as far as the cluster had compacted it. This replay skips that compaction, so the history reaches
+ * back to the last compaction before the full backup.
+ */
 export class ScratchHistory implements AsyncDisposable {
   private constructor(
     private readonly view: ReadView,
@@ -54,7 +58,8 @@ export class ScratchHistory implements AsyncDisposable {
   /**
    * Yields the events of the keys that `isWanted` selects, in revision order.
    *
-   * @param after The revision after which the events start. Must not be below the compact revision of the full backup.
+   * @param after The revision after which the events start. Must not be below the compact revision of the
+   *   full backup.
    */
   *events(after: number, isWanted: (key: Uint8Array) => boolean): Generator<EventBatch, void> {
     let matchingEvents: Event[] = [];

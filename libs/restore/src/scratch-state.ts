@@ -56,7 +56,9 @@ export async function* rangeInScratchDirectory(
   await using storage = await openState(directory);
   const defaultRangeRequest = decodeRangeRequest(etcdserverpb.RangeRequest.encode({}).finish());
   const readSlice = (range: Partial<KeyRange>) => {
-    const slice = rangeSlice(storage.store, { ...defaultRangeRequest, ...range }, position.revision, { ...PAGE_LIMITS });
+    const slice = rangeSlice(storage.store, { ...defaultRangeRequest, ...range }, position.revision, {
+      ...PAGE_LIMITS,
+    });
     invariant(slice !== undefined && "response" in slice, "a range in key order is read in slices");
     return slice;
   };

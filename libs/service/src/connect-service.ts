@@ -21,7 +21,10 @@ export interface ServiceBrokerOptions extends BrokerSettings {
   readonly cluster: string;
   /** Longest wait for a broker, in milliseconds; 0: one attempt. */
   readonly brokerWaitMs: number;
-  /** True if the broker is run by the member that this service belongs to. The service then uses only that broker, because the other members' brokers don't know its key. */
+  /**
+   * True if the broker is run by the member that this service belongs to. The service then uses only that
+   * broker, because the other members' brokers don't know its key.
+   */
   readonly hasOwnBroker?: boolean;
 }
 
@@ -37,19 +40,28 @@ export interface ServiceConnectionOptions extends Pick<
   readonly member?: string | undefined;
   /** Distinguishes the connections of one process in the broker's monitoring. */
   readonly purpose?: string | undefined;
-  /** Restricts the connection to the messages of one cluster. By default, the connection carries the messages of all clusters that share the cluster name. */
+  /**
+   * Restricts the connection to the messages of one cluster. By default, the connection carries the messages
+   * of all clusters that share the cluster name.
+   */
   readonly scope?: ClusterScope | undefined;
 }
 
 export interface ServiceConnectionDependencies {
   readonly logger: Pick<Logger, "warn">;
-  /** Called when the broker denies a subject that the service needs. The callback must exit the process, and may be called again before the process has exited. */
+  /**
+   * Called when the broker denies a subject that the service needs. The callback must exit the process, and
+   * may be called again before the process has exited.
+   */
   readonly failed?: ((error: BrokerDeniedError) => void) | undefined;
   /** The direct links, which carry some messages without the broker. */
   readonly directLink?: DirectLinkProvider | undefined;
 }
 
-/** The liveness pings for the broker that this process runs itself. All connections of the process to that broker share these pings. */
+/**
+ * The liveness pings for the broker that this process runs itself. All connections of the process to that
+ * broker share these pings.
+ */
 export const OWN_BROKER_PINGS = new BrokerPings({}, systemClock);
 
 /**
@@ -68,7 +80,8 @@ export async function connectService(
   const { login, ...access } = brokerAccess(options);
   const user = { roles: [role], user: login, ...(member !== undefined && { member }) };
   const name = ["quorate", service, options.name, purpose].filter((part) => part !== undefined).join(" ");
-  // Only connections that receive applications' requests need a memory limit. A raft-node's connections and auxiliary connections (those with a `purpose`) don't receive such requests.
+  // Only connections that receive applications' requests need a memory limit. A raft-node's connections and
+  // auxiliary connections (those with a `purpose`) don't receive such requests.
   const memory = role === "node" || purpose !== undefined ? undefined : processMemory();
   return connectWithRetry(
     {

@@ -18,7 +18,10 @@ export interface PresenceDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
-  /** Returns how recent the last backups are. Only a backup agent sets this, so that the members know the age of the last backup even after the agent has exited. */
+  /**
+   * Returns how recent the last backups are. Only a backup agent sets this, so that the members know the age
+   * of the last backup even after the agent has exited.
+   */
   readonly backups?: () => BackupRecency;
 }
 
@@ -27,7 +30,11 @@ const DISCOVERY_INTERVAL_MS = 60_000;
 /** A member that has sent no notice for this long is down or removed. */
 const FORGET_MEMBER_AFTER_MS = 3 * DISCOVERY_INTERVAL_MS;
 
-/** Sends periodic heartbeats from a service that runs in its own process to all members. Disposing the result announces a graceful shutdown. The members remember the heartbeats, so every gateway can report a service that has died, even if a member on the same machine has died with it. */
+/**
+ * Sends periodic heartbeats from a service that runs in its own process to all members. Disposing the result
+ * announces a graceful shutdown. The members remember the heartbeats, so every gateway can report a service
+ * that has died, even if a member on the same machine has died with it.
+ */
 export function reportPresence(
   service: Pick<StatusReports["presence"], "kind" | "name" | "clientUrls">,
   { transport, subjects, clock, backups }: PresenceDependencies,
@@ -48,7 +55,8 @@ export function reportPresence(
         hasStopped,
         backups: backups?.(),
       } satisfies StatusReports["presence"]);
-      // A fan-out sends its heartbeat on the `feed` subject (over which it requests applied batches), because the brokers' permissions don't let it use the `status` subject.
+      // A fan-out sends its heartbeat on the `feed` subject (over which it requests applied batches), because
+      // the brokers' permissions don't let it use the `status` subject.
       const isFanout = service.kind === "fan-out";
       const payload = isFanout
         ? encodeFeedRequest({ events: false, ownSubject: "", presence: { sender: senderId, json } })

@@ -3,7 +3,8 @@ import { asError } from "@quorate/base";
 import type { Logger } from "@quorate/telemetry";
 
 /**
- * Calls `exit` for each uncaught exception and unhandled rejection. `exit` must end the process, because the state after such an error is unknown.
+ * Calls `exit` for each uncaught exception and unhandled rejection. `exit` must end the process, because the
+ * state after such an error is unknown.
  *
  * @returns A function that removes the handlers, so that another part of the process can install its own.
  */
@@ -14,7 +15,10 @@ export function onUnexpectedError(exit: (error: Error) => void): () => void {
   return () => void process.off("uncaughtException", report).off("unhandledRejection", report);
 }
 
-/** Logs an unexpected exception that was caught while a client's request was being read. Such an exception ends only that request or its connection, and not the process. */
+/**
+ * Logs an unexpected exception that was caught while a client's request was being read. Such an exception
+ * ends only that request or its connection, and not the process.
+ */
 export function logRequestBug(logger: Pick<Logger, "error">, error: unknown): void {
   logger.error("a request has met a bug, and was ended", { error: asError(error) });
 }

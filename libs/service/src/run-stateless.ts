@@ -20,7 +20,10 @@ export const STATELESS_EXIT = {
   cannotStart: 64,
   /** No broker could be reached, or a broker refused the connection. */
   brokerUnavailable: 69,
-  /** The broker denies a subject that the process needs, the credentials can't be used, or the broker's configuration is unsuitable. */
+  /**
+   * The broker denies a subject that the process needs, the credentials can't be used, or the broker's
+   * configuration is unsuitable.
+   */
   brokerDenied: 76,
   /** A bug, or a full disk. */
   crashed: 70,

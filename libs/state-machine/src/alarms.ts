@@ -16,7 +16,10 @@ const TYPE_OFFSET = ALARM_KEY_PREFIX.length;
 const MEMBER_OFFSET = TYPE_OFFSET + 1;
 const ROW_KEY_BYTES = MEMBER_OFFSET + 8;
 
-/** The stored code of each alarm type. Members of different versions compare these codes, so never reuse or change a code. */
+/**
+ * The stored code of each alarm type. Members of different versions compare these codes, so never reuse or
+ * change a code.
+ */
 const TYPE_CODES: Readonly<Record<AlarmType, number>> = { "no-space": 1, corrupt: 2 };
 
 /** A change of the alarms in an apply batch. */
@@ -43,13 +46,18 @@ export class Alarms {
     return this.#activeAlarms;
   }
 
-  /** The number of alarm changes in the current apply batch. Pass it to `encodedChanges` later to get only the changes made since. */
+  /**
+   * The number of alarm changes in the current apply batch. Pass it to `encodedChanges` later to get only the
+   * changes made since.
+   */
   get changeCount(): number {
     return this.#changes.length;
   }
 
   ofType(type: AlarmType | undefined): readonly Alarm[] {
-    return type === undefined ? this.#activeAlarms : this.#activeAlarms.filter((alarm) => alarm.type === type);
+    return type === undefined
+      ? this.#activeAlarms
+      : this.#activeAlarms.filter((alarm) => alarm.type === type);
   }
 
   /**
@@ -83,7 +91,10 @@ export class Alarms {
     return !hasHealthyMajority(corruptAlarms, membership);
   }
 
-  /** Encodes the alarm changes from position `from` on, as input for the effect hash (the hash by which members compare their applied changes). */
+  /**
+   * Encodes the alarm changes from position `from` on, as input for the effect hash (the hash by which
+   * members compare their applied changes).
+   */
   encodedChanges(from: number): Uint8Array {
     const changes = this.#changes.slice(from);
     if (changes.length === 0) return EMPTY_BYTES;
@@ -105,7 +116,12 @@ export class Alarms {
   }
 }
 
-/** True if every CORRUPT alarm names a known member, and the healthy members are still a majority. Corrupt members are fenced and neither vote nor serve, so writes are as safe as if these members were down. An alarm without a member id means that no majority agrees on the state. Removed members don't count. With a witness, half of the voters is enough. */
+/**
+ * True if every CORRUPT alarm names a known member, and the healthy members are still a majority. Corrupt
+ * members are fenced and neither vote nor serve, so writes are as safe as if these members were down. An
+ * alarm without a member id means that no majority agrees on the state. Removed members don't count. With a
+ * witness, half of the voters is enough.
+ */
 function hasHealthyMajority(
   corruptAlarms: readonly Alarm[],
   { members, removed, configuration }: Membership,

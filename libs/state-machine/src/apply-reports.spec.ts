@@ -40,9 +40,19 @@ describe("reports about an entry that can't be applied", () => {
       2,
     ],
     ["wait for an operator if a member may have applied the entry", ["1:1:0?", "2:1:0", "3:1:0"], [], 0],
-    ["leave that decision to the operator", ["1:1:1?", "2:1:0", "3:1:0", `${OPERATOR_MEMBER_ID}:1:`], [0, 1], 1],
+    [
+      "leave that decision to the operator",
+      ["1:1:1?", "2:1:0", "3:1:0", `${OPERATOR_MEMBER_ID}:1:`],
+      [0, 1],
+      1,
+    ],
     ["let an operator decide about reported requests", ["1:1:0", `${OPERATOR_MEMBER_ID}:1:`], [0], 1],
-    ["give an operator nothing to decide before the first report", [`${OPERATOR_MEMBER_ID}:1:`, "1:1:0"], [], 0],
+    [
+      "give an operator nothing to decide before the first report",
+      [`${OPERATOR_MEMBER_ID}:1:`, "1:1:0"],
+      [],
+      0,
+    ],
   ])("%s", (_what, log, voided, rounds) => {
     const reports = read(...log);
     expect([...reports.voided].sort()).toEqual(voided);

@@ -2,13 +2,25 @@
 export interface ApplyReport {
   /** The index of the entry that can't be applied. */
   readonly index: number;
-  /** The reporting member, or {@link OPERATOR_MEMBER_ID} if an operator decides for the members that don't respond. */
+  /**
+   * The reporting member, or {@link OPERATOR_MEMBER_ID} if an operator decides for the members that don't
+   * respond.
+   */
   readonly memberId: bigint;
-  /** A sequence number that rises with each report of a member, even across restarts. It lets a delayed older report be ignored. */
+  /**
+   * A sequence number that rises with each report of a member, even across restarts. It lets a delayed older
+   * report be ignored.
+   */
   readonly attempt: number;
-  /** The positions, within the entry, of the requests that fail to apply. An empty list withdraws the member's last report, because the member is trying to apply the entry again. */
+  /**
+   * The positions, within the entry, of the requests that fail to apply. An empty list withdraws the member's
+   * last report, because the member is trying to apply the entry again.
+   */
   readonly failing: readonly number[];
-  /** True if the member has lost the newest part of its state, and so may have applied the entry earlier. Then only an operator can decide to skip the failing requests. */
+  /**
+   * True if the member has lost the newest part of its state, and so may have applied the entry earlier. Then
+   * only an operator can decide to skip the failing requests.
+   */
   readonly mayHaveApplied: boolean;
 }
 
@@ -16,7 +28,8 @@ export interface ApplyReport {
 export const OPERATOR_MEMBER_ID = 0n;
 
 /**
- * Decides which requests of an unappliable entry are void (skipped by all members), from the members' reports that follow the entry in the log.
+ * Decides which requests of an unappliable entry are void (skipped by all members), from the members' reports
+ * that follow the entry in the log.
  *
  * A request is void only after every member has reported that it can't apply the entry. A member that has
  * applied the entry never reports it. If the member has lost the end of its state, it can't know, and sets

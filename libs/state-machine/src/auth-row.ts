@@ -13,7 +13,10 @@ import {
 import { assertKnownFormat } from "./cluster-version";
 import type { StateColumn, StateBatch, StateView } from "./columns";
 
-/** The key of the row in the column family `meta` that holds all users and roles. The row is missing if no user or role has ever existed. */
+/**
+ * The key of the row in the column family `meta` that holds all users and roles. The row is missing if no
+ * user or role has ever existed.
+ */
 const AUTH_ROW_KEY = utf8("auth");
 
 /** The users and roles. They are replicated state and changed only by commands. */
@@ -65,7 +68,8 @@ export function storeAuth(batch: StateBatch, state: AuthState): void {
 }
 
 /**
- * Returns a row's value as it is stored in backups and restored states: the token signing key is removed from the auth row. Anyone who knows that key can log in as any user.
+ * Returns a row's value as it is stored in backups and restored states: the token signing key is removed from
+ * the auth row. Anyone who knows that key can log in as any user.
  *
  * @throws {UnsupportedVersionError} A newer build wrote the row.
  */
@@ -74,7 +78,10 @@ export function withoutTokenKey(column: StateColumn, key: Uint8Array, value: Uin
   return encodeAuth({ ...decodeAuthRow(value), tokenKey: "" });
 }
 
-/** Decodes the users and roles from a row of `meta`, without the token signing key. Returns `undefined` for any other row. */
+/**
+ * Decodes the users and roles from a row of `meta`, without the token signing key. Returns `undefined` for
+ * any other row.
+ */
 export function tryDecodeAuthRow(key: Uint8Array, value: Uint8Array): AuthState | undefined {
   return equalBytes(key, AUTH_ROW_KEY) ? { ...decodeAuthRow(value), tokenKey: "" } : undefined;
 }

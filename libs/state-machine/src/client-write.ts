@@ -1,6 +1,9 @@
 import type { Command } from "./types";
 
-/** Whether a command stores something that a client relies on. The other commands occur even in a cluster without clients, which still expires leases, compacts, and changes its members and its token signing key. */
+/**
+ * Whether a command stores something that a client relies on. The other commands occur even in a cluster
+ * without clients, which still expires leases, compacts, and changes its members and its token signing key.
+ */
 export function isClientWrite(command: Command): boolean {
   switch (command.kind) {
     case "put":

@@ -12,7 +12,10 @@
 /** The highest version that this build can apply. */
 export const CLUSTER_VERSION_MAX = 12;
 
-/** Thrown when only a newer build can apply an entry or read a store. Skipping the entry would make this replica differ from the others, so the member must stop without writing anything. */
+/**
+ * Thrown when only a newer build can apply an entry or read a store. Skipping the entry would make this
+ * replica differ from the others, so the member must stop without writing anything.
+ */
 export class UnsupportedVersionError extends Error {
   override readonly name = "UnsupportedVersionError";
   readonly code = "unsupported-version";

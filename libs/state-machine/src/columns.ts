@@ -1,7 +1,10 @@
 import { binaryString } from "@quorate/base";
 import { KEY_BYTES_MAX, type MvccColumn, type ReadView, type WriteBatch } from "@quorate/mvcc";
 
-/** The RocksDB column families of the applied state. `meta` holds the applied position and the store's revisions, and is written in the same batch as the data. */
+/**
+ * The RocksDB column families of the applied state. `meta` holds the applied position and the store's
+ * revisions, and is written in the same batch as the data.
+ */
 export type StateColumn = MvccColumn | "lease" | "meta";
 
 /** How a column is used: which hashes, snapshots, backups and exports include it. */
@@ -14,7 +17,10 @@ export interface ColumnUse {
    */
   readonly isInSnapshots: boolean;
   readonly isInFullBackups: boolean;
-  /** Which rows of the column an incremental backup contains. "none" is allowed only for a column that can be rebuilt from the rows of `event`. */
+  /**
+   * Which rows of the column an incremental backup contains. "none" is allowed only for a column that can be
+   * rebuilt from the rows of `event`.
+   */
   readonly inIncrementalBackups: "all" | "changed" | "none";
   /**
    * Whether the column is part of `etcdctl snapshot save`. If users can change the column, `quorate export`
@@ -28,9 +34,13 @@ export interface ColumnUse {
 }
 
 /**
- * The table of all column families. All code that stores, sends or hashes rows reads this table. CONTRIBUTING.md has the steps for adding a column.
+ * The table of all column families. All code that stores, sends or hashes rows reads this table.
+ * CONTRIBUTING.md has the steps for adding a column.
  *
- * Backups and etcd snapshots have the columns in this order. `meta` comes first, because the other rows can't be interpreted without its compact revision. Next come the other columns that incremental backups contain in full, so that they can be read without reading the user keys. `event` comes last, because etcd stores changes by revision.
+ * Backups and etcd snapshots have the columns in this order. `meta` comes first, because the other rows can't
+ * be interpreted without its compact revision. Next come the other columns that incremental backups contain
+ * in full, so that they can be read without reading the user keys. `event` comes last, because etcd stores
+ * changes by revision.
  */
 export const COLUMN_USES = {
   meta: {
@@ -80,7 +90,10 @@ export const COLUMN_USES = {
   },
 } as const satisfies { readonly [column in StateColumn]: ColumnUse };
 
-/** The rows of the column family `meta`, by key prefix. A "cluster" row is the same on all members. A "member" row may differ between members with the same state, so backups neither compare it nor carry it forward. */
+/**
+ * The rows of the column family `meta`, by key prefix. A "cluster" row is the same on all members. A "member"
+ * row may differ between members with the same state, so backups neither compare it nor carry it forward.
+ */
 export const META_ROWS = {
   format: "cluster",
   applied: "cluster",
@@ -115,7 +128,10 @@ export type ExportedColumn = {
 
 export const STATE_COLUMNS = Object.keys(COLUMN_USES) as readonly StateColumn[];
 export const SMALL_COLUMNS = columnsWith(({ isSmall }) => isSmall);
-/** The approximate maximum length of a row key, for the columns whose row keys contain a user's key. `history` needs twice as much, because it escapes each zero byte as two bytes. */
+/**
+ * The approximate maximum length of a row key, for the columns whose row keys contain a user's key. `history`
+ * needs twice as much, because it escapes each zero byte as two bytes.
+ */
 export const ROW_KEY_BYTES_MAX: Readonly<Partial<Record<StateColumn, number>>> = {
   lease: KEY_BYTES_MAX,
   latest: KEY_BYTES_MAX,

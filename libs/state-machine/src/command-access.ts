@@ -93,7 +93,8 @@ function authorizePut(context: CallerAccess, { key, lease, prevKv }: PutRequest)
   const range = { key, rangeEnd: undefined };
   return (
     access.checkWrite(caller, range) ??
-    // Attaching a key to a lease needs write access to all keys of that lease. The end of the lease would delete the new key, and only the attached keys show who else uses the lease.
+    // Attaching a key to a lease needs write access to all keys of that lease. The end of the lease would
+    // delete the new key, and only the attached keys show who else uses the lease.
     (lease === NO_LEASE ? undefined : authorizeLeaseKeys(context, lease, "write")) ??
     (prevKv ? access.checkRead(caller, range) : undefined)
   );
@@ -108,7 +109,10 @@ function authorizeDelete(
   );
 }
 
-/** Checks the permissions for both branches of a transaction. If only the executed branch were checked, the result would reveal something about the compared keys. */
+/**
+ * Checks the permissions for both branches of a transaction. If only the executed branch were checked, the
+ * result would reveal something about the compared keys.
+ */
 function authorizeTxn(
   context: CallerAccess,
   { compare, success, failure }: TxnRequest,

@@ -2,14 +2,20 @@ import { assertNever, crc32, ScratchMemory, writeUint64 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { CommandOutcome, StateError } from "./types";
 
-/** The changes that applying one log entry has made, as input for the effect hash. These changes don't depend on how entries are batched. */
+/**
+ * The changes that applying one log entry has made, as input for the effect hash. These changes don't depend
+ * on how entries are batched.
+ */
 export interface EntryEffects {
   readonly index: number;
   /** The store's revision and compact revision after the entry. */
   readonly revision: Revision;
   readonly compactRevision: Revision;
   readonly outcomes: readonly CommandOutcome[];
-  /** The checksum of the entry's first events, if the entry was applied in several steps and earlier steps have already written those events. */
+  /**
+   * The checksum of the entry's first events, if the entry was applied in several steps and earlier steps
+   * have already written those events.
+   */
   readonly writtenEvents?: Checksum | undefined;
   /** The encoded events of the entry, after `writtenEvents`. */
   readonly events: Uint8Array;
@@ -29,13 +35,20 @@ export interface Checksum {
 }
 
 export function extendChecksum(previousChecksum: Checksum | undefined, bytes: Uint8Array): Checksum {
-  return { crc: chainBytes(bytes, previousChecksum?.crc ?? 0), length: (previousChecksum?.length ?? 0) + bytes.length };
+  return {
+    crc: chainBytes(bytes, previousChecksum?.crc ?? 0),
+    length: (previousChecksum?.length ?? 0) + bytes.length,
+  };
 }
 
 const HEADER_BYTES = 24;
 const FRAME_SCRATCH = new ScratchMemory();
 
-/** Computes the effect hash (a running hash over the changes of all applied entries) after an entry, from the hash before that entry. Members with different hashes at the same index have diverged. CRC-32 detects accidental differences, but not forged ones. */
+/**
+ * Computes the effect hash (a running hash over the changes of all applied entries) after an entry, from the
+ * hash before that entry. Members with different hashes at the same index have diverged. CRC-32 detects
+ * accidental differences, but not forged ones.
+ */
 export function chainEffects(previousHash: number, effects: EntryEffects): number {
   const { outcomes } = effects;
   const frame = FRAME_SCRATCH.allocate(HEADER_BYTES + outcomes.length);

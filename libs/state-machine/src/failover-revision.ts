@@ -12,9 +12,15 @@ import type { Revision } from "@quorate/mvcc";
 import { LAST_REVISION, RESTORED_REVISION_MAX } from "./last-revision";
 
 const BEGINNING_OF_2026_MS = 1_767_225_600_000;
-/** The minimum amount by which the revision jumps ahead. This is more than the revisions that a lost cluster can have added, so it is safe even with wrong clocks. */
+/**
+ * The minimum amount by which the revision jumps ahead. This is more than the revisions that a lost cluster
+ * can have added, so it is safe even with wrong clocks.
+ */
 const REVISION_JUMP_MIN = 1_000_000_000;
-/** A revision at or above this value must have been derived from the clock by an earlier failover, because no cluster counts this far by writes. The microseconds since 2026 passed this value on 12 January 2026. */
+/**
+ * A revision at or above this value must have been derived from the clock by an earlier failover, because no
+ * cluster counts this far by writes. The microseconds since 2026 passed this value on 12 January 2026.
+ */
 const CLOCK_REVISION_MIN = 1_000_000_000_000;
 
 /**
@@ -26,11 +32,15 @@ const CLOCK_REVISION_MIN = 1_000_000_000_000;
 export function revisionAfterFailover(revision: number, timeMs: number): Revision {
   const lowestSafeRevision = revision + REVISION_JUMP_MIN;
   const microseconds = Math.floor((timeMs - BEGINNING_OF_2026_MS) * 1000);
-  // A clock-derived revision grows more slowly than the clock, and so do the lost revisions after it. So no minimum jump is needed from such a revision. A minimum jump would put the result ahead of the clock, and thus ahead of a later jump that starts from older data.
+  // A clock-derived revision grows more slowly than the clock, and so do the lost revisions after it. So no
+  // minimum jump is needed from such a revision. A minimum jump would put the result ahead of the clock, and
+  // thus ahead of a later jump that starts from older data.
   const isClockHighEnough =
     revision >= CLOCK_REVISION_MIN ? microseconds > revision : microseconds >= lowestSafeRevision;
   if (isClockHighEnough && microseconds <= RESTORED_REVISION_MAX / 2) return microseconds as Revision;
-  // The clock is wrong, so jump by at least the minimum. The time still picks an offset within the next billion revisions, so that two independent jumps are unlikely to land on the same revision.
-  const offset = (((microseconds - lowestSafeRevision) % REVISION_JUMP_MIN) + REVISION_JUMP_MIN) % REVISION_JUMP_MIN;
+  // The clock is wrong, so jump by at least the minimum. The time still picks an offset within the next
+  // billion revisions, so that two independent jumps are unlikely to land on the same revision.
+  const offset =
+    (((microseconds - lowestSafeRevision) % REVISION_JUMP_MIN) + REVISION_JUMP_MIN) % REVISION_JUMP_MIN;
   return Math.min(lowestSafeRevision + offset, LAST_REVISION) as Revision;
 }

@@ -23,11 +23,21 @@ import {
 import type { StateMachine } from "./state-machine";
 import type { ReadCommand, ReadOutcome } from "./types";
 
-/** How long a job stays reserved for the worker that it was offered to. If the worker dies before it claims the job, the job waits this long. A claim takes less time than this, even in a busy cluster. */
+/**
+ * How long a job stays reserved for the worker that it was offered to. If the worker dies before it claims
+ * the job, the job waits this long. A claim takes less time than this, even in a busy cluster.
+ */
 export const OFFER_TTL_MS = 2000;
-/** How often the search for ready jobs restarts at the front of a queue, where an older job may have become ready again. In between, each search continues where the previous search stopped, so that its cost doesn't grow with the number of workers. */
+/**
+ * How often the search for ready jobs restarts at the front of a queue, where an older job may have become
+ * ready again. In between, each search continues where the previous search stopped, so that its cost doesn't
+ * grow with the number of workers.
+ */
 export const RESCAN_INTERVAL_MS = 100;
-/** The memory limits of the in-memory tables: one for the job offers, and one for each other table. Above its limit, a table evicts its oldest entries. */
+/**
+ * The memory limits of the in-memory tables: one for the job offers, and one for each other table. Above its
+ * limit, a table evicts its oldest entries.
+ */
 const TABLE_BYTES_MAX = { offers: 4 * 1024 * 1024, others: 512 * 1024 };
 /** The bytes that a table entry uses in addition to its key. */
 const ENTRY_OVERHEAD_BYTES = 160;
@@ -50,7 +60,10 @@ interface OfferRound {
 }
 
 interface Offer {
-  /** The mod revision of the job's key when it was offered. A job that becomes ready again has a new mod revision. */
+  /**
+   * The mod revision of the job's key when it was offered. A job that becomes ready again has a new mod
+   * revision.
+   */
   readonly revision: number;
   round: OfferRound;
 }
@@ -94,12 +107,14 @@ export class JobOffers {
     const { request, caller } = read;
     if (!isPlainPage(request) || isSpent(budget) || !store.mayReadAndWrite(caller, request)) return undefined;
     for (const table of [this.#offers, this.#lastRoundByWorker, this.#cursors]) table.evict(now);
-    // The queue's id includes the whole key range, because a cursor must lie in the range for which the caller's permission was checked.
+    // The queue's id includes the whole key range, because a cursor must lie in the range for which the
+    // caller's permission was checked.
     const queueId = `${request.key.length} ${binaryString(request.key)}${binaryString(request.rangeEnd!)}`;
     const workerId = `${queueId} ${jobRequest.worker}`;
     const previousRound = this.#lastRoundByWorker.get(workerId);
     if (previousRound !== undefined) previousRound.isOver = true;
-    // The worker has not claimed all jobs of its previous offer, for example because its request was retried. These jobs lie before the cursor, so the cursor is reset.
+    // The worker has not claimed all jobs of its previous offer, for example because its request was retried.
+    // These jobs lie before the cursor, so the cursor is reset.
     if (previousRound?.lastKey !== undefined && isJobReady(previousRound.lastKey, read, store))
       this.#cursors.delete(queueId);
     const response = { revision: store.position.revision, kvs: [], more: false, count: 0 };
@@ -143,7 +158,8 @@ export class JobOffers {
     let hasSkippedOffered = false;
     let from = read.request.key;
     for (let pageRows = limit; !isSpent(budget); pageRows *= 2) {
-      // The row budget equals the request's limit, so the read stops there and doesn't count the rest of the range.
+      // The row budget equals the request's limit, so the read stops there and doesn't count the rest of the
+      // range.
       const rows = Math.min(pageRows, budget.rows);
       const pageBudget = { bytes: budget.bytes, rows };
       const request = { ...read.request, key: from, limit: rows };
@@ -170,7 +186,10 @@ export class JobOffers {
     return offer?.revision === modRevision && !offer.round.isOver;
   }
 
-  /** Records that a job is offered. A job that is offered again keeps its expiry time. Otherwise a worker that polls but never claims could withhold the job from other workers. */
+  /**
+   * Records that a job is offered. A job that is offered again keeps its expiry time. Otherwise a worker that
+   * polls but never claims could withhold the job from other workers.
+   */
   #offer({ key, modRevision }: KeyValue, round: OfferRound, now: number): void {
     const jobKey = binaryString(key);
     const existingOffer = this.#offers.get(jobKey);
@@ -185,7 +204,10 @@ function isJobReady(key: string, read: RangeRead, store: OfferingStore): boolean
   return outcome.ok && outcome.kind === "range" && outcome.response.count > 0;
 }
 
-/** Whether a request simply asks for the first keys of a range at the current revision, without sorting or filters. */
+/**
+ * Whether a request simply asks for the first keys of a range at the current revision, without sorting or
+ * filters.
+ */
 function isPlainPage(request: RangeRequest): boolean {
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision, revision } = request;
   return (

@@ -19,7 +19,9 @@ const COMMANDS_THAT_NEED_REVISION: ReadonlySet<Command["kind"]> = new Set([
   "lease-expire",
 ] as const);
 
-/** Returns an error if the command may need a new revision, but the highest possible revision is already used. */
+/**
+ * Returns an error if the command may need a new revision, but the highest possible revision is already used.
+ */
 export function checkRevisionExhausted(
   { kind }: Command,
   state: { readonly revision: Revision; readonly clusterVersion: number },

@@ -51,7 +51,10 @@ export function revokeLease(store: LeaseStore, { id }: LeaseRevokeRequest): Comm
   return { ok: true, response: { kind: "lease-revoke", response: { revision } } };
 }
 
-/** Ends an expired lease. Does nothing if the request was made in another term than that of its entry, or if it refers to an earlier lease with the same id. */
+/**
+ * Ends an expired lease. Does nothing if the request was made in another term than that of its entry, or if
+ * it refers to an earlier lease with the same id.
+ */
 export function expireLease(store: LeaseStore, { id, sequence, term }: LeaseExpireRequest): CommandOutcome {
   const record = store.leases.find(id);
   const expired = term === store.entry.term && record?.sequence === sequence;

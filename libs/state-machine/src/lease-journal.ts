@@ -4,7 +4,10 @@ import type { StateView } from "./columns";
 import { tryDecodeLeaseRow, recordKey } from "./lease-rows";
 import type { LeaseChange } from "./types";
 
-/** The name of a pseudo column family that replaces `lease` in continuous backups. It holds only the records of the leases that have changed. A lease that has ended has an empty value. */
+/**
+ * The name of a pseudo column family that replaces `lease` in continuous backups. It holds only the records
+ * of the leases that have changed. A lease that has ended has an empty value.
+ */
 export const CHANGED_LEASES = "changed-leases";
 
 export interface ChangedLeases {
@@ -16,7 +19,11 @@ export interface ChangedLeases {
 /** The journal keeps at least this many lease changes, and at most twice as many. */
 const RETAINED_CHANGES = 5000;
 
-/** Remembers which leases the latest entries have changed. Leases have no history in the store, so without this journal a continuous backup would have to read all leases every second. The journal is not part of the replicated state. */
+/**
+ * Remembers which leases the latest entries have changed. Leases have no history in the store, so without
+ * this journal a continuous backup would have to read all leases every second. The journal is not part of the
+ * replicated state.
+ */
 export class LeaseJournal {
   readonly #changes: { readonly id: LeaseId; readonly index: number }[] = [];
 
@@ -34,7 +41,10 @@ export class LeaseJournal {
     this.completeAfter = this.#changes.splice(0, this.#changes.length - RETAINED_CHANGES).at(-1)!.index;
   }
 
-  /** Returns the rows of {@link CHANGED_LEASES} for the entries after `index`. Returns `undefined` if the journal no longer reaches back that far. */
+  /**
+   * Returns the rows of {@link CHANGED_LEASES} for the entries after `index`. Returns `undefined` if the
+   * journal no longer reaches back that far.
+   */
   rowsAfter(index: number, view: StateView): ChangedLeases | undefined {
     if (index < this.completeAfter) return undefined;
     const laterChanges = this.#changes.slice(

@@ -69,7 +69,10 @@ export function attachmentKey(id: LeaseId, userKey: Uint8Array): Uint8Array {
   return new AttachmentKeys(id).encode(binaryString(userKey));
 }
 
-/** Builds the keys of the rows that attach user keys to one lease. The buffer is reused, so each result is valid only until the next call. */
+/**
+ * Builds the keys of the rows that attach user keys to one lease. The buffer is reused, so each result is
+ * valid only until the next call.
+ */
 export class AttachmentKeys {
   readonly #prefix: Uint8Array;
   readonly #memory = new ScratchMemory();

@@ -26,7 +26,10 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
   readonly #changedLeaseIds = new Set<LeaseId>();
   /** The keys that the batch has attached (true) or detached (false), as binary strings, by lease. */
   readonly #attachments = new Map<LeaseId, Map<string, boolean>>();
-  /** The stored keys of the leases that have ended in this batch, as binary strings. A new lease with the same id starts without these keys. */
+  /**
+   * The stored keys of the leases that have ended in this batch, as binary strings. A new lease with the same
+   * id starts without these keys.
+   */
   readonly #endedAttachments = new Map<LeaseId, string[]>();
   /** The lease whose keys are being deleted. */
   #endingLeaseId = NO_LEASE;
@@ -166,7 +169,10 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
   }
 }
 
-/** Applies the batch's attachment changes to a list of a lease's keys: adds the attached keys (true) and removes the detached keys (false). The result is sorted. */
+/**
+ * Applies the batch's attachment changes to a list of a lease's keys: adds the attached keys (true) and
+ * removes the detached keys (false). The result is sorted.
+ */
 function withAttachmentChanges(
   keys: readonly string[],
   attachmentChanges: ReadonlyMap<string, boolean> | undefined,
@@ -190,7 +196,9 @@ function takeUpTo(attachmentChanges: Map<string, boolean>, last: string): Readon
 
 const ENCODED_LEASE_CHANGE_BYTES = 25;
 
-/** Encodes lease changes as input for the effect hash. The encoding doesn't depend on how entries are batched. */
+/**
+ * Encodes lease changes as input for the effect hash. The encoding doesn't depend on how entries are batched.
+ */
 export function encodeLeaseChanges(changes: readonly LeaseChange[]): Uint8Array {
   if (changes.length === 0) return EMPTY_BYTES;
   const bytes = new Uint8Array(changes.length * ENCODED_LEASE_CHANGE_BYTES);
@@ -204,7 +212,10 @@ export function encodeLeaseChanges(changes: readonly LeaseChange[]): Uint8Array 
   return bytes;
 }
 
-/** Returns the code of a lease change in the effect hash. Members of different versions compare these codes, so never reuse or change a code. */
+/**
+ * Returns the code of a lease change in the effect hash. Members of different versions compare these codes,
+ * so never reuse or change a code.
+ */
 function changeCode(change: LeaseChange): number {
   switch (change.kind) {
     case "granted":

@@ -14,7 +14,10 @@ export function storedLeases(view: StateView): LeaseRecord[] {
   return records;
 }
 
-/** A lease with at most this many keys counts as small. Most leases are small, and for them an arena allocator or a second scan isn't worth its cost. */
+/**
+ * A lease with at most this many keys counts as small. Most leases are small, and for them an arena allocator
+ * or a second scan isn't worth its cost.
+ */
 const SMALL_LEASE_KEYS_MAX = 100;
 
 /** The maximum number of a lease's keys that one call reads. */
@@ -40,7 +43,10 @@ export function leaseKeysIfSmall(view: StateView, id: LeaseId, bytesMax: number)
 /** The limits of one chunk of a scan, which takes about a millisecond. */
 const CHUNK_LIMITS = { keys: 250, bytes: 128 * 1024 };
 
-/** Yields the keys of a lease in chunks, as they are at the time of this call. The caller must dispose of the result. */
+/**
+ * Yields the keys of a lease in chunks, as they are at the time of this call. The caller must dispose of the
+ * result.
+ */
 export function scanLeaseKeys(view: StateView, id: LeaseId): Iterable<readonly Uint8Array[]> & Disposable {
   const { from, to } = attachmentRange(id);
   const rows = view.scan("lease", from, to, { keysOnly: true });

@@ -24,7 +24,10 @@ export class MembershipSession {
     return this.#membership;
   }
 
-  /** The membership to report to the Raft core. Set if the batch had a membership command, even one that was refused. */
+  /**
+   * The membership to report to the Raft core. Set if the batch had a membership command, even one that was
+   * refused.
+   */
   get reported(): Membership | undefined {
     return this.#hadCommand ? this.#membership : undefined;
   }
@@ -49,7 +52,10 @@ export class MembershipSession {
     this.#hadCommand = true;
   }
 
-  /** Returns the encoded membership as input for the effect hash, if the current entry has changed the membership. The encoding omits `jumpAbove`, the only field in which members may differ. */
+  /**
+   * Returns the encoded membership as input for the effect hash, if the current entry has changed the
+   * membership. The encoding omits `jumpAbove`, the only field in which members may differ.
+   */
   takeEffects(): Uint8Array {
     const changed = this.#changedInEntry;
     this.#changedInEntry = false;

@@ -27,10 +27,16 @@ import type { StateBatch, StateView } from "./columns";
  *   undo...     only while an entry is written in steps: see undo-log.ts
  */
 
-/** The storage format version that this build writes, and the newest version that it reads. Existing rows of an older format are not converted. */
+/**
+ * The storage format version that this build writes, and the newest version that it reads. Existing rows of
+ * an older format are not converted.
+ */
 export const STATE_FORMAT = 4;
 
-/** The format version that is stored while a large entry is written in several batches (steps). Older builds, which can't undo these steps, don't know this version and so refuse the store. */
+/**
+ * The format version that is stored while a large entry is written in several batches (steps). Older builds,
+ * which can't undo these steps, don't know this version and so refuse the store.
+ */
 export const UNFINISHED_FORMAT = 1001;
 
 const FORMAT_KEY = utf8("format");
@@ -40,7 +46,10 @@ const SIZE_KEY = utf8("size");
 const SIZE_BYTES = 8;
 const APPLIED_BYTES = 36;
 const COMPACTION_HEADER_BYTES = 20;
-/** A reusable buffer for the rows that every batch writes. Reuse is safe, because a batch copies each row at once. */
+/**
+ * A reusable buffer for the rows that every batch writes. Reuse is safe, because a batch copies each row at
+ * once.
+ */
 const ROW_SCRATCH = new ScratchMemory();
 
 /** The position of an empty store. */

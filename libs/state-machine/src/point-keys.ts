@@ -1,7 +1,10 @@
 import { isSingleKey, type RequestOp, type TxnRequest } from "@quorate/mvcc";
 import type { Command, CommittedEntry } from "./types";
 
-/** The maximum number of keys that are prefetched together, unless a single entry has more. If an apply batch ends early, at most this many keys were loaded needlessly. */
+/**
+ * The maximum number of keys that are prefetched together, unless a single entry has more. If an apply batch
+ * ends early, at most this many keys were loaded needlessly.
+ */
 const PREFETCH_KEYS_MAX = 1000;
 
 /**
@@ -20,8 +23,10 @@ export function collectPointKeys(
   const end = Math.min(entries.length, from + PREFETCH_KEYS_MAX);
   for (let index = from; index < end; index += 1) {
     const { length: keyCountBeforeEntry } = keys;
-    for (const command of entries[index]!.commands) if (isOperation(command)) collectOperationKeys(keys, command);
-    if (keys.length > PREFETCH_KEYS_MAX && index > from) return { keys: keys.slice(0, keyCountBeforeEntry), to: index };
+    for (const command of entries[index]!.commands)
+      if (isOperation(command)) collectOperationKeys(keys, command);
+    if (keys.length > PREFETCH_KEYS_MAX && index > from)
+      return { keys: keys.slice(0, keyCountBeforeEntry), to: index };
   }
   return { keys, to: end };
 }

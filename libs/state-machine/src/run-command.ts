@@ -39,14 +39,20 @@ export interface CommandStore extends LeaseStore {
   /** Returns an upper bound for the bytes of all keys and values that the session can read. */
   readonly storedBytes: () => number;
   entry: CommittedEntry;
-  /** The memory budget for reading the key-values of responses. Set only if a client waits for the response. Members differ in this, so whether a command fails must not depend on the budget. */
+  /**
+   * The memory budget for reading the key-values of responses. Set only if a client waits for the response.
+   * Members differ in this, so whether a command fails must not depend on the budget.
+   */
   responseBudget: ResponseBudget | undefined;
   costs: Map<CommandOutcome, CommandCost> | undefined;
 }
 
 /** The cost of one row, in bytes: processing a row takes about as long as processing this many bytes. */
 const ROW_COST_BYTES = 256;
-/** A command whose cost is at most this many bytes doesn't report its cost, because gateways estimate such costs well enough from the request. */
+/**
+ * A command whose cost is at most this many bytes doesn't report its cost, because gateways estimate such
+ * costs well enough from the request.
+ */
 const UNREPORTED_COST_MAX = 16 * 1024;
 
 /** Runs a command, and measures its cost if a client waits for the response. */
@@ -133,7 +139,10 @@ function runQuota({ session, quotas, auth }: CommandStore, command: QuotaCommand
   const quotaOrError = quotas.change(command, session, auth.state);
   if (quotaOrError !== undefined && "code" in quotaOrError) return failedOutcome(quotaOrError);
   session.sizeListener = quotas;
-  return { ok: true, response: { kind: "quota", response: { revision: session.revision, quota: quotaOrError } } };
+  return {
+    ok: true,
+    response: { kind: "quota", response: { revision: session.revision, quota: quotaOrError } },
+  };
 }
 
 function runPut(
@@ -199,7 +208,8 @@ function runMembership(
   if (outcome.ok && change.kind === "jump" && hadPendingJump) jumpTo(change.revision);
   if (outcome.ok && change.kind === "recover") {
     jumpTo(change.revision);
-    // Clear all alarms, because an alarm about a lost member would stop writes for ever. Alarms whose cause persists are raised again.
+    // Clear all alarms, because an alarm about a lost member would stop writes for ever. Alarms whose cause
+    // persists are raised again.
     for (const alarm of alarms.active) alarms.change({ action: "deactivate", ...alarm });
   }
   return outcome;

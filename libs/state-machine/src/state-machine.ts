@@ -94,13 +94,19 @@ export interface StateMachineOptions {
   readonly clusterVersionMax?: number;
   /** For tests, because their values are small. Default: {@link VALUE_LAYOUT}. */
   readonly layout?: ValueLayout | undefined;
-  /** How many keys one "count" command adds to the usage of a prefix quota. The number must be equal on all members. Tests lower it, because their prefixes are small. */
+  /**
+   * How many keys one "count" command adds to the usage of a prefix quota. The number must be equal on all
+   * members. Tests lower it, because their prefixes are small.
+   */
   readonly countedRows?: number;
   /** After how many deleted keys a batch switches to bulk deletion. Default: 1000. For tests. */
   readonly bulkDeleteAfterKeys?: number;
 }
 
-/** The minimum read budget of a read-only transaction, in bytes. The transaction gets this much even if earlier reads have spent the shared budget. */
+/**
+ * The minimum read budget of a read-only transaction, in bytes. The transaction gets this much even if
+ * earlier reads have spent the shared budget.
+ */
 const TXN_BYTES_MIN = 8 * 1024;
 
 const NOTHING_APPLIED = {
@@ -118,7 +124,10 @@ const NOTHING_APPLIED = {
 export interface StateMachineDependencies {
   /** The current store. A batch of `apply` or `compactStep` must be visible here before the next call. */
   readonly view: StateView;
-  /** Called for keys that are counted or created: see `CountedViewOptions`. The callback must not influence the state. */
+  /**
+   * Called for keys that are counted or created: see `CountedViewOptions`. The callback must not influence
+   * the state.
+   */
   readonly onKey?: (key: Uint8Array) => void;
 }
 
@@ -187,22 +196,34 @@ export class StateMachine {
     return this.#position;
   }
 
-  /** True if this state machine was opened while another thread was writing a large entry in several batches. The state machine can then only serve "slice" reads, which see the state before that entry. */
+  /**
+   * True if this state machine was opened while another thread was writing a large entry in several batches.
+   * The state machine can then only serve "slice" reads, which see the state before that entry.
+   */
   get isUnfinished(): boolean {
     return this.#format === UNFINISHED_FORMAT;
   }
 
-  /** The key-value cache. The owner of the state machine sets the cache's limit, and calls `reclaim` when no result of a "slice" read is in use. `apply` calls `reclaim` too. */
+  /**
+   * The key-value cache. The owner of the state machine sets the cache's limit, and calls `reclaim` when no
+   * result of a "slice" read is in use. `apply` calls `reclaim` too.
+   */
   get cache(): Pick<KeyValueCache, "bytes" | "limit" | "reclaim"> {
     return this.#cache;
   }
 
-  /** The current view of the store, including the cache and the key counts, and its revision. No scan may stay open while entries are applied. */
+  /**
+   * The current view of the store, including the cache and the key counts, and its revision. No scan may stay
+   * open while entries are applied.
+   */
   get current(): ReturnType<CurrentStore> {
     return { view: this.#countedView, revision: this.#position.revision };
   }
 
-  /** True if physical compaction on this member has not yet deleted any row that a read at `revision` needs. That can hold even below the compact revision. */
+  /**
+   * True if physical compaction on this member has not yet deleted any row that a read at `revision` needs.
+   * That can hold even below the compact revision.
+   */
   hasRowsAt(revision: Revision): boolean {
     return this.#compaction.target <= revision;
   }
@@ -228,7 +249,10 @@ export class StateMachine {
     return condition;
   }
 
-  /** The quotas, loaded at first use. A state machine that is opened only to serve one range request thus avoids loading thousands of quotas. */
+  /**
+   * The quotas, loaded at first use. A state machine that is opened only to serve one range request thus
+   * avoids loading thousands of quotas.
+   */
   get #quotas(): Quotas {
     return (this.#loadedQuotas ??= new Quotas(this.#view, this.#position.compactRevision, this.#countedRows));
   }
@@ -253,7 +277,9 @@ export class StateMachine {
     const leases = new LeaseSession(this.#view);
     const undoLog = new UndoLog(this.#view, batch);
     const responseBudget = new ResponseBudget(responseBytesMax, options.unsentResponseBytes);
-    // A large entry is written in several batches (steps). The events of the current entry are those that earlier steps have written (`writtenEvents`), and those in the recorder from `eventsFrom` on. An entry with steps is the last entry of its apply batch, so `writtenEvents` is never reset.
+    // A large entry is written in several batches (steps). The events of the current entry are those that
+    // earlier steps have written (`writtenEvents`), and those in the recorder from `eventsFrom` on. An entry
+    // with steps is the last entry of its apply batch, so `writtenEvents` is never reset.
     let writtenEvents: Checksum | undefined;
     let eventsFrom = 0;
     const writeStep = (): void => {
@@ -361,9 +387,12 @@ export class StateMachine {
   }
 
   /**
-   * Serves a read from the store at the current position. The caller may keep the result, except for a "slice" read (a part of a large range). The key-values of a slice point into the cache, and are valid only until the next `apply` or `cache.reclaim`.
+   * Serves a read from the store at the current position. The caller may keep the result, except for a
+   * "slice" read (a part of a large range). The key-values of a slice point into the cache, and are valid
+   * only until the next `apply` or `cache.reclaim`.
    *
-   * @param budget The read budget. Slices and transactions subtract what they read from it. Default: unlimited.
+   * @param budget The read budget. Slices and transactions subtract what they read from it. Default:
+   *   unlimited.
    */
   read(command: ReadCommand, budget: RangeBudget = unlimitedBudget()): ReadOutcome {
     if (this.#auth.state.isEnabled) {
@@ -383,7 +412,8 @@ export class StateMachine {
       case "txn":
         return this.#readTxn(command.request, budget);
       case "leases": {
-        // Leases are listed in the order of their grants. etcd lists them by expiry time, but in Quorate only the leader knows the expiry times.
+        // Leases are listed in the order of their grants. etcd lists them by expiry time, but in Quorate only
+        // the leader knows the expiry times.
         const ids = [...this.leases()].sort((a, b) => a.sequence - b.sequence).map(({ id }) => id);
         return { ok: true, kind: "leases", response: { revision: this.#position.revision, ids } };
       }
@@ -460,7 +490,10 @@ export class StateMachine {
     };
   }
 
-  /** Begins a hash over all key-values that are readable at `revision`. Unlike HashKV, this hash doesn't depend on the compact revision. It covers exactly the rows that a read at `revision` needs. */
+  /**
+   * Begins a hash over all key-values that are readable at `revision`. Unlike HashKV, this hash doesn't
+   * depend on the compact revision. It covers exactly the rows that a read at `revision` needs.
+   */
   hashState(revision: Revision): KeyValueHashStart {
     const position = this.#position;
     const error = checkHash(revision, position);
@@ -480,10 +513,13 @@ export class StateMachine {
   }
 
   /**
-   * Does one step of the physical compaction. The deletions and the progress are put into `batch`, so that the compaction continues after a restart. Each member compacts at its own pace, and reads are not affected.
+   * Does one step of the physical compaction. The deletions and the progress are put into `batch`, so that
+   * the compaction continues after a restart. Each member compacts at its own pace, and reads are not
+   * affected.
    *
    * @param budget 1 or more; see `compactEvents`.
-   * @param compactRevision Pass a revision below the store's compact revision to keep more history, unless an earlier step has begun to delete that history.
+   * @param compactRevision Pass a revision below the store's compact revision to keep more history, unless an
+   *   earlier step has begun to delete that history.
    * @returns True if more steps are needed.
    */
   compactStep(batch: StateBatch, budget: number, compactRevision = this.#position.compactRevision): boolean {
@@ -531,7 +567,10 @@ export class StateMachine {
     return prefixSizes(this.#countedView, prefix, from);
   }
 
-  /** Records the newest storage format version in the store. Called for the first batch that may hold rows in that format. */
+  /**
+   * Records the newest storage format version in the store. Called for the first batch that may hold rows in
+   * that format.
+   */
   #markFormat(batch: StateBatch): void {
     if (this.#format === STATE_FORMAT) return;
     storeFormat(batch, STATE_FORMAT);
@@ -594,7 +633,11 @@ export class StateMachine {
   }
 }
 
-/** Whether the apply batch should end after this entry. A batch ends at its cost limit, or when half of a memory limit is used. With the other half in reserve, the next entry usually need not be split into steps, and its response can be read in full. */
+/**
+ * Whether the apply batch should end after this entry. A batch ends at its cost limit, or when half of a
+ * memory limit is used. With the other half in reserve, the next entry usually need not be split into steps,
+ * and its response can be read in full.
+ */
 function isBatchFull(
   session: WriteSession,
   responseBudget: ResponseBudget,
@@ -606,7 +649,10 @@ function isBatchFull(
   return responseBudget.requestedBytes > responseBudget.bytesMax / 2;
 }
 
-/** Reads a part of a range while a large entry is only partly written. The store already has rows of later revisions, so even the applied revision is read like a past revision. */
+/**
+ * Reads a part of a range while a large entry is only partly written. The store already has rows of later
+ * revisions, so even the applied revision is read like a past revision.
+ */
 function sliceBeforeSteps(
   view: ReadView,
   request: RangeRequest,

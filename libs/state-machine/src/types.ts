@@ -47,7 +47,10 @@ export type CommandOfKind =
   | { readonly kind: "alarm"; readonly request: AlarmRequest }
   | { readonly kind: "auth"; readonly request: AuthCommand }
   | { readonly kind: "quota"; readonly request: QuotaCommand }
-  /** A member's report that it can't apply an earlier entry. The report changes no state. It is read by members that are stuck at that entry. */
+  /**
+   * A member's report that it can't apply an earlier entry. The report changes no state. It is read by
+   * members that are stuck at that entry.
+   */
   | { readonly kind: "apply-report"; readonly request: ApplyReport }
   /** Replaces a request in the entry at `index` that no member can apply; see `ApplyReports`. */
   | { readonly kind: "voided"; readonly request: { readonly index: number } };
@@ -83,7 +86,10 @@ export interface LeaseRevokeRequest {
   readonly id: LeaseId;
 }
 
-/** A leader's request to end a lease that has expired. The request has no effect if it is logged in another term, or if the id now belongs to a newer lease. */
+/**
+ * A leader's request to end a lease that has expired. The request has no effect if it is logged in another
+ * term, or if the id now belongs to a newer lease.
+ */
 export interface LeaseExpireRequest {
   readonly id: LeaseId;
   /** Index of the entry that granted the expired lease. */
@@ -92,7 +98,10 @@ export interface LeaseExpireRequest {
   readonly term: number;
 }
 
-/** Records the remaining TTLs of some leases, by the leader's clock. Like an expiry request, a checkpoint has no effect if it is logged in another term. */
+/**
+ * Records the remaining TTLs of some leases, by the leader's clock. Like an expiry request, a checkpoint has
+ * no effect if it is logged in another term.
+ */
 export interface LeaseCheckpointRequest {
   readonly term: number;
   readonly checkpoints: readonly LeaseCheckpoint[];
@@ -186,7 +195,10 @@ export interface ResponseTooLargeError {
   readonly code: "answer-too-large";
 }
 
-/** The error for a command that an alarm blocks. The alarm "no-space" blocks commands that may add data. The alarm "corrupt" blocks all changes, unless the members that no alarm names are still a majority. */
+/**
+ * The error for a command that an alarm blocks. The alarm "no-space" blocks commands that may add data. The
+ * alarm "corrupt" blocks all changes, unless the members that no alarm names are still a majority.
+ */
 export type AlarmError = { readonly code: "no-space" } | { readonly code: "corrupt-cluster" };
 
 export type CommandOutcome =
@@ -194,21 +206,30 @@ export type CommandOutcome =
   | { readonly ok: false; readonly error: StateError };
 
 export interface ApplyOptions {
-  /** The cost limits of the batch. The batch ends after the entry that reaches one of the limits. Default: the batch takes all entries. */
+  /**
+   * The cost limits of the batch. The batch ends after the entry that reaches one of the limits. Default: the
+   * batch takes all entries.
+   */
   readonly costMax?: Readonly<BatchCost>;
   /**
    * The indexes of the entries for whose responses a client waits. The outcomes of other entries have no
    * key-values. Default: all entries.
    */
   readonly awaitedIndexes?: ReadonlySet<number>;
-  /** The maximum bytes of key-values that the batch reads for its responses. Key-values beyond this limit are left unread. Default: no limit. */
+  /**
+   * The maximum bytes of key-values that the batch reads for its responses. Key-values beyond this limit are
+   * left unread. Default: no limit.
+   */
   readonly responseBytesMax?: number | undefined;
   /**
    * The bytes of key-values in unsent responses of earlier batches. A high number reduces this batch's
    * response budget.
    */
   readonly unsentResponseBytes?: number | undefined;
-  /** If set, the changes of a large entry are written in several RocksDB batches (steps). Members may use different settings, because steps don't change the result. */
+  /**
+   * If set, the changes of a large entry are written in several RocksDB batches (steps). Members may use
+   * different settings, because steps don't change the result.
+   */
   readonly steps?: ApplySteps | undefined;
 }
 
@@ -235,11 +256,17 @@ export interface CommandCost {
 export interface ApplyResult {
   /** The outcomes in order: one list for each entry of the batch, with one outcome for each command. */
   readonly outcomes: readonly (readonly CommandOutcome[])[];
-  /** The costs of commands that a client waits for. Lists only commands that were expensive, or that rewrote a value by `ignore_value`. */
+  /**
+   * The costs of commands that a client waits for. Lists only commands that were expensive, or that rewrote a
+   * value by `ignore_value`.
+   */
   readonly costs: ReadonlyMap<CommandOutcome, CommandCost> | undefined;
   /** True if the batch was written in steps. Then `events` and `supersededRows` must not be used. */
   readonly hasSteps: boolean;
-  /** All key changes of the batch, ordered by (main, sub) revision. The events of a bulk deletion are decoded anew at each access. */
+  /**
+   * All key changes of the batch, ordered by (main, sub) revision. The events of a bulk deletion are decoded
+   * anew at each access.
+   */
   readonly events: readonly Event[];
   /** See `WriteSession.supersededRows`. */
   readonly supersededRows: readonly (Uint8Array | undefined)[];
@@ -248,7 +275,10 @@ export interface ApplyResult {
   readonly changedPrefixes: readonly string[];
   /** All lease changes, in order. The events show the attached keys. */
   readonly leases: readonly LeaseChange[];
-  /** The effect hash (the running hash of all applied changes) after each newly applied entry. The last hash belongs to the new position. */
+  /**
+   * The effect hash (the running hash of all applied changes) after each newly applied entry. The last hash
+   * belongs to the new position.
+   */
   readonly effectHashes: readonly number[];
   /** The membership after the batch, if the batch had a membership command. */
   readonly membership: Membership | undefined;
@@ -267,7 +297,10 @@ export interface AppliedPosition {
 
 /** The status of the store: its size, alarms, authentication and quota work. */
 export interface StoreCondition {
-  /** The bytes of all keys and values, which the storage quota limits. The number differs between members, because each member splits events into rows differently and compacts physically at its own pace. */
+  /**
+   * The bytes of all keys and values, which the storage quota limits. The number differs between members,
+   * because each member splits events into rows differently and compacts physically at its own pace.
+   */
   readonly storedBytes: number;
   /** The active alarms by type and member. Equal on every member at the same index. */
   readonly alarms: readonly Alarm[];
@@ -295,7 +328,10 @@ export type ReadCommand = ReadOfKind & {
 
 export type ReadOfKind =
   | { readonly kind: "range"; readonly request: RangeRequest }
-  /** One page of a longer range. The response has no count, because every page would have to count the rest of the range again. */
+  /**
+   * One page of a longer range. The response has no count, because every page would have to count the rest of
+   * the range again.
+   */
   | { readonly kind: "page"; readonly request: RangeRequest }
   /** Reads the first part of a range, as much as the read budget allows. */
   | { readonly kind: "slice"; readonly request: RangeRequest }
@@ -325,16 +361,25 @@ export interface LeasesResponse {
 }
 
 export type ReadOutcome =
-  /** The response to a range request. If only a part of the range was read, `next` is the key at which the rest starts. */
+  /**
+   * The response to a range request. If only a part of the range was read, `next` is the key at which the
+   * rest starts.
+   */
   | {
       readonly ok: true;
       readonly kind: "range";
       readonly response: RangeResponse;
       readonly next?: Uint8Array;
     }
-  /** A range that is not sorted by key, and must be read in several steps. The caller must step `run` to its end and then close it. */
+  /**
+   * A range that is not sorted by key, and must be read in several steps. The caller must step `run` to its
+   * end and then close it.
+   */
   | { readonly ok: true; readonly kind: "sorted-range"; readonly run: SortedRange }
-  /** A read-only transaction whose ranges exceed the read budget. The caller must step `run` to its end and then close it. */
+  /**
+   * A read-only transaction whose ranges exceed the read budget. The caller must step `run` to its end and
+   * then close it.
+   */
   | { readonly ok: true; readonly kind: "long-txn"; readonly run: ReadTxn }
   | { readonly ok: true; readonly kind: "txn"; readonly response: TxnResponse }
   | { readonly ok: true; readonly kind: "leases"; readonly response: LeasesResponse }

@@ -74,7 +74,10 @@ export class UndoLog implements StateBatch {
     this.#stepCount += 1;
   }
 
-  /** Adds the deletion of all undo rows to the entry's last batch. If there were steps, the caller must also restore the store's format version in that batch. */
+  /**
+   * Adds the deletion of all undo rows to the entry's last batch. If there were steps, the caller must also
+   * restore the store's format version in that batch.
+   */
   finish(): void {
     for (let step = 0; step < this.#stepCount; step += 1) this.batch.del("meta", undoKey(step));
   }

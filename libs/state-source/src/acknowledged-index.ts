@@ -11,7 +11,10 @@ import { couldBeQuorum, hasVote, intersectsEveryQuorum, type VoterSets } from "@
 import type { NodeStatus } from "@quorate/wire";
 
 export class AcknowledgedIndex {
-  /** The leader's last log index when this object first saw the leader in its current term. The entries of all earlier terms are at or before this index. */
+  /**
+   * The leader's last log index when this object first saw the leader in its current term. The entries of all
+   * earlier terms are at or before this index.
+   */
   #termStart: { readonly leadership: string; readonly index: number } | undefined;
 
   /**
@@ -24,16 +27,20 @@ export class AcknowledgedIndex {
     const intactStatuses = statuses.filter(({ repairing }) => !repairing);
     const voters = newestVoterSets(statuses);
     if (voters.incoming.length === 0) return undefined;
-    const hasResponded = (member: bigint): boolean => intactStatuses.some(({ memberId }) => memberId === member);
+    const hasResponded = (member: bigint): boolean =>
+      intactStatuses.some(({ memberId }) => memberId === member);
     const leader = intactStatuses.find(
       ({ memberId, leader: knownLeader, term }) =>
         knownLeader === memberId && statuses.every((other) => other.term <= term),
     );
-    // While the leader's half of the voters holds the claim at the witness, the other half can't serve writes.
+    // While the leader's half of the voters holds the claim at the witness, the other half can't serve
+    // writes.
     const servesAlone = leader?.witness === "claimed" && couldBeQuorum(voters, hasResponded);
     if (!servesAlone && !intersectsEveryQuorum(voters, hasResponded)) return undefined;
     if (leader === undefined) return intactStatuses.toSorted(compareByLogEnd).at(-1)!.lastIndex;
-    // A busy leader has never applied its whole log, so its last index would be too strict. The applied index is enough for writes of the leader's own term, because the leader applies a write before acknowledging it.
+    // A busy leader has never applied its whole log, so its last index would be too strict. The applied index
+    // is enough for writes of the leader's own term, because the leader applies a write before acknowledging
+    // it.
     const leadershipKey = `${leader.clusterId} ${leader.memberId} ${leader.incarnation} ${leader.term}`;
     if (this.#termStart?.leadership !== leadershipKey || leader.lastIndex < this.#termStart.index)
       this.#termStart = { leadership: leadershipKey, index: leader.lastIndex };

@@ -19,7 +19,10 @@ export interface ChunkFetcherOptions {
   readonly retryAfterMs: number;
   /** The sender counts as unresponsive after this many milliseconds in which nothing has arrived. */
   readonly giveUpMs: number;
-  /** If set, the fetch fails at once when NATS reports no responders, and the sender's first response must arrive within this many milliseconds. */
+  /**
+   * If set, the fetch fails at once when NATS reports no responders, and the sender's first response must
+   * arrive within this many milliseconds.
+   */
   readonly firstResponseTimeoutMs?: number;
 }
 
@@ -28,7 +31,11 @@ export interface FetchedChunk extends SnapshotChunk {
   readonly encoded: Uint8Array;
 }
 
-/** A fetched chunk, or the reason why the fetch failed. "gone": the sender has closed the view of its state that the chunk comes from. "silent": the sender doesn't respond. "malformed": this build can't decode the response. */
+/**
+ * A fetched chunk, or the reason why the fetch failed. "gone": the sender has closed the view of its state
+ * that the chunk comes from. "silent": the sender doesn't respond. "malformed": this build can't decode the
+ * response.
+ */
 export type ChunkOutcome = FetchedChunk | "gone" | "silent" | "malformed";
 
 interface PendingChunk {
@@ -74,7 +81,8 @@ export class ChunkFetcher {
   /**
    * Starts to fetch one chunk. Chunks must be fetched in the order of their sequence numbers.
    *
-   * @param onSettled Called once with the outcome. Never called if the sequence number is beyond the transfer's last chunk.
+   * @param onSettled Called once with the outcome. Never called if the sequence number is beyond the
+   *   transfer's last chunk.
    */
   fetch(sequence: number, onSettled: PendingChunk["onSettled"]): void {
     if (sequence > this.#lastChunkSequence) return;
@@ -83,7 +91,10 @@ export class ChunkFetcher {
     this.#fillWindow();
   }
 
-  /** Aborts the fetch: every chunk that has not arrived gets the outcome "silent" (the sender doesn't respond). */
+  /**
+   * Aborts the fetch: every chunk that has not arrived gets the outcome "silent" (the sender doesn't
+   * respond).
+   */
   giveUp(): void {
     const pendingChunks = [...this.#pendingChunks];
     for (const chunk of pendingChunks) this.#dropChunk(chunk);
@@ -126,7 +137,9 @@ export class ChunkFetcher {
   }
 
   #scheduleRetryCheck(part: InFlightPart): void {
-    part.timer = this.dependencies.clock.setTimer(this.options.retryAfterMs, () => this.#retryIfOverdue(part));
+    part.timer = this.dependencies.clock.setTimer(this.options.retryAfterMs, () =>
+      this.#retryIfOverdue(part),
+    );
   }
 
   #retryIfOverdue(part: InFlightPart): void {
@@ -134,7 +147,8 @@ export class ChunkFetcher {
     if (now - this.#lastProgressAt >= (this.#firstResponseTimeoutMs ?? this.options.giveUpMs))
       return this.giveUp();
     const isOverdue = now - part.requestedAt >= RETRY_ROUND_TRIPS * this.#roundTripMs;
-    // If nothing has arrived since a request was sent, the link may only be stalled. Then only the oldest request is repeated, because repeating all requests would flood the link once it recovers.
+    // If nothing has arrived since a request was sent, the link may only be stalled. Then only the oldest
+    // request is repeated, because repeating all requests would flood the link once it recovers.
     const [oldestPart] = this.#inFlightParts;
     if (!isOverdue || (part !== oldestPart && this.#lastProgressAt <= part.requestedAt))
       return this.#scheduleRetryCheck(part);
@@ -182,7 +196,10 @@ export class ChunkFetcher {
     this.#settle(chunk, { ...decoded, encoded });
   }
 
-  /** Records that this is the transfer's last chunk, and drops the requests for later chunks. Such requests get no response, and would use up the flow-control window. */
+  /**
+   * Records that this is the transfer's last chunk, and drops the requests for later chunks. Such requests
+   * get no response, and would use up the flow-control window.
+   */
   #markAsLastChunk({ sequence }: PendingChunk): void {
     this.#lastChunkSequence = sequence;
     for (const chunk of this.#pendingChunks) if (chunk.sequence > sequence) this.#dropChunk(chunk);

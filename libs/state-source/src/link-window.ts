@@ -11,12 +11,21 @@
  * that, and shrinks while it takes more.
  */
 
-/** The queueing delay that a transfer may add to other messages on the link. It is far below an election timeout. */
+/**
+ * The queueing delay that a transfer may add to other messages on the link. It is far below an election
+ * timeout.
+ */
 const TARGET_QUEUE_DELAY_MS = 150;
-/** The flow-control window is divided into this many requests, so that the link stays busy while a request is under way. */
+/**
+ * The flow-control window is divided into this many requests, so that the link stays busy while a request is
+ * under way.
+ */
 const PARTS_PER_WINDOW = 8;
 const PART_BYTES_MIN = 4 * 1024;
-/** The maximum size of a requested part of a chunk. An ordinary chunk fits into one such part, and the part fits into one NATS message. */
+/**
+ * The maximum size of a requested part of a chunk. An ordinary chunk fits into one such part, and the part
+ * fits into one NATS message.
+ */
 const PART_BYTES_MAX = 500 * 1024;
 
 /** The flow-control window of one transfer: how many requested bytes may be in flight. */

@@ -1,16 +1,26 @@
 import { createHash } from "node:crypto";
 import { decodeEventRow, mainOfEventRowKey } from "@quorate/mvcc";
 
-/** Hashes the key-value events of one revision. A member stores these events for as long as it can continue a backup that ends at that revision. The hash is the same on all members, no matter how each member has grouped its events into database rows. */
+/**
+ * Hashes the key-value events of one revision. A member stores these events for as long as it can continue a
+ * backup that ends at that revision. The hash is the same on all members, no matter how each member has
+ * grouped its events into database rows.
+ */
 export class RevisionDigest {
   readonly #hash = createHash("sha256");
-  /** The latest event row that begins before the revision, and so may contain the revision's first events. It is decoded only once no later such row can follow. */
+  /**
+   * The latest event row that begins before the revision, and so may contain the revision's first events. It
+   * is decoded only once no later such row can follow.
+   */
   #precedingRow: readonly [key: Uint8Array, row: Uint8Array] | undefined;
   #isComplete = false;
 
   constructor(private readonly revision: number) {}
 
-  /** True once a row that begins after the revision was added, so that no more of the revision's events can follow. */
+  /**
+   * True once a row that begins after the revision was added, so that no more of the revision's events can
+   * follow.
+   */
   get isComplete(): boolean {
     return this.#isComplete;
   }
@@ -21,7 +31,10 @@ export class RevisionDigest {
     return this.#hash.copy().digest("hex").slice(0, 16);
   }
 
-  /** Adds the next row of the `event` column. Rows must come in key order, and the caller must not reuse their buffers. */
+  /**
+   * Adds the next row of the `event` column. Rows must come in key order, and the caller must not reuse their
+   * buffers.
+   */
   add(key: Uint8Array, row: Uint8Array): void {
     const firstRevisionOfRow = mainOfEventRowKey(key);
     if (firstRevisionOfRow < this.revision) return void (this.#precedingRow = [key, row]);
@@ -52,7 +65,10 @@ export function hasEventAfter(revision: number, key: Uint8Array, row: Uint8Array
   return mainOfEventRowKey(key) > revision || decodeEventRow(key, row).some(({ main }) => main > revision);
 }
 
-/** Returns the net change in the number of keys (creations minus deletions) by the row's events after this revision. */
+/**
+ * Returns the net change in the number of keys (creations minus deletions) by the row's events after this
+ * revision.
+ */
 export function keysAddedAfter(revision: number, key: Uint8Array, row: Uint8Array): number {
   return decodeEventRow(key, row)
     .filter(({ main }) => main > revision)

@@ -30,11 +30,17 @@ export interface StateChunksOptions {
 
 /** The rate limiter skips pauses shorter than this, because they would cost more than they help. */
 const PAUSE_MS_MIN = 5;
-/** The timeout for the first response, as a multiple of the ordinary response timeout. It is longer because the member must first create a view of its state, and may be busy. */
+/**
+ * The timeout for the first response, as a multiple of the ordinary response timeout. It is longer because
+ * the member must first create a view of its state, and may be busy.
+ */
 const OPEN_TIMEOUT_FACTOR = 3;
 /** The interval between keepalive requests. A member closes a view of its state that isn't read for 30 s. */
 const KEEPALIVE_MS = 10_000;
-/** The maximum number of keepalives in a row. After that the member may close its view of the state, because an open view keeps old data on the member's disk. */
+/**
+ * The maximum number of keepalives in a row. After that the member may close its view of the state, because
+ * an open view keeps old data on the member's disk.
+ */
 const KEEPALIVES_MAX = 60;
 /** The sequence number for keepalives. No chunk has it, so the response is short. */
 const KEEPALIVE_SEQUENCE = 2 ** 31 - 1;
@@ -79,7 +85,10 @@ export class StateChunks implements Disposable {
     );
   }
 
-  /** Asks the member to open a view of its present state. Resolves to "busy" if the member has too many open views, and to "silent" if the member doesn't respond. */
+  /**
+   * Asks the member to open a view of its present state. Resolves to "busy" if the member has too many open
+   * views, and to "silent" if the member doesn't respond.
+   */
   async open(): Promise<"open" | "busy" | "silent"> {
     this.#firstChunk = this.#fetchChunk(0);
     const response = await this.#firstChunk;

@@ -13,7 +13,10 @@ import {
 import { MemoryKeyValueStore } from "@quorate/storage";
 import { type ColumnRows, decodeSnapshotRows } from "@quorate/wire";
 
-/** Collects the rows of the `meta` column, which come first in a transfer, and reads the state's applied position from them. */
+/**
+ * Collects the rows of the `meta` column, which come first in a transfer, and reads the state's applied
+ * position from them.
+ */
 export class StatePosition {
   readonly #meta = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
 
@@ -32,7 +35,8 @@ export class StatePosition {
 }
 
 /**
- * Hashes everything in a state that can change without a new revision: users, roles, leases, alarms, members and the compact revision. A full and an incremental backup of one state have the same digest.
+ * Hashes everything in a state that can change without a new revision: users, roles, leases, alarms, members
+ * and the compact revision. A full and an incremental backup of one state have the same digest.
  *
  * @param chunks Encoded rows. The hashed columns come first, so reading stops before the key-value data.
  */
@@ -48,7 +52,10 @@ export async function stateDigest(chunks: AsyncIterable<Uint8Array>): Promise<st
   return hash.digest("hex");
 }
 
-/** Summarizes the changes to metadata and leases in one segment of a continuous backup. Changes to keys are ignored. */
+/**
+ * Summarizes the changes to metadata and leases in one segment of a continuous backup. Changes to keys are
+ * ignored.
+ */
 export class MetadataChanges {
   readonly #metaHash = createHash("sha256");
   readonly #changedLeases: ColumnRows[] = [];
@@ -67,7 +74,10 @@ export class MetadataChanges {
     }
   }
 
-  /** True if a lease was granted or has ended after this log index. Also true if the member sent all leases because it didn't know which had changed. */
+  /**
+   * True if a lease was granted or has ended after this log index. Also true if the member sent all leases
+   * because it didn't know which had changed.
+   */
   changesLeases(afterIndex: number): boolean {
     return this.#hasAllLeases || this.#changedLeases.some((rows) => grantsOrEndsLease(rows, afterIndex));
   }

@@ -17,7 +17,10 @@ import {
 import { StateChunks, type StateChunksOptions } from "./state-chunks";
 
 export interface StateSourceOptions {
-  /** The id of the cluster to read. If `undefined`, exactly one cluster must respond, and that cluster is read. */
+  /**
+   * The id of the cluster to read. If `undefined`, exactly one cluster must respond, and that cluster is
+   * read.
+   */
   readonly clusterId: bigint | undefined;
   readonly bytesPerSecondMax: number;
 }
@@ -67,7 +70,9 @@ export class StateSource {
     );
     const { clusterId } = this.options;
     const statuses = responses.filter((status) => status !== undefined);
-    const targetClusterStatuses = statuses.filter((status) => clusterId === undefined || status.clusterId === clusterId);
+    const targetClusterStatuses = statuses.filter(
+      (status) => clusterId === undefined || status.clusterId === clusterId,
+    );
     const clusterIds = new Set(targetClusterStatuses.map((status) => status.clusterId));
     if (clusterIds.size > 1)
       throw new TwoClustersError(
@@ -81,7 +86,8 @@ export class StateSource {
   }
 
   /**
-   * Opens a view of a member's state. Prefers followers, because a leader has more work, and among the followers the one with the highest applied index.
+   * Opens a view of a member's state. Prefers followers, because a leader has more work, and among the
+   * followers the one with the highest applied index.
    *
    * @param members The statuses from a recent {@link survey}.
    * @param appliedIndex Members that have not applied this log index are tried last.
@@ -119,7 +125,10 @@ export class StateSource {
     throw isAnyMemberBusy ? new BusySourceError(message) : new NoSourceError(message);
   }
 
-  /** Requests a member's HashKV up to `revision`. Resolves to `undefined` if the member can't compute the hash or doesn't respond in time. */
+  /**
+   * Requests a member's HashKV up to `revision`. Resolves to `undefined` if the member can't compute the hash
+   * or doesn't respond in time.
+   */
   hashKv(
     member: MemberId,
     revision: number,
@@ -135,7 +144,11 @@ export class StateSource {
     });
   }
 
-  /** Broadcasts a "who is the leader" query until at least one member responds. Returns the responding members, each with its lineage (the identity of its cluster and of the clusters that this cluster replaces). */
+  /**
+   * Broadcasts a "who is the leader" query until at least one member responds. Returns the responding
+   * members, each with its lineage (the identity of its cluster and of the clusters that this cluster
+   * replaces).
+   */
   async #discoverMembers(): Promise<ReadonlyMap<MemberId, LeaderNotice["lineage"]>> {
     const { transport, subjects, clock } = this.dependencies;
     const lineagesByMember = new Map<MemberId, LeaderNotice["lineage"]>();
@@ -184,7 +197,10 @@ export class StateSource {
   }
 }
 
-/** Returns the healthy members, ordered by how suitable they are to read from. Learners come after voters because they usually lag. */
+/**
+ * Returns the healthy members, ordered by how suitable they are to read from. Learners come after voters
+ * because they usually lag.
+ */
 export function readableMembers(members: readonly NodeStatus[], requiredAppliedIndex = 0): NodeStatus[] {
   const rank = ({ memberId, leader, members: memberList, appliedIndex }: NodeStatus): number => {
     if (appliedIndex < requiredAppliedIndex) return 3;

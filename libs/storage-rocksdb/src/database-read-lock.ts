@@ -41,9 +41,11 @@ export class DatabaseReadLock {
   }
 
   /**
-   * Must be called before the database is closed, from any thread. Waits until the reader has finished its current read. Idempotent.
+   * Must be called before the database is closed, from any thread. Waits until the reader has finished its
+   * current read. Idempotent.
    *
-   * @param waitMsMax Limits the wait. Only the thread that calls `readerEnded` needs a limit, because that thread can't call `readerEnded` while it waits.
+   * @param waitMsMax Limits the wait. Only the thread that calls `readerEnded` needs a limit, because that
+   *   thread can't call `readerEnded` while it waits.
    */
   close(waitMsMax = Number.POSITIVE_INFINITY): void {
     while (Atomics.compareExchange(this.#stateAndGeneration, STATE_INDEX, OPEN, CLOSED) === READING) {
@@ -51,7 +53,10 @@ export class DatabaseReadLock {
     }
   }
 
-  /** Releases the reader's lock. Must be called when the reader's thread has ended, because the thread may have been killed during a read. */
+  /**
+   * Releases the reader's lock. Must be called when the reader's thread has ended, because the thread may
+   * have been killed during a read.
+   */
   readerEnded(): void {
     Atomics.compareExchange(this.#stateAndGeneration, STATE_INDEX, READING, OPEN);
     Atomics.notify(this.#stateAndGeneration, STATE_INDEX);
@@ -63,7 +68,8 @@ export class DatabaseReadLock {
    * @returns `undefined` if no database is open. Otherwise `leave` must follow soon.
    */
   enter(): SharedDatabase | undefined {
-    if (Atomics.compareExchange(this.#stateAndGeneration, STATE_INDEX, OPEN, READING) !== OPEN) return undefined;
+    if (Atomics.compareExchange(this.#stateAndGeneration, STATE_INDEX, OPEN, READING) !== OPEN)
+      return undefined;
     return {
       generation: Atomics.load(this.#stateAndGeneration, GENERATION_INDEX),
       handle: Atomics.load(this.#handle, 0),

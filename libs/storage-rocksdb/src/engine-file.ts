@@ -21,7 +21,8 @@ const PROGRAM_DIRECTORY = __dirname.replace(
 );
 
 /**
- * Returns the path of the native module with RocksDB's binding for this processor. Threads that start later inherit the choice.
+ * Returns the path of the native module with RocksDB's binding for this processor. Threads that start later
+ * inherit the choice.
  *
  * @throws {Error} No module exists for this processor, and none can be compiled.
  */
@@ -35,13 +36,15 @@ function chooseEngineFile(): string {
   const { platform, arch } = process;
   if (platform !== "linux") return prebuiltEnginePath();
   if (arch !== "x64" && arch !== "arm64") throw new Error(`it needs x86-64 or arm64, and this is ${arch}`);
-  // If glibc can't report the processor's feature level, it is too old for every build of RocksDB. The dynamic loader then reports that error.
+  // If glibc can't report the processor's feature level, it is too old for every build of RocksDB. The
+  // dynamic loader then reports that error.
   const featureLevel = arch === "x64" ? (processorLevel() ?? "avx2") : undefined;
   if (featureLevel === "older")
     throw new Error(
       "the processor is older than x86-64-v2. In a virtual machine, choose the processor type x86-64-v2 or host",
     );
-  // A shipped engine file is checked first, because a release archive also contains the binding's npm package, but without the package's prebuilt file.
+  // A shipped engine file is checked first, because a release archive also contains the binding's npm
+  // package, but without the package's prebuilt file.
   if (existsSync(shippedEnginePath(arch))) return shippedEnginePath(arch);
   if (featureLevel !== "avx2") return portableEnginePath(arch);
   return existsSync(shippedEnginePath(featureLevel)) ? shippedEnginePath(featureLevel) : prebuiltEnginePath();
@@ -56,7 +59,11 @@ function prebuiltEnginePath(): string {
   return join(fetchBinding(), `prebuilds/${process.platform}-${process.arch}/@nxtedition+rocksdb.node`);
 }
 
-/** Returns the path of the portable engine (RocksDB built without AVX2), and compiles it if necessary. An installed npm package gets a copy of the file, because the service may run as another user, who lacks the cached build. */
+/**
+ * Returns the path of the portable engine (RocksDB built without AVX2), and compiles it if necessary. An
+ * installed npm package gets a copy of the file, because the service may run as another user, who lacks the
+ * cached build.
+ */
 function portableEnginePath(architecture: Architecture): string {
   const file = compiledEngine(architecture);
   if (!PROGRAM_DIRECTORY.includes("/node_modules/")) return file;

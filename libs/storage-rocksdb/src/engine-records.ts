@@ -85,18 +85,23 @@ export function parseManifest(file: Buffer): Manifest | undefined {
   return manifest.nextFile > 0 ? manifest : undefined;
 }
 
-/** The size of the sequence number at the start of a RocksDB write batch. The batch's count of writes follows it. */
+/**
+ * The size of the sequence number at the start of a RocksDB write batch. The batch's count of writes follows
+ * it.
+ */
 const SEQUENCE_BYTES = 8;
 
 /**
- * Returns the sequence number of a write-ahead log's first write (`first`), and the sequence number after its last write (`next`). Both are 0 for a log without writes.
+ * Returns the sequence number of a write-ahead log's first write (`first`), and the sequence number after its
+ * last write (`next`). Both are 0 for a log without writes.
  *
  * @returns `undefined` if the file is corrupt.
  */
 export function readSequenceRange(
   log: Buffer,
 ): { readonly first: number; readonly next: number } | undefined {
-  // Ignores empty batches. When RocksDB finds a corrupt log at startup, it writes an empty batch whose sequence number may be lower than earlier ones.
+  // Ignores empty batches. When RocksDB finds a corrupt log at startup, it writes an empty batch whose
+  // sequence number may be lower than earlier ones.
   const batches = parseRecords(log)?.filter((batch) => batch.readUInt32LE(SEQUENCE_BYTES) > 0);
   if (batches === undefined) return undefined;
   const first = batches[0];

@@ -5,13 +5,17 @@ import { toEngineLoadError } from "./native-errors";
 let loadedBinding: typeof binding | undefined;
 let callCounter: Int32Array = new Int32Array(1);
 
-/** Makes this thread count its calls of RocksDB in the shared counter `cell`. Another thread can watch the counter to see that a long job still makes progress. */
+/**
+ * Makes this thread count its calls of RocksDB in the shared counter `cell`. Another thread can watch the
+ * counter to see that a long job still makes progress.
+ */
 export function countEngineCalls(cell: Int32Array): void {
   callCounter = cell;
 }
 
 /**
- * Returns RocksDB's binding. The binding is loaded on first use, so that commands without a database also run where the system's libraries are too old for RocksDB.
+ * Returns RocksDB's binding. The binding is loaded on first use, so that commands without a database also run
+ * where the system's libraries are too old for RocksDB.
  *
  * @throws {StorageOpenError} The binding can't be loaded.
  */

@@ -6,7 +6,10 @@ import { replaceFile, syncDirectory } from "@quorate/files";
 import { NeededFiles } from "./needed-files";
 import { restoreWals, WalGuard } from "./wal-guard";
 
-/** The name of a marker file that exists during a rescue: an emergency flush of the rows whose write-ahead log was lost. Columns are flushed one by one, so after a crash during a rescue they would be inconsistent. */
+/**
+ * The name of a marker file that exists during a rescue: an emergency flush of the rows whose write-ahead log
+ * was lost. Columns are flushed one by one, so after a crash during a rescue they would be inconsistent.
+ */
 const RESCUE_FILE = "RESCUING";
 const RESCUE_MS_MAX = 120_000;
 const RESCUE_POLL_MS = 10;
@@ -14,12 +17,18 @@ const RESCUE_POLL_MS = 10;
 export interface GuardedDatabase {
   /** The number of the oldest write-ahead log that has unflushed rows. */
   readonly oldestNeededWal: () => number;
-  /** Makes RocksDB begin a new write-ahead log, and flush all present rows in the background. The writes that trigger the flush go through `guardWrite`. */
+  /**
+   * Makes RocksDB begin a new write-ahead log, and flush all present rows in the background. The writes that
+   * trigger the flush go through `guardWrite`.
+   */
   readonly startFlush: () => void;
   readonly warn: (text: string) => void;
 }
 
-/** Protects an open database from other programs that delete its files. The guard restores the files or flushes the affected rows, and throws if neither is possible. */
+/**
+ * Protects an open database from other programs that delete its files. The guard restores the files or
+ * flushes the affected rows, and throws if neither is possible.
+ */
 export class FileGuard {
   readonly #walGuard: WalGuard;
   readonly #neededFiles: NeededFiles;
@@ -63,7 +72,8 @@ export class FileGuard {
       this.#assertNoFileMissing();
       this.#walGuard.check();
     } catch (error) {
-      // Client connections may use up all file descriptors for a while. That doesn't mean that a database file is lost.
+      // Client connections may use up all file descriptors for a while. That doesn't mean that a database
+      // file is lost.
       if (!hasErrorCode(error, ["EMFILE", "ENFILE"])) throw error;
     }
     this.#rescueUnloggedRows();
@@ -81,7 +91,10 @@ export class FileGuard {
       );
   }
 
-  /** Flushes the rows whose write-ahead logs were lost. Blocks the thread, so that no write is acknowledged meanwhile. */
+  /**
+   * Flushes the rows whose write-ahead logs were lost. Blocks the thread, so that no write is acknowledged
+   * meanwhile.
+   */
   #rescueUnloggedRows(): void {
     if (this.#isRescuing || !this.#walGuard.needsFlush) return;
     const deadline = performance.now() + RESCUE_MS_MAX;
@@ -92,10 +105,15 @@ export class FileGuard {
     retryUntil(deadline, () => replaceFile(markerPath, `${problem}\n`));
     // Only a flush that begins in an intact log is sure to save all rows. The other program may also destroy
     // another log meanwhile.
-    for (let intactWalAtFlushStart = 0; this.#walGuard.needsFlush; retryUntil(deadline, () => this.#walGuard.check())) {
+    for (
+      let intactWalAtFlushStart = 0;
+      this.#walGuard.needsFlush;
+      retryUntil(deadline, () => this.#walGuard.check())
+    ) {
       if (performance.now() > deadline)
         throw new Error(`${problem}, and its data could not be saved in time`);
-      if (intactWalAtFlushStart === this.#walGuard.firstIntactWal && intactWalAtFlushStart !== Infinity) pause();
+      if (intactWalAtFlushStart === this.#walGuard.firstIntactWal && intactWalAtFlushStart !== Infinity)
+        pause();
       else {
         intactWalAtFlushStart = this.#walGuard.firstIntactWal;
         this.database.startFlush();
@@ -108,7 +126,10 @@ export class FileGuard {
   }
 }
 
-/** Retries `step` until the deadline while file descriptors or disk space are lacking. Giving up would lose the rows that are only in memory. */
+/**
+ * Retries `step` until the deadline while file descriptors or disk space are lacking. Giving up would lose
+ * the rows that are only in memory.
+ */
 function retryUntil(deadline: number, step: () => void): void {
   for (;;) {
     try {

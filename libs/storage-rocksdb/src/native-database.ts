@@ -37,7 +37,9 @@ const FILE_CHECK_MS = 1000;
 let warn: (text: string) => void = () => undefined;
 
 /**
- * Starts a regular check of the files of this thread's databases. Otherwise the files are checked only on a write, on opening and on closing. A loss that can't be repaired throws an uncaught `StorageWriteError`, which ends the thread.
+ * Starts a regular check of the files of this thread's databases. Otherwise the files are checked only on a
+ * write, on opening and on closing. A loss that can't be repaired throws an uncaught `StorageWriteError`,
+ * which ends the thread.
  *
  * @param listener Is called when another program has changed a file.
  */
@@ -46,7 +48,10 @@ export function watchDatabaseFiles(listener: (text: string) => void): void {
   setInterval(() => openDatabases.forEach((database) => database.checkFiles()), FILE_CHECK_MS).unref();
 }
 
-/** Minimal options for the column `default`, which RocksDB requires although this class doesn't use it. They also serve as the database-wide options. */
+/**
+ * Minimal options for the column `default`, which RocksDB requires although this class doesn't use it. They
+ * also serve as the database-wide options.
+ */
 const UNUSED_COLUMN_OPTIONS: binding.ColumnOptions = {
   cacheSize: 64 * 1024,
   cacheIndexAndFilterBlocks: false,
@@ -59,10 +64,17 @@ const CACHED_SCAN_ROWS_MAX = 1_000;
 /** Memory limit for one chunk of a scan. The last row may exceed it. */
 const CHUNK_BYTES_MAX = 512 * 1024;
 
-/** The read-ahead size for each SST file that a long scan has open. RocksDB's default read-ahead is three times slower on a cold disk, and larger sizes gain nothing. A scan that seeks gets less, because it may need only one row of each read. */
+/**
+ * The read-ahead size for each SST file that a long scan has open. RocksDB's default read-ahead is three
+ * times slower on a cold disk, and larger sizes gain nothing. A scan that seeks gets less, because it may
+ * need only one row of each read.
+ */
 const READ_AHEAD_BYTES = { scan: 256 * 1024, seeks: 32 * 1024 };
 
-/** The key under which padding (filler data) is written to fill the memtables and so force a flush. Any key will do, because each batch of padding also restores the key's original value. */
+/**
+ * The key under which padding (filler data) is written to fill the memtables and so force a flush. Any key
+ * will do, because each batch of padding also restores the key's original value.
+ */
 const PADDING_KEY = Uint8Array.of(0);
 /** A column's memtable budget is divided into this many chunks of padding. */
 const PADDING_CHUNKS_PER_BUDGET = 64;
@@ -97,7 +109,10 @@ export class NativeDatabase {
   #writeFailure: unknown;
   #closePromise: Promise<void> | undefined;
   #readLock: DatabaseReadLock | undefined;
-  /** Protects the database's files from other programs. Only the thread that opened the database has a guard, and only that thread may write. */
+  /**
+   * Protects the database's files from other programs. Only the thread that opened the database has a guard,
+   * and only that thread may write.
+   */
   #guard: FileGuard | undefined;
 
   private constructor(
@@ -158,7 +173,10 @@ export class NativeDatabase {
     }
   }
 
-  /** Attaches to a database that another thread has opened. Only the opening thread may close the database, and only once this object is no longer used. */
+  /**
+   * Attaches to a database that another thread has opened. Only the opening thread may close the database,
+   * and only once this object is no longer used.
+   */
   static attach(handle: bigint): NativeDatabase {
     const database = engine().db_init(handle);
     const columns = engine().db_open(database, {}, () => undefined);
@@ -263,7 +281,10 @@ export class NativeDatabase {
     }
   }
 
-  /** Returns an empty batch from the pool. The caller must give the batch back by passing it to `write` or `drop`. */
+  /**
+   * Returns an empty batch from the pool. The caller must give the batch back by passing it to `write` or
+   * `drop`.
+   */
   batch(): NativeBatch {
     return this.#freeBatches.pop() ?? engine().batch_init();
   }
@@ -281,7 +302,8 @@ export class NativeDatabase {
    * Applies all operations of a batch atomically, in order.
    *
    * @param sync If true, returns only after the write-ahead log was synced.
-   * @throws {StorageWriteError} The write failed. Every later write fails too, until the database is opened again.
+   * @throws {StorageWriteError} The write failed. Every later write fails too, until the database is opened
+   *   again.
    */
   write(batch: NativeBatch, sync: boolean): void {
     this.#assertWritable();
@@ -329,7 +351,11 @@ export class NativeDatabase {
     }
   }
 
-  /** Starts a flush of all columns. The binding has no flush function, so this fills the memtables with padding until RocksDB flushes them. The padding is overwritten in the same batch, so no reader sees it and the flush drops it. */
+  /**
+   * Starts a flush of all columns. The binding has no flush function, so this fills the memtables with
+   * padding until RocksDB flushes them. The padding is overwritten in the same batch, so no reader sees it
+   * and the flush drops it.
+   */
   #startFlush(columns: NativeDatabaseOptions["columns"]): void {
     for (const [column, { memtableMemoryBudget }] of Object.entries(columns)) {
       const padding = new Uint8Array(
@@ -364,7 +390,8 @@ export class NativeDatabase {
     }
     this.#isOpen = false;
     this.#readLock?.close();
-    // Close the iterators here. The binding would close them on another thread, while the garbage collector may free them on this thread.
+    // Close the iterators here. The binding would close them on another thread, while the garbage collector
+    // may free them on this thread.
     this.closeIterators();
     // An iterator with an asynchronous read in progress is closed only after that read.
     for (const iterator of [...this.#iterators]) await iterator.loading;

@@ -70,7 +70,10 @@ export function toOpenError(directory: string, cause: unknown): StorageError {
   return new StorageOpenError(`${prefix}: ${text}`, { cause });
 }
 
-/** Creates the error for a native binding that can't be loaded. The dynamic loader gives the reason only in its message, so the message is parsed. */
+/**
+ * Creates the error for a native binding that can't be loaded. The dynamic loader gives the reason only in
+ * its message, so the message is parsed.
+ */
 export function toEngineLoadError(cause: unknown): StorageError {
   const text = errorMessageOf(cause).split("\n")[0]!;
   const missingVersion = /\b(?:GLIBC|GLIBCXX|CXXABI)_[\d.]+/.exec(text)?.[0];

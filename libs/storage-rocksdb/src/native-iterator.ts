@@ -148,11 +148,15 @@ export class NativeIterator implements KeyValueIterator {
       this.#isLastChunk = true;
       throw toReadError(this.#owner.directory, error);
     }
-    if (!this.#options.seeksBack) this.#nextChunkRowCount = Math.min(this.#nextChunkRowCount * 2, CHUNK_ROWS_MAX);
+    if (!this.#options.seeksBack)
+      this.#nextChunkRowCount = Math.min(this.#nextChunkRowCount * 2, CHUNK_ROWS_MAX);
     return this.#chunk.length > 0;
   }
 
-  /** True if the iterator has already passed `target`, or if `target` lies before the start of the range. In the latter case a native seek would jump to the end. */
+  /**
+   * True if the iterator has already passed `target`, or if `target` lies before the start of the range. In
+   * the latter case a native seek would jump to the end.
+   */
   #isBehindPosition(target: Uint8Array): boolean {
     const { from, to, reverse } = this.#options;
     if (this.#lastKey !== undefined) return !this.#isBefore(this.#lastKey, target);

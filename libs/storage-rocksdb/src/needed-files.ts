@@ -9,7 +9,12 @@ import { BLOCK_BYTES, HEADER_BYTES, RECORD_TYPE, validRecordLength } from "./wal
 // RocksDB's source writes them.
 const FINAL_FRAGMENT_TYPES: readonly number[] = [RECORD_TYPE.whole, RECORD_TYPE.last];
 
-/** Tracks the files that RocksDB needs in order to reopen a database: `CURRENT`, the manifest that `CURRENT` names, and the tables that the manifest names. A running RocksDB doesn't notice their deletion, because it holds open file descriptors. The binding can't list the tables, so this class reads the manifest as it grows. */
+/**
+ * Tracks the files that RocksDB needs in order to reopen a database: `CURRENT`, the manifest that `CURRENT`
+ * names, and the tables that the manifest names. A running RocksDB doesn't notice their deletion, because it
+ * holds open file descriptors. The binding can't list the tables, so this class reads the manifest as it
+ * grows.
+ */
 export class NeededFiles {
   #manifestState = new ManifestReader();
   readonly #blockBuffer = Buffer.alloc(BLOCK_BYTES);
@@ -22,8 +27,11 @@ export class NeededFiles {
   /** Returns the path of a needed file that is missing, or `undefined` if all exist. */
   findMissing(): string | undefined {
     const missingPaths = this.#listMissing();
-    // RocksDB itself may have deleted a table just after the manifest was read. RocksDB records a deletion in the manifest beforehand, so a second check no longer lists such a table.
-    return missingPaths.length === 0 ? undefined : this.#listMissing().find((path) => missingPaths.includes(path));
+    // RocksDB itself may have deleted a table just after the manifest was read. RocksDB records a deletion in
+    // the manifest beforehand, so a second check no longer lists such a table.
+    return missingPaths.length === 0
+      ? undefined
+      : this.#listMissing().find((path) => missingPaths.includes(path));
   }
 
   #listMissing(): string[] {

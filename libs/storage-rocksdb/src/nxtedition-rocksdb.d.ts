@@ -15,16 +15,25 @@ declare module "@nxtedition/rocksdb/binding" {
   export type IteratorHandle = Handle<"iterator">;
   export type BatchHandle = Handle<"batch">;
 
-  /** The options of a column family. Always set the required ones, because the binding's defaults take hundreds of megabytes. */
+  /**
+   * The options of a column family. Always set the required ones, because the binding's defaults take
+   * hundreds of megabytes.
+   */
   export interface ColumnOptions {
     /** Size of the column's own block cache. */
     readonly cacheSize: number;
     /** False: every table keeps its index and its filter in memory, outside the cache. */
     readonly cacheIndexAndFilterBlocks: boolean;
-    /** The memtable budget in bytes. Each memtable takes a quarter of the budget, and up to six memtables may exist. Ignored unless `compaction` is set. */
+    /**
+     * The memtable budget in bytes. Each memtable takes a quarter of the budget, and up to six memtables may
+     * exist. Ignored unless `compaction` is set.
+     */
     readonly memtableMemoryBudget: number;
     readonly compaction: "level" | "universal";
-    /** With level compaction, L0 and L1 are never compressed and the other levels always are. So `true` only adds a compression dictionary to each table. */
+    /**
+     * With level compaction, L0 and L1 are never compressed and the other levels always are. So `true` only
+     * adds a compression dictionary to each table.
+     */
     readonly compression: boolean;
     /** Bytes of rows in a block of a new table, before compression. Tables with other sizes stay readable. */
     readonly blockSize?: number;
@@ -57,7 +66,10 @@ declare module "@nxtedition/rocksdb/binding" {
     readonly highWaterMarkBytes: number;
     /** Reads ahead by io_uring. Each thread has its own ring, so only one thread may use such an iterator. */
     readonly asyncIO: boolean;
-    /** The size of each read from an SST file. By default, RocksDB first reads one block of each file, and then increases the size. */
+    /**
+     * The size of each read from an SST file. By default, RocksDB first reads one block of each file, and
+     * then increases the size.
+     */
     readonly readaheadSize?: number;
   }
 
@@ -87,7 +99,10 @@ declare module "@nxtedition/rocksdb/binding" {
   ): Readonly<Record<string, ColumnHandle>>;
   export function db_get_property(database: DatabaseHandle, name: "rocksdb.min-log-number-to-keep"): string;
   export function db_close(database: DatabaseHandle, done: (error: Error | null) => void): void;
-  /** Looks up many keys. A result is `undefined` for a missing key, and `null` for a key that wasn't read because a limit was reached. */
+  /**
+   * Looks up many keys. A result is `undefined` for a missing key, and `null` for a key that wasn't read
+   * because a limit was reached.
+   */
   export function db_get_many_sync(
     database: DatabaseHandle,
     keys: readonly Uint8Array[],
@@ -104,7 +119,10 @@ declare module "@nxtedition/rocksdb/binding" {
     iterator: IteratorHandle,
     rowsMax: number,
   ): IteratorChunk<Part>;
-  /** Reads the next chunk of rows on Node's thread pool. Until `done` is called, any other use of the iterator crashes the process, and so does closing the database. */
+  /**
+   * Reads the next chunk of rows on Node's thread pool. Until `done` is called, any other use of the iterator
+   * crashes the process, and so does closing the database.
+   */
   export function iterator_nextv(
     iterator: IteratorHandle,
     rowsMax: number,

@@ -19,14 +19,23 @@ export interface RocksKeyValueStoreOptions<Column extends string = string> {
   readonly directory: string;
   /** All columns of the database. Missing ones are created. `default` belongs to RocksDB. */
   readonly columns: readonly Column[];
-  /** Columns with little data. Each gets {@link SMALL_COLUMN_BYTES} for cache and memtables. The other columns share `cacheBytes` and `memtableBytes`. */
+  /**
+   * Columns with little data. Each gets {@link SMALL_COLUMN_BYTES} for cache and memtables. The other columns
+   * share `cacheBytes` and `memtableBytes`.
+   */
   readonly smallColumns?: readonly Column[];
-  /** Columns with frequent point lookups of missing keys. These columns get Bloom filters, in their memtables too. */
+  /**
+   * Columns with frequent point lookups of missing keys. These columns get Bloom filters, in their memtables
+   * too.
+   */
   readonly lookupColumns?: readonly Column[];
   /**
-   * The maximum key length, for each column whose keys may have several KiB. The column's block size becomes twice that length.
+   * The maximum key length, for each column whose keys may have several KiB. The column's block size becomes
+   * twice that length.
    *
-   * An SST file's index has a key for each block, and is held in memory uncompressed. If one key fills a block, keys that differ only at their end are all in the index, and a compressed file of 1 MiB has an index of 100 MiB. In a larger block such keys share their prefix.
+   * An SST file's index has a key for each block, and is held in memory uncompressed. If one key fills a
+   * block, keys that differ only at their end are all in the index, and a compressed file of 1 MiB has an
+   * index of 100 MiB. In a larger block such keys share their prefix.
    */
   readonly keyBytesMax?: Readonly<Partial<Record<Column, number>>>;
   /** Size of the block caches, divided evenly among the columns. Default 32 MiB. */
@@ -51,11 +60,17 @@ const MIB = 1024 * 1024;
 export const SMALL_COLUMN_BYTES = MIB;
 /** The minimum block size, which is RocksDB's default. A read that misses the cache loads a whole block. */
 const BLOCK_BYTES_MIN = 4096;
-/** A small column's memtable budget holds at least this many keys of maximum length. An SST file has an eighth of the budget, and each file's first and last key stay in memory, so the files must not be tiny. */
+/**
+ * A small column's memtable budget holds at least this many keys of maximum length. An SST file has an eighth
+ * of the budget, and each file's first and last key stay in memory, so the files must not be tiny.
+ */
 const LONGEST_KEYS_PER_MEMTABLE_BUDGET = 512;
 /** The binding reads the size of a cache as 32 bits. */
 const CACHE_BYTES_MAX = 4095 * MIB;
-/** The number of threads for the flushes and compactions of one database. More would slow down the threads that serve requests. */
+/**
+ * The number of threads for the flushes and compactions of one database. More would slow down the threads
+ * that serve requests.
+ */
 const BACKGROUND_THREADS = 2;
 
 /**
@@ -91,7 +106,8 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
       const keyBytesMax = options.keyBytesMax?.[name] ?? 0;
       return {
         cacheSize: Math.min(CACHE_BYTES_MAX, cacheBytesMax, columnBudget(options.cacheBytes ?? 32 * MIB)),
-        // Index and filter blocks go into the bounded cache. Otherwise their memory would grow with the store.
+        // Index and filter blocks go into the bounded cache. Otherwise their memory would grow with the
+        // store.
         cacheIndexAndFilterBlocks: true,
         memtableMemoryBudget: Math.max(
           columnBudget(options.memtableBytes ?? 64 * MIB),
@@ -99,9 +115,11 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
         ),
         blockSize: Math.max(BLOCK_BYTES_MIN, 2 * keyBytesMax),
         compaction: "level",
-        // L2 and deeper levels are compressed anyway. `true` would only add a compression dictionary to each table, and training the dictionary takes more CPU time than everything else in a put.
+        // L2 and deeper levels are compressed anyway. `true` would only add a compression dictionary to each
+        // table, and training the dictionary takes more CPU time than everything else in a put.
         compression: false,
-        // The default filter of the "point-lookup" option is smaller than this Bloom filter, but takes several times as long to build.
+        // The default filter of the "point-lookup" option is smaller than this Bloom filter, but takes
+        // several times as long to build.
         ...(options.lookupColumns?.includes(name) && {
           optimize: "point-lookup",
           filterPolicy: "bloomfilter:10",
@@ -167,7 +185,10 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
   }
 }
 
-/** A write batch that passes each operation to native code at once. Buffering the operations in JavaScript would create thousands of objects for the garbage collector. */
+/**
+ * A write batch that passes each operation to native code at once. Buffering the operations in JavaScript
+ * would create thousands of objects for the garbage collector.
+ */
 class RocksBatch<Column extends string> implements KeyValueBatch<Column> {
   readonly #database: NativeDatabase;
   /** `undefined` while the batch is empty. */

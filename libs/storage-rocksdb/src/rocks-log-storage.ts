@@ -28,7 +28,10 @@ export interface RocksLogStorageOptions {
    * Default 32 MiB.
    */
   readonly memtableBytes?: number;
-  /** The maximum total size of the newest entries that are loaded when the log is opened (`start.tail`). Default 8 MiB. */
+  /**
+   * The maximum total size of the newest entries that are loaded when the log is opened (`start.tail`).
+   * Default 8 MiB.
+   */
   readonly tailBytesMax?: number;
 }
 

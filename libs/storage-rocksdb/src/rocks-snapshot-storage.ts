@@ -13,9 +13,15 @@ export interface RocksSnapshotStorageOptions<Column extends string> extends Omit
   RocksKeyValueStoreOptions<Column>,
   "directory" | "createIfMissing"
 > {
-  /** The member's data directory. The state machine's database is in `state/`, and an incoming snapshot is in a sibling directory. */
+  /**
+   * The member's data directory. The state machine's database is in `state/`, and an incoming snapshot is in
+   * a sibling directory.
+   */
   readonly directory: string;
-  /** The index up to which the Raft log is compacted. If a completely received ("sealed") snapshot with this index exists, opening installs it as the state. */
+  /**
+   * The index up to which the Raft log is compacted. If a completely received ("sealed") snapshot with this
+   * index exists, opening installs it as the state.
+   */
   readonly compacted: LogIndex;
   /** Lets another thread read the state's database, but not an incoming snapshot. */
   readonly readLock?: DatabaseReadLock | undefined;
@@ -35,9 +41,15 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
   readonly #options: RocksSnapshotStorageOptions<Column>;
   #store: RocksKeyValueStore<Column>;
   #stagingStore: RocksKeyValueStore<Column> | undefined;
-  /** The queue of asynchronous steps, which run one after another. An error in a step isn't caught, and ends the thread. */
+  /**
+   * The queue of asynchronous steps, which run one after another. An error in a step isn't caught, and ends
+   * the thread.
+   */
   #stepQueue: Promise<void> = Promise.resolve();
-  /** Counts the attempts to receive a snapshot, and rises when a snapshot is discarded. Callbacks of earlier attempts are not called any more. */
+  /**
+   * Counts the attempts to receive a snapshot, and rises when a snapshot is discarded. Callbacks of earlier
+   * attempts are not called any more.
+   */
   #attempt = 0;
 
   private constructor(options: RocksSnapshotStorageOptions<Column>, store: RocksKeyValueStore<Column>) {
@@ -45,7 +57,10 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
     this.#store = store;
   }
 
-  /** Opens the state's database, and creates an empty one if none exists. First completes or undoes a snapshot installation that a crash has interrupted. */
+  /**
+   * Opens the state's database, and creates an empty one if none exists. First completes or undoes a snapshot
+   * installation that a crash has interrupted.
+   */
   static async open<Column extends string>(
     options: RocksSnapshotStorageOptions<Column>,
   ): Promise<RocksSnapshotStorage<Column>> {
@@ -54,7 +69,9 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
     if (existsSync(join(directory, `${SEALED_PREFIX}${compacted}`))) await replaceState(directory, compacted);
     await removeLeftovers(directory);
     const store = await openStore(options, STATE_DIRECTORY);
-    // RocksDB syncs the files in its directory, but not the directory's entry in the parent directory. Without this sync, a power loss could remove a new state on which the Raft log already relies. The sync runs at each start, because an earlier start may have been killed before syncing.
+    // RocksDB syncs the files in its directory, but not the directory's entry in the parent directory.
+    // Without this sync, a power loss could remove a new state on which the Raft log already relies. The sync
+    // runs at each start, because an earlier start may have been killed before syncing.
     await syncDirectoryAsync(directory);
     return new RocksSnapshotStorage(options, store);
   }
@@ -113,7 +130,8 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
   /**
    * Queues a step to run after the earlier steps.
    *
-   * @param work The step. It may return a completion callback, which is skipped if the snapshot was discarded or the storage closed meanwhile.
+   * @param work The step. It may return a completion callback, which is skipped if the snapshot was discarded
+   *   or the storage closed meanwhile.
    */
   #enqueueStep(work: () => Promise<(() => void) | void>): void {
     const attempt = this.#attempt;
@@ -142,17 +160,25 @@ function openStore<Column extends string>(
   });
 }
 
-/** Replaces the state with the completely received ("sealed") snapshot. The function can be repeated after a crash at any point. */
+/**
+ * Replaces the state with the completely received ("sealed") snapshot. The function can be repeated after a
+ * crash at any point.
+ */
 async function replaceState(directory: string, index: LogIndex): Promise<void> {
   await rm(join(directory, REPLACED_STATE_DIRECTORY), { recursive: true, force: true });
-  if (existsSync(join(directory, STATE_DIRECTORY))) await rename(join(directory, STATE_DIRECTORY), join(directory, REPLACED_STATE_DIRECTORY));
+  if (existsSync(join(directory, STATE_DIRECTORY)))
+    await rename(join(directory, STATE_DIRECTORY), join(directory, REPLACED_STATE_DIRECTORY));
   await rename(join(directory, `${SEALED_PREFIX}${index}`), join(directory, STATE_DIRECTORY));
   await syncDirectoryAsync(directory);
 }
 
 async function removeLeftovers(directory: string): Promise<void> {
   for (const name of await readdir(directory)) {
-    if (name === INCOMING_SNAPSHOT_DIRECTORY || name === REPLACED_STATE_DIRECTORY || name.startsWith(SEALED_PREFIX))
+    if (
+      name === INCOMING_SNAPSHOT_DIRECTORY ||
+      name === REPLACED_STATE_DIRECTORY ||
+      name.startsWith(SEALED_PREFIX)
+    )
       await rm(join(directory, name), { recursive: true, force: true });
   }
 }

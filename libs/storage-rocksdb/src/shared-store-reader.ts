@@ -17,7 +17,8 @@ export class SharedStoreReader<Column extends string> {
   /**
    * Runs `work` on the store while holding the read lock.
    *
-   * @param work Must be short and must not keep a reference to the store, because the owning thread can't close the store meanwhile.
+   * @param work Must be short and must not keep a reference to the store, because the owning thread can't
+   *   close the store meanwhile.
    * @returns `undefined` if the store is not open.
    */
   read<Result>(work: (store: KeyValueReads<Column>) => Result): Result | undefined {

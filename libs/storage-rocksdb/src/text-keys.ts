@@ -9,7 +9,10 @@ import type * as binding from "@nxtedition/rocksdb/binding";
 const FIRST_NON_ASCII_BYTE = Uint8Array.of(0x80);
 const NOT_ASCII = /[\u0080-\uffff]/;
 
-/** Returns the end of the key range whose keys can safely be read as strings. The keys' common prefix may end inside a UTF-8 character. Decoding would then swallow the next byte, unless that byte is ASCII. */
+/**
+ * Returns the end of the key range whose keys can safely be read as strings. The keys' common prefix may end
+ * inside a UTF-8 character. Decoding would then swallow the next byte, unless that byte is ASCII.
+ */
 export function textRangeEnd({ from, to, sharedBytes }: NamedScan): Uint8Array | undefined {
   if (sharedBytes === 0) return to;
   const end = concatBytes([from.subarray(0, sharedBytes), FIRST_NON_ASCII_BYTE]);

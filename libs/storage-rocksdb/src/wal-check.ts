@@ -48,10 +48,17 @@ export function checkWal(directory: string): readonly WalCorruption[] {
   const scans = files.map((file) => ({ file, ...scanRecords(readFileSync(join(directory, file))) }));
   return scans.flatMap(({ file, firstCorruptOffset, soundAfter: validRecordsAfter }, position) => {
     if (firstCorruptOffset === undefined) return [];
-    const validRecordsInLaterFiles = scans.slice(position + 1).reduce((sum, { validRecords }) => sum + validRecords, 0);
+    const validRecordsInLaterFiles = scans
+      .slice(position + 1)
+      .reduce((sum, { validRecords }) => sum + validRecords, 0);
     const followingValidRecords = validRecordsAfter + validRecordsInLaterFiles;
     return [
-      { file, offset: firstCorruptOffset, kind: followingValidRecords > 0 ? "rot" : "torn", soundAfter: followingValidRecords },
+      {
+        file,
+        offset: firstCorruptOffset,
+        kind: followingValidRecords > 0 ? "rot" : "torn",
+        soundAfter: followingValidRecords,
+      },
     ];
   });
 }
@@ -104,7 +111,8 @@ function scanRecords(bytes: Uint8Array, onRecord?: (offset: number, length: numb
         offset += length;
       } else {
         firstCorruptOffset ??= offset;
-        offset += 1; // the corrupt record's length may be wrong too, so the next valid record may begin anywhere
+        // The corrupt record's length may be wrong too, so the next valid record may begin anywhere.
+        offset += 1;
       }
     }
   }
@@ -130,7 +138,10 @@ function maskCrc(crc: number): number {
   return (((crc >>> 15) | (crc << 17)) + CRC_MASK_DELTA) >>> 0;
 }
 
-/** Returns the end offset of the data in a range, without the trailing zeros that pad a block or a preallocated file. */
+/**
+ * Returns the end offset of the data in a range, without the trailing zeros that pad a block or a
+ * preallocated file.
+ */
 function endWithoutPadding(bytes: Uint8Array, from: number, to: number): number {
   let end = to;
   while (end > from && bytes[end - 1] === 0) end -= 1;

@@ -40,12 +40,18 @@ export interface WalGuardDependencies {
   readonly onRestored: (path: string) => void;
 }
 
-/** Lists the WALs of a closed database that were deleted or replaced by empty files, and that can be restored from their hard links. */
+/**
+ * Lists the WALs of a closed database that were deleted or replaced by empty files, and that can be restored
+ * from their hard links.
+ */
 export function restorableWals(directory: string): readonly WalNames[] {
   return listWals(directory, SPARE_SUFFIX).filter(({ log, spare }) => sizeOf(log) <= 0 && sizeOf(spare) > 0);
 }
 
-/** Removes a WAL's spare hard link. Call this before removing the WAL on purpose, because the WAL would otherwise be restored from the link. */
+/**
+ * Removes a WAL's spare hard link. Call this before removing the WAL on purpose, because the WAL would
+ * otherwise be restored from the link.
+ */
 export function removeSpareOf(log: string): void {
   rmSync(log.slice(0, -LOG_SUFFIX.length) + SPARE_SUFFIX, { force: true });
 }
@@ -55,16 +61,23 @@ export function restoreWals(directory: string, onRestored: (path: string) => voi
   const newestLog = listWals(directory, LOG_SUFFIX).at(-1)?.number ?? 0;
   for (const wal of restorableWals(directory)) {
     restoreFromSpareLink(directory, wal);
-    // Only the newest WAL is reported, because RocksDB may have deleted an older WAL itself. RocksDB then ignores the restored file, and deletes it again.
+    // Only the newest WAL is reported, because RocksDB may have deleted an older WAL itself. RocksDB then
+    // ignores the restored file, and deletes it again.
     if (wal.number >= newestLog) onRestored(wal.log);
   }
 }
 
-/** Restores the WALs of an open database if another program deletes them, and detects when a WAL's content is lost. */
+/**
+ * Restores the WALs of an open database if another program deletes them, and detects when a WAL's content is
+ * lost.
+ */
 export class WalGuard {
   /** The tracked WALs, oldest first. RocksDB writes to the last one. */
   readonly #wals: Wal[] = [];
-  /** The number of the first reliable WAL: lower numbers may have lost rows. The value is `Infinity` from a loss until RocksDB begins a new WAL. */
+  /**
+   * The number of the first reliable WAL: lower numbers may have lost rows. The value is `Infinity` from a
+   * loss until RocksDB begins a new WAL.
+   */
   #firstIntactWal = 0;
   #pendingRemovals: Promise<unknown> = Promise.resolve();
 
@@ -142,7 +155,10 @@ export class WalGuard {
     else if (this.#firstIntactWal === Infinity) this.#firstIntactWal = wal.number;
   }
 
-  /** Returns the size of a WAL. If only the spare hard link still has the whole content, the WAL is first restored from that link. */
+  /**
+   * Returns the size of a WAL. If only the spare hard link still has the whole content, the WAL is first
+   * restored from that link.
+   */
   #restoreAndGetSize(wal: Wal): number {
     const bytes = sizeOf(wal.log);
     if (bytes >= wal.bytes || !this.#isNeeded(wal)) return bytes;
@@ -218,7 +234,10 @@ function sizeOf(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.size ?? MISSING_FILE_SIZE;
 }
 
-/** Whether a WAL begins with zeros. A WAL that was truncated between `beforeWrite` and the write has the right size, but zeros in place of its first record. */
+/**
+ * Whether a WAL begins with zeros. A WAL that was truncated between `beforeWrite` and the write has the right
+ * size, but zeros in place of its first record.
+ */
 function beginsWithHole(path: string): boolean {
   let descriptor: number | undefined;
   try {

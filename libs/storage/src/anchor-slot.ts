@@ -2,11 +2,15 @@ import { crc32c, readUint32, readUint64, decodeUtf8, utf8, writeUint32, writeUin
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type { AnchorRecord } from "./anchor";
 
-/** The size of each of the anchor file's two slots. It is the block size of most disks, so a torn write to one slot can't corrupt the other. */
+/**
+ * The size of each of the anchor file's two slots. It is the block size of most disks, so a torn write to one
+ * slot can't corrupt the other.
+ */
 export const ANCHOR_SLOT_BYTES = 4096;
 
 /**
- * The format version of a slot in the anchor file, which records term, vote and log end. Numbers are big endian, as in the rows of the log.
+ * The format version of a slot in the anchor file, which records term, vote and log end. Numbers are big
+ * endian, as in the rows of the log.
  *
  * ```text
  *   0  magic (8)        8  format (4)        12  flags (4): 1 there is a vote, 2 there is a chain hash
@@ -35,7 +39,11 @@ export function encodeAnchorSlot(sequence: number, record: AnchorRecord): Uint8A
   const { vote, chain } = record;
   slot.set(MAGIC);
   writeUint32(slot, 8, ANCHOR_FORMAT);
-  writeUint32(slot, 12, (vote === undefined ? 0 : FLAG_HAS_VOTE) | (chain === undefined ? 0 : FLAG_HAS_CHAIN_HASH));
+  writeUint32(
+    slot,
+    12,
+    (vote === undefined ? 0 : FLAG_HAS_VOTE) | (chain === undefined ? 0 : FLAG_HAS_CHAIN_HASH),
+  );
   writeUint64(slot, 16, sequence);
   view.setBigUint64(24, record.clusterId);
   view.setBigUint64(32, record.memberId);

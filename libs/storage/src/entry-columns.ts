@@ -1,7 +1,10 @@
 /**
- * Log entries are stored in two alternating column families. New entries go to the active column while log compaction removes the entries of the other column. Then the emptied column is cleared in one step, and becomes the active column.
+ * Log entries are stored in two alternating column families. New entries go to the active column while log
+ * compaction removes the entries of the other column. Then the emptied column is cleared in one step, and
+ * becomes the active column.
  *
- * In a single column RocksDB would merge the new entries with the tombstones of the old entries again and again, and write each entry four times. With two columns it writes each entry twice.
+ * In a single column RocksDB would merge the new entries with the tombstones of the old entries again and
+ * again, and write each entry four times. With two columns it writes each entry twice.
  */
 
 /** The two columns that store log entries. `default` is the column that every RocksDB database has. */

@@ -24,13 +24,19 @@ export class StorageLockedError extends StorageError {
   readonly code = "storage-locked";
 }
 
-/** The directory belongs to another member or cluster, is empty although it must hold data, or holds data although it must be empty. */
+/**
+ * The directory belongs to another member or cluster, is empty although it must hold data, or holds data
+ * although it must be empty.
+ */
 export class StorageIdentityError extends StorageError {
   override readonly name = "StorageIdentityError";
   readonly code = "storage-identity";
 }
 
-/** The directory has no log, or a log that no member was written to. The caller may know that a member's log existed there, and so was lost. */
+/**
+ * The directory has no log, or a log that no member was written to. The caller may know that a member's log
+ * existed there, and so was lost.
+ */
 export class EmptyLogError extends StorageIdentityError {}
 
 /** A newer version wrote the store, in a format that this one cannot read. Nothing was changed. */

@@ -5,7 +5,9 @@ import { replaceFile } from "@quorate/files";
 import type { ZodType } from "zod";
 import { StorageFormatError } from "./errors";
 
-/** The format version and schema of one kind of small JSON file. A file without the field `format` has version 1. */
+/**
+ * The format version and schema of one kind of small JSON file. A file without the field `format` has version 1.
+ */
 export interface JsonFormat<T> {
   /** The format that this build writes, and the newest that it reads. */
   readonly format: number;
@@ -81,7 +83,12 @@ export function parseStoredJson<T>(text: string, { format, schema }: JsonFormat<
 }
 
 /** Replaces the file durably, unless it has this content already. */
-export function writeJsonFile(path: string, jsonFormat: JsonFormat<unknown>, content: object, mode?: number): void {
+export function writeJsonFile(
+  path: string,
+  jsonFormat: JsonFormat<unknown>,
+  content: object,
+  mode?: number,
+): void {
   const text = formatStoredJson(jsonFormat, content);
   if (text !== readTextIfExists(path)) replaceFile(path, text, mode);
 }
@@ -91,7 +98,10 @@ export function formatStoredJson({ format }: JsonFormat<unknown>, content: objec
   return `${jsonWithIds({ format, ...content }, 2)}\n`;
 }
 
-/** Serializes to JSON with each bigint as a hexadecimal id, also where the bigint is the key of a map. JSON numbers would lose digits. */
+/**
+ * Serializes to JSON with each bigint as a hexadecimal id, also where the bigint is the key of a map. JSON
+ * numbers would lose digits.
+ */
 export function jsonWithIds(content: object, indent?: number): string {
   const replacer = (_key: string, value: unknown): unknown => {
     if (!(value instanceof Map)) return typeof value === "bigint" ? hexId(value) : value;

@@ -38,7 +38,10 @@ import type {
 } from "./log-storage";
 import { migrateLog } from "./migrations/one-column-log";
 
-/** The size of the reusable buffer in which an entry's row is encoded. It fits the row of a full batch of proposals. Reuse is safe because a write batch copies the row at once. */
+/**
+ * The size of the reusable buffer in which an entry's row is encoded. It fits the row of a full batch of
+ * proposals. Reuse is safe because a write batch copies the row at once.
+ */
 const SCRATCH_ROW_BYTES = 1280 * 1024;
 let scratchRow: Uint8Array | undefined;
 
@@ -60,7 +63,9 @@ export type KeyValueLogStorageOptions = LogReaderOptions;
 /**
  * A {@link LogStorage} on a {@link KeyValueStore} that nothing else uses. `log-rows.ts` describes the rows.
  *
- * Invariants: there is no gap between `compacted` and the last entry. The term runs (ranges of entries with the same term) give the term of every entry. All rows of one `append` are in one synced batch, so a crash never leaves a partial append.
+ * Invariants: there is no gap between `compacted` and the last entry. The term runs (ranges of entries with
+ * the same term) give the term of every entry. All rows of one `append` are in one synced batch, so a crash
+ * never leaves a partial append.
  */
 export class KeyValueLogStorage implements LogStorage {
   readonly start: LogStart;
@@ -70,7 +75,10 @@ export class KeyValueLogStorage implements LogStorage {
   #compacted: EntryId;
   #compactedChainHash: number;
   #lastIndex: number;
-  /** The chain hash of the last entry. It is `undefined` after a truncation, until the getter `last` reads it from the store. */
+  /**
+   * The chain hash of the last entry. It is `undefined` after a truncation, until the getter `last` reads it
+   * from the store.
+   */
   #lastChainHash: number | undefined;
   #termRuns: readonly EntryId[];
 
@@ -121,7 +129,8 @@ export class KeyValueLogStorage implements LogStorage {
   }
 
   /**
-   * Opens the log in `store`. From then on the log owns the store. Reads only the newest entries, and one row for each term in the log.
+   * Opens the log in `store`. From then on the log owns the store. Reads only the newest entries, and one row
+   * for each term in the log.
    *
    * @throws {StorageIdentityError} The store holds no member, or not the expected one.
    * @throws {StorageFormatError} A newer version wrote the log. Nothing was changed.
@@ -194,7 +203,8 @@ export class KeyValueLogStorage implements LogStorage {
   }
 
   read(from: LogIndex, to: LogIndex, bytesMax: number): Entry[] {
-    if (from <= this.#compacted.index) return []; // a compaction removed the entries after they were requested
+    // A compaction removed the entries after they were requested.
+    if (from <= this.#compacted.index) return [];
     invariant(to <= this.#lastIndex, "only entries in the log are read", { to, lastIndex: this.#lastIndex });
     return this.#reader.entries(from, to, bytesMax);
   }
@@ -217,7 +227,8 @@ export class KeyValueLogStorage implements LogStorage {
       const emptiedColumn = targetIndex >= from - 1 && otherColumn(column);
       if (emptiedColumn) this.#switchColumn(this.#batch);
       this.#batch.write({ sync: true });
-      // The emptied column is cleared after the batch is written, because clearing is not synced. A crash may then leave compacted entries in the column, but never loses entries that the log still has.
+      // The emptied column is cleared after the batch is written, because clearing is not synced. A crash may
+      // then leave compacted entries in the column, but never loses entries that the log still has.
       if (emptiedColumn) this.#store.clearRange(emptiedColumn, entryKey(0), entryKey(targetIndex + 1));
     }
     return { at: this.#compacted, chain: this.#compactedChainHash };
@@ -234,13 +245,21 @@ export class KeyValueLogStorage implements LogStorage {
     this.#lastIndex = snapshot.index;
   }
 
-  /** Removes the entries up to and including `head`. The first remaining entry gets a term run (a row that records its term), so that the log always knows the term of its first entry. */
+  /**
+   * Removes the entries up to and including `head`. The first remaining entry gets a term run (a row that
+   * records its term), so that the log always knows the term of its first entry.
+   */
   #removeUpTo(head: SnapshotHead): void {
     const firstRemainingIndex = head.index + 1;
     const remainingTermRuns = this.#termRuns.filter((run) => run.index >= firstRemainingIndex);
-    for (const run of this.#termRuns) if (run.index < firstRemainingIndex) this.#batch.del("meta", termRunKey(run.index));
+    for (const run of this.#termRuns)
+      if (run.index < firstRemainingIndex) this.#batch.del("meta", termRunKey(run.index));
     const lastRemovedTermRun = this.#termRuns.findLast((run) => run.index < firstRemainingIndex);
-    if (firstRemainingIndex <= this.#lastIndex && remainingTermRuns[0]?.index !== firstRemainingIndex && lastRemovedTermRun !== undefined) {
+    if (
+      firstRemainingIndex <= this.#lastIndex &&
+      remainingTermRuns[0]?.index !== firstRemainingIndex &&
+      lastRemovedTermRun !== undefined
+    ) {
       const key = termRunKey(firstRemainingIndex);
       this.#batch.put("meta", key, encodeNumbersRow(key, [lastRemovedTermRun.term]));
       remainingTermRuns.unshift({ term: lastRemovedTermRun.term, index: firstRemainingIndex as LogIndex });
@@ -268,7 +287,10 @@ export class KeyValueLogStorage implements LogStorage {
     this.#compactedChainHash = chain;
   }
 
-  /** Removes the entries at and after the index `from`. Deletes key by key, because a batch can't hold a range delete. That is cheap, because the conflicting suffix of a Raft log is short. */
+  /**
+   * Removes the entries at and after the index `from`. Deletes key by key, because a batch can't hold a range
+   * delete. That is cheap, because the conflicting suffix of a Raft log is short.
+   */
   #truncate(from: LogIndex): void {
     invariant(from > this.#compacted.index, "only entries after the compacted one are dropped", { from });
     for (let index = from as number; index <= this.#lastIndex; index += 1)

@@ -1,7 +1,9 @@
 /**
- * An ordered map of bytes with named columns and atomic batches, which holds the applied state. All calls except an iterator's `load` are synchronous, so a store belongs to one thread.
+ * An ordered map of bytes with named columns and atomic batches, which holds the applied state. All calls
+ * except an iterator's `load` are synchronous, so a store belongs to one thread.
  *
- * The read methods have the signatures of `ReadView` in `libs/mvcc`. So `mvcc` and `state-machine` can read a store without importing this interface.
+ * The read methods have the signatures of `ReadView` in `libs/mvcc`. So `mvcc` and `state-machine` can read a
+ * store without importing this interface.
  */
 export interface KeyValueStore<Column extends string = string> extends AsyncDisposable {
   get(column: Column, key: Uint8Array): Uint8Array | undefined;
@@ -11,7 +13,10 @@ export interface KeyValueStore<Column extends string = string> extends AsyncDisp
    * @throws {StorageCorruptionError} A block doesn't match its checksum.
    */
   getMany(column: Column, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[];
-  /** Returns an iterator over a snapshot of one column's rows, so later writes aren't visible. The iterator must be closed. */
+  /**
+   * Returns an iterator over a snapshot of one column's rows, so later writes aren't visible. The iterator
+   * must be closed.
+   */
   scan(
     column: Column,
     from: Uint8Array,
@@ -35,21 +40,32 @@ export interface KeyValueStore<Column extends string = string> extends AsyncDisp
 export interface KeyValueScanOptions {
   readonly reverse?: boolean;
   readonly keysOnly?: boolean;
-  /** A hint for read-ahead: the maximum number of rows that the caller expects to read. `Infinity` means that the caller reads a large range completely. */
+  /**
+   * A hint for read-ahead: the maximum number of rows that the caller expects to read. `Infinity` means that
+   * the caller reads a large range completely.
+   */
   readonly expect?: number;
   /** The maximum number of bytes to read ahead, for a caller that will stop soon. */
   readonly aheadBytesMax?: number;
-  /** Whether `seek` may also move backwards. This mode suits lookups of single rows in any order across a whole column, because each seek then reads only one row. */
+  /**
+   * Whether `seek` may also move backwards. This mode suits lookups of single rows in any order across a
+   * whole column, because each seek then reads only one row.
+   */
   readonly seeksBack?: boolean;
   /** Whether the caller will read asynchronously, with the iterator's `load`. */
   readonly usesLoad?: boolean;
 }
 
-/** A request for the first rows from `from` (included) to `to` (excluded; `undefined`: no upper end), with their keys as strings ("names"). */
+/**
+ * A request for the first rows from `from` (included) to `to` (excluded; `undefined`: no upper end), with
+ * their keys as strings ("names").
+ */
 export interface NamedScan {
   readonly from: Uint8Array;
   readonly to: Uint8Array | undefined;
-  /** The length of the prefix of `from` that all keys in the range share. The returned keys omit this prefix. */
+  /**
+   * The length of the prefix of `from` that all keys in the range share. The returned keys omit this prefix.
+   */
   readonly sharedBytes: number;
   readonly keysOnly: boolean;
   readonly rowsMax: number;
@@ -58,7 +74,10 @@ export interface NamedScan {
 export interface NamedRows {
   /** The keys as binary strings, in ascending order. The list is empty only if `isLast` is true. */
   readonly names: readonly string[];
-  /** The value of each key in `names`, or an empty list with `keysOnly`. The buffers stay valid after later reads. */
+  /**
+   * The value of each key in `names`, or an empty list with `keysOnly`. The buffers stay valid after later
+   * reads.
+   */
   readonly values: readonly Uint8Array[];
   /** The range has no more rows. */
   readonly isLast: boolean;
@@ -73,7 +92,9 @@ export interface KeyValueIterator extends Disposable {
    */
   seek(key: Uint8Array): void;
   /**
-   * Prefetches the next rows on another thread, if `next` would have to wait for the disk. Until `loaded` is called, the caller may only close the iterator, and closing cancels the callback. If the read fails, `next` throws the error. An in-memory store lacks this method.
+   * Prefetches the next rows on another thread, if `next` would have to wait for the disk. Until `loaded` is
+   * called, the caller may only close the iterator, and closing cancels the callback. If the read fails,
+   * `next` throws the error. An in-memory store lacks this method.
    *
    * @returns False if `next` can be called at once.
    */

@@ -23,7 +23,10 @@ const EMPTY_RANGE_START = new Uint8Array(0);
 export interface LogReaderOptions {
   /** Where the log is, for error texts: usually a directory. */
   readonly location: string;
-  /** The maximum total size of the newest entries that are loaded at startup (`start.tail`). The last entry and all uncommitted entries are loaded regardless of this limit. */
+  /**
+   * The maximum total size of the newest entries that are loaded at startup (`start.tail`). The last entry
+   * and all uncommitted entries are loaded regardless of this limit.
+   */
   readonly tailBytesMax: number;
 }
 
@@ -31,7 +34,10 @@ export interface LogReaderOptions {
 export class LogReader {
   readonly #options: LogReaderOptions;
   readonly #store: KeyValueStore<LogColumn>;
-  /** The column to which new entries are written. Code that changes the active column in the store must also update this field. */
+  /**
+   * The column to which new entries are written. Code that changes the active column in the store must also
+   * update this field.
+   */
   activeColumn: ActiveColumn = INITIAL_ACTIVE_COLUMN;
 
   constructor(options: LogReaderOptions, store: KeyValueStore<LogColumn>) {
@@ -61,7 +67,10 @@ export class LogReader {
     return decoded;
   }
 
-  /** Reads everything that a member needs from its log at startup. The returned incarnation (the count of starts) is already incremented, and the caller must store it. */
+  /**
+   * Reads everything that a member needs from its log at startup. The returned incarnation (the count of
+   * starts) is already incremented, and the caller must store it.
+   */
   start(identity: LogIdentity): LogStart {
     this.activeColumn = this.#readMeta("turn", decodeActiveColumnRow);
     const [incarnation = 0] = this.#readMeta("incarnation", (key, row) => decodeNumbersRow(key, row, 1));
@@ -104,7 +113,11 @@ export class LogReader {
     return entries;
   }
 
-  /** Reads the newest entries backwards, up to `tailBytesMax`, so that a long log doesn't slow down startup. All uncommitted entries are read regardless, because Raft must know whether any of them changes the voters. Leaders limit the total size of uncommitted entries. */
+  /**
+   * Reads the newest entries backwards, up to `tailBytesMax`, so that a long log doesn't slow down startup.
+   * All uncommitted entries are read regardless, because Raft must know whether any of them changes the
+   * voters. Leaders limit the total size of uncommitted entries.
+   */
   #readTail(compacted: EntryId, termRuns: readonly EntryId[], commit: LogIndex): readonly Entry[] {
     const newestFirst: Entry[] = [];
     let bytes = 0;
@@ -126,11 +139,15 @@ export class LogReader {
       newestFirst.push(entry);
     }
     const highestUnreadIndex = expectedIndex ?? termRuns.at(-1)?.index ?? compacted.index;
-    if (highestUnreadIndex > compacted.index) throw this.#corruptionError(`log entry ${highestUnreadIndex} is missing`);
+    if (highestUnreadIndex > compacted.index)
+      throw this.#corruptionError(`log entry ${highestUnreadIndex} is missing`);
     return newestFirst.reverse();
   }
 
-  /** Yields all entries after `compacted`, newest first. Compacted entries may still be in the columns, and are skipped. */
+  /**
+   * Yields all entries after `compacted`, newest first. Compacted entries may still be in the columns, and
+   * are skipped.
+   */
   *#entriesNewestFirst(compacted: EntryId): Generator<Entry> {
     const spans = columnSpans(this.activeColumn, compacted.index + 1, Number.MAX_SAFE_INTEGER - 1);
     for (const { column, from, to } of spans.toReversed()) {

@@ -78,7 +78,8 @@ export function termRunKey(index: number): Uint8Array {
 /**
  * Encodes a log entry as a row.
  *
- * @param scratch A reusable buffer, which is used for the row if it is large enough. Allocating a buffer costs more than filling it.
+ * @param scratch A reusable buffer, which is used for the row if it is large enough. Allocating a buffer
+ *   costs more than filling it.
  */
 export function encodeEntryRow(key: Uint8Array, entry: Entry, scratch?: Uint8Array): Uint8Array {
   const length = CHECKSUM_BYTES + ENTRY_HEADER_BYTES + entry.data.length;
@@ -223,7 +224,8 @@ export function decodeIdentityRow(
 ): { readonly format: number; readonly identity: LogIdentity } | undefined {
   const body = verifiedBody(key, row);
   if (body === undefined) return undefined;
-  // The checksum is valid, so `encodeIdentityRow` wrote this JSON and it needs no validation. Later formats must keep these fields.
+  // The checksum is valid, so `encodeIdentityRow` wrote this JSON and it needs no validation. Later formats
+  // must keep these fields.
   const { format, clusterId, clusterName, memberId, memberName, directoryId, refoundedFrom } = JSON.parse(
     decodeUtf8(body),
   ) as { readonly [field in keyof LogIdentity]: string } & { readonly format: number };

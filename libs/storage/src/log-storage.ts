@@ -6,7 +6,10 @@ export interface LogIdentity {
   readonly clusterName: string;
   readonly memberId: MemberId;
   readonly memberName: string;
-  /** A random id that is generated when the data directory is created. It distinguishes a copied directory from the original. */
+  /**
+   * A random id that is generated when the data directory is created. It distinguishes a copied directory
+   * from the original.
+   */
   readonly directoryId: string;
   /** The former cluster, if this one was made from it by `--force-new-cluster`. */
   readonly refoundedFrom?: bigint;
@@ -20,14 +23,26 @@ export interface LogStart {
   readonly hardState: HardState;
   /** The membership at `compacted`. */
   readonly configuration: Configuration;
-  /** The last entry that compaction has removed; term 0 and index 0 if none was removed. `compactedChain` is that entry's chain hash. */
+  /**
+   * The last entry that compaction has removed; term 0 and index 0 if none was removed. `compactedChain` is
+   * that entry's chain hash.
+   */
   readonly compacted: EntryId;
   readonly compactedChain: number;
-  /** The term and index of the first entry of each term in the log, in ascending order. The term of every entry follows from this list. */
+  /**
+   * The term and index of the first entry of each term in the log, in ascending order. The term of every
+   * entry follows from this list.
+   */
   readonly termRuns: readonly EntryId[];
-  /** The newest entries up to `tailBytesMax`, and all uncommitted entries, without gaps. Their checksums were verified. */
+  /**
+   * The newest entries up to `tailBytesMax`, and all uncommitted entries, without gaps. Their checksums were
+   * verified.
+   */
   readonly tail: readonly Entry[];
-  /** True if an anchor file (a record of term, vote and log end outside the database) was written for this log. A missing anchor file then means corruption. Logs of the oldest versions have no anchor file. */
+  /**
+   * True if an anchor file (a record of term, vote and log end outside the database) was written for this
+   * log. A missing anchor file then means corruption. Logs of the oldest versions have no anchor file.
+   */
   readonly anchored: boolean;
 }
 
@@ -74,7 +89,8 @@ export interface LogStorage extends AsyncDisposable {
    */
   readonly last: LogPosition;
   /**
-   * Durably records that this log has an anchor file (a record of term, vote and log end outside the database). Call this after the anchor file was written.
+   * Durably records that this log has an anchor file (a record of term, vote and log end outside the
+   * database). Call this after the anchor file was written.
    *
    * @throws {StorageWriteError}
    */
@@ -94,7 +110,8 @@ export interface LogStorage extends AsyncDisposable {
    */
   compact(upTo: LogIndex, configuration: Configuration, entriesMax: number): LogCompacted;
   /**
-   * Reassigns the log to another cluster. The new identity and `write` are stored in one synced batch. The log must be opened again afterwards.
+   * Reassigns the log to another cluster. The new identity and `write` are stored in one synced batch. The
+   * log must be opened again afterwards.
    *
    * @throws {StorageWriteError}
    */

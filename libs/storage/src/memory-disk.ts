@@ -2,7 +2,10 @@ import { invariant } from "@quorate/base";
 import BTree from "sorted-btree";
 import { StorageLockedError, StorageWriteError } from "./errors";
 
-/** One column of the in-memory disk. Keys are strings with one character per byte (`binaryString`). Such strings sort like the bytes, and comparing them needs no native call. */
+/**
+ * One column of the in-memory disk. Keys are strings with one character per byte (`binaryString`). Such
+ * strings sort like the bytes, and comparing them needs no native call.
+ */
 export type MemoryTree = BTree<string, Uint8Array>;
 
 /** One operation of a write batch. The disk keeps a reference to the value of a `put`, without copying it. */
@@ -18,16 +21,23 @@ export interface MemoryDiskUser {
 }
 
 export interface MemoryDiskOptions {
-  /** How many earlier synced states the disk retains, so that {@link MemoryDisk.loseSyncs} can roll back to them. Default 0. */
+  /**
+   * How many earlier synced states the disk retains, so that {@link MemoryDisk.loseSyncs} can roll back to
+   * them. Default 0.
+   */
   readonly syncedKept?: number;
 }
 
-/** The maximum number of unsynced batches. Beyond it the oldest batches become durable, as with an operating system's background writeback. */
+/**
+ * The maximum number of unsynced batches. Beyond it the oldest batches become durable, as with an operating
+ * system's background writeback.
+ */
 const UNSYNCED_BATCHES_MAX = 1_000;
 
 /**
- * The simulated disk of an in-memory store. It guarantees what a real disk does: batches become durable in order, a sync
- * makes all batches up to it durable, and a crash loses only the newest of the unsynced batches.
+ * The simulated disk of an in-memory store. It guarantees what a real disk does: batches become durable in
+ * order, a sync makes all batches up to it durable, and a crash loses only the newest of the unsynced
+ * batches.
  *
  * ```text
  *   batches    1  2  3(sync)  4  5  6
@@ -58,14 +68,19 @@ export class MemoryDisk<Column extends string = string> {
     return this.#unsyncedBatches.length;
   }
 
-  /** Simulates a power loss, or only a process crash if all unsynced batches are kept. The store that has the disk open becomes unusable. The first `keepUnsynced` unsynced batches (0 to {@link unsyncedBatches}) survive. */
+  /**
+   * Simulates a power loss, or only a process crash if all unsynced batches are kept. The store that has the
+   * disk open becomes unusable. The first `keepUnsynced` unsynced batches (0 to {@link unsyncedBatches})
+   * survive.
+   */
   crash(keepUnsynced: number): void {
     invariant(
       keepUnsynced >= 0 && keepUnsynced <= this.#unsyncedBatches.length,
       "a crash keeps a prefix of the unsynced batches",
       { keepUnsynced, unsynced: this.#unsyncedBatches.length },
     );
-    for (const operations of this.#unsyncedBatches.slice(0, keepUnsynced)) applyAll(this.#durableTrees, operations);
+    for (const operations of this.#unsyncedBatches.slice(0, keepUnsynced))
+      applyAll(this.#durableTrees, operations);
     this.#currentTrees = cloneTrees(this.#durableTrees);
     this.#unsyncedBatches = [];
     this.#writeFailureMode = "no";
@@ -77,7 +92,8 @@ export class MemoryDisk<Column extends string = string> {
   /**
    * Makes every write fail until the next crash or {@link stopFailing}, as on a full or broken disk.
    *
-   * @param storesFirstWrite If true, the first failed write is stored anyway, unsynced, although its writer gets an error.
+   * @param storesFirstWrite If true, the first failed write is stored anyway, unsynced, although its writer
+   *   gets an error.
    */
   failWrites(storesFirstWrite: boolean): void {
     this.#writeFailureMode = storesFirstWrite ? "first-reaches" : "yes";
@@ -93,12 +109,19 @@ export class MemoryDisk<Column extends string = string> {
     return this.#earlierDurableStates.length;
   }
 
-  /** Rolls the disk back by `syncs` syncs (0 to {@link syncedKept}), as a flipped bit in a write-ahead log would. The disk must not be open. */
+  /**
+   * Rolls the disk back by `syncs` syncs (0 to {@link syncedKept}), as a flipped bit in a write-ahead log
+   * would. The disk must not be open.
+   */
   loseSyncs(syncs: number): void {
-    invariant(this.#user === undefined && syncs <= this.#earlierDurableStates.length, "a closed disk loses what it kept", {
-      syncs,
-      kept: this.#earlierDurableStates.length,
-    });
+    invariant(
+      this.#user === undefined && syncs <= this.#earlierDurableStates.length,
+      "a closed disk loses what it kept",
+      {
+        syncs,
+        kept: this.#earlierDurableStates.length,
+      },
+    );
     const restoredState = this.#earlierDurableStates.splice(this.#earlierDurableStates.length - syncs)[0];
     if (restoredState === undefined) return;
     this.#durableTrees = restoredState;
@@ -150,7 +173,8 @@ export class MemoryDisk<Column extends string = string> {
     if (sync) return this.#sync();
     this.#unsyncedBatches.push(operations);
     if (this.#unsyncedBatches.length <= UNSYNCED_BATCHES_MAX) return;
-    // Makes half of the unsynced batches durable at once, because removing them one by one would shift the array each time.
+    // Makes half of the unsynced batches durable at once, because removing them one by one would shift the
+    // array each time.
     const flushed = this.#unsyncedBatches.splice(0, UNSYNCED_BATCHES_MAX / 2);
     for (const batch of flushed) applyAll(this.#durableTrees, batch);
   }
@@ -158,7 +182,8 @@ export class MemoryDisk<Column extends string = string> {
   #sync(): void {
     if (this.#earlierDurableStatesMax > 0) {
       this.#earlierDurableStates.push(this.#durableTrees);
-      if (this.#earlierDurableStates.length > this.#earlierDurableStatesMax) this.#earlierDurableStates.shift();
+      if (this.#earlierDurableStates.length > this.#earlierDurableStatesMax)
+        this.#earlierDurableStates.shift();
     }
     this.#durableTrees = cloneTrees(this.#currentTrees);
     this.#unsyncedBatches = [];

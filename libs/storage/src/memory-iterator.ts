@@ -45,7 +45,8 @@ export class MemoryIterator implements KeyValueIterator {
     const { from, to, reverse = false, seeksBack = false } = this.#options;
     const key = binaryString(target);
     if (seeksBack) this.#lastKey = undefined;
-    // A seek only moves forward. A target that the iterator has passed, or that is before the range, has no effect.
+    // A seek only moves forward. A target that the iterator has passed, or that is before the range, has no
+    // effect.
     if (!reverse) {
       if (key <= (this.#lastKey ?? from)) return;
       this.#rows = tree.entries(key);

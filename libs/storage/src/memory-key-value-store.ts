@@ -116,7 +116,8 @@ class MemoryBatch<Column extends string> implements KeyValueBatch<Column> {
     this.#operations = [];
   }
 
-  // The column is checked when an operation is added. If it were checked when the batch is applied, the batch could fail halfway and wouldn't be atomic.
+  // The column is checked when an operation is added. If it were checked when the batch is applied, the batch
+  // could fail halfway and wouldn't be atomic.
   #assertColumn(column: Column): void {
     invariant(this.#columns.includes(column), "a column is declared before it is used", { column });
   }

@@ -8,7 +8,10 @@ import {
 } from "./anchor-slot";
 import { StorageFormatError } from "./errors";
 
-/** The storage, usually a file, for the two slots of the anchor (the record of a member's term, vote and log end). */
+/**
+ * The storage, usually a file, for the two slots of the anchor (the record of a member's term, vote and log
+ * end).
+ */
 export interface AnchorMedium extends Disposable {
   /** Where the anchor is stored, for error messages: usually a file path. */
   readonly location: string;
@@ -24,7 +27,10 @@ export interface AnchorMedium extends Disposable {
 
 const SLOT_INDEXES = [0, 1] as const;
 
-/** An {@link Anchor} file with two slots that are written alternately. A crash during a write corrupts only the older slot. The newer slot still holds the last record that other members could rely on. */
+/**
+ * An {@link Anchor} file with two slots that are written alternately. A crash during a write corrupts only
+ * the older slot. The newer slot still holds the last record that other members could rely on.
+ */
 export class SlottedAnchor implements Anchor {
   readonly recordAtOpen: AnchorRecord | undefined;
   readonly corruptSlots: number;

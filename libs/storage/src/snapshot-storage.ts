@@ -19,11 +19,20 @@ import type { KeyValueStore } from "./key-value-store";
 export interface SnapshotStorage<Column extends string = string> extends AsyncDisposable {
   /** The current database. Each `install` closes it and opens another one. */
   readonly store: KeyValueStore<Column>;
-  /** Opens an empty staging database for an incoming snapshot. An earlier snapshot that was not installed is deleted. */
+  /**
+   * Opens an empty staging database for an incoming snapshot. An earlier snapshot that was not installed is
+   * deleted.
+   */
   stage(onOpened: (staging: KeyValueStore<Column>) => void): void;
-  /** Closes the staging database and marks it as a complete snapshot of the state up to `index`. The database's last batch must have been synced. */
+  /**
+   * Closes the staging database and marks it as a complete snapshot of the state up to `index`. The
+   * database's last batch must have been synced.
+   */
   seal(index: LogIndex, onSealed: () => void): void;
-  /** Replaces the current database with the snapshot that `seal` has completed. The Raft log must already begin after `index`, durably. */
+  /**
+   * Replaces the current database with the snapshot that `seal` has completed. The Raft log must already
+   * begin after `index`, durably.
+   */
   install(index: LogIndex, onInstalled: () => void): void;
   /** Deletes an incoming snapshot that was not installed, whether it is complete (sealed) or not. */
   discard(): void;

@@ -1,4 +1,5 @@
-// Wraps an OTLP exporter of the OpenTelemetry SDK, to report the items that a collector rejects in a "partial success" response. The SDK itself reports them only to its diagnostic log.
+// Wraps an OTLP exporter of the OpenTelemetry SDK, to report the items that a collector rejects in a "partial
+// success" response. The SDK itself reports them only to its diagnostic log.
 import { diag, DiagLogLevel } from "@opentelemetry/api";
 import { printable } from "@quorate/base";
 import type { PartialSuccess } from "./export-failures";
@@ -14,7 +15,10 @@ interface Exporter<Items, Result> {
 const PARTIAL_SUCCESS_LOG_MESSAGE = "Received Partial Success response:";
 const MESSAGE_LENGTH_MAX = 300;
 
-/** The `partial_success` field of the OTLP response that is being handled, as JSON. It is captured from the SDK's diagnostic log, which the SDK writes synchronously just before it calls the export's callback. */
+/**
+ * The `partial_success` field of the OTLP response that is being handled, as JSON. It is captured from the
+ * SDK's diagnostic log, which the SDK writes synchronously just before it calls the export's callback.
+ */
 let partialSuccessJson: string | undefined;
 
 export class CollectorExporter<Items, Result> implements Exporter<Items, Result> {

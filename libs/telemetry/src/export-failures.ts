@@ -2,12 +2,18 @@ import { hideCredentials, systemClock, type Clock } from "@quorate/base";
 import type { LogFields, Logger } from "./logger";
 import type { Signal } from "./otlp-settings";
 
-/** Each warning is logged at most once in this interval. The warning is itself exported as a log record, so without a limit each failed export would cause the next. */
+/**
+ * Each warning is logged at most once in this interval. The warning is itself exported as a log record, so
+ * without a limit each failed export would cause the next.
+ */
 const WARNING_INTERVAL_MS = 10 * 60_000;
 /** A collector counts as failing for this long after a failure. */
 const COUNTS_AS_FAILING_MS = 60_000;
 
-/** The `partial_success` field of an OTLP response. If `rejectedCount` is 0, the reason is only a warning from the collector. */
+/**
+ * The `partial_success` field of an OTLP response. If `rejectedCount` is 0, the reason is only a warning from
+ * the collector.
+ */
 export interface PartialSuccess {
   readonly rejectedCount: number;
   readonly reason: string;
@@ -15,7 +21,10 @@ export interface PartialSuccess {
 
 /** Counts and logs the telemetry that did not reach a collector. */
 export class ExportFailures {
-  /** How many spans and log records were dropped, and how many metric data points were rejected. A failed export of metrics doesn't count, because the next export carries the cumulative values. */
+  /**
+   * How many spans and log records were dropped, and how many metric data points were rejected. A failed
+   * export of metrics doesn't count, because the next export carries the cumulative values.
+   */
   readonly dropped = { traces: 0, logs: 0, metrics: 0 };
   /** The logger of the process. `startLog` sets it. */
   logger: Pick<Logger, "warn"> | undefined;
@@ -40,7 +49,9 @@ export class ExportFailures {
   }
 
   isFailing(url: string): boolean {
-    return this.clock.now() - (this.#failedAtByOrigin.get(new URL(url).origin) ?? -Infinity) < COUNTS_AS_FAILING_MS;
+    return (
+      this.clock.now() - (this.#failedAtByOrigin.get(new URL(url).origin) ?? -Infinity) < COUNTS_AS_FAILING_MS
+    );
   }
 
   #warn(message: string, url: string, fields: LogFields): void {

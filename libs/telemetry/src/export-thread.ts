@@ -1,4 +1,7 @@
-// Exports logs and metrics from a worker thread. The last log lines say why a process exits, and most exits are immediate: after a broken invariant the event loop must not run again. So the exiting thread blocks briefly while the worker thread finishes the export. The worker also keeps the encoding of metrics from delaying Raft and requests.
+// Exports logs and metrics from a worker thread. The last log lines say why a process exits, and most exits
+// are immediate: after a broken invariant the event loop must not run again. So the exiting thread blocks
+// briefly while the worker thread finishes the export. The worker also keeps the encoding of metrics from
+// delaying Raft and requests.
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { ExportFailures, PartialSuccess } from "./export-failures";
@@ -9,7 +12,10 @@ import type { OtlpSettings } from "./otlp-settings";
 export type ExportRequest =
   | { readonly kind: "line"; readonly line: string }
   | { readonly kind: "metrics"; readonly snapshot: MetricSnapshot }
-  /** The export thread sets the shared flag `begun` when it receives this request, and `done` when it has sent everything. */
+  /**
+   * The export thread sets the shared flag `begun` when it receives this request, and `done` when it has sent
+   * everything.
+   */
   | { readonly kind: "flush"; readonly begun: Int32Array; readonly done: Int32Array };
 
 /** The result of one export. */
@@ -27,9 +33,14 @@ export interface PartialSuccessMessage {
 
 /** The limit on the total length of the log lines that are queued for the collector, in characters. */
 const QUEUED_LENGTH_MAX = 2 * 1024 * 1024;
-/** How long an exiting process waits for the last export: normally, and if the collector has failed recently. */
+/**
+ * How long an exiting process waits for the last export: normally, and if the collector has failed recently.
+ */
 const EXIT_WAIT_MS = { usual: 1000, failing: 200 } as const;
-/** How long an exiting process waits for the export thread to start. With little CPU, the process can fail at startup before that thread has loaded its code. */
+/**
+ * How long an exiting process waits for the export thread to start. With little CPU, the process can fail at
+ * startup before that thread has loaded its code.
+ */
 const THREAD_START_TIMEOUT_MS = 3000;
 /** The heap limits of the worker. V8's default would let the young generation alone take 48 MiB. */
 const WORKER_HEAP_LIMITS = { maxYoungGenerationSizeMb: 3, maxOldGenerationSizeMb: 128 } as const;

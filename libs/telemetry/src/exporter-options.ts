@@ -26,11 +26,15 @@ export function exporterOptions(collector: Collector): ExporterOptions {
 }
 
 function agentOptions({ timeoutMs, proxy }: Collector): AgentOptions {
-  // The HTTP agent needs its own timeout, because the SDK's timeout starts only once the connection is established.
+  // The HTTP agent needs its own timeout, because the SDK's timeout starts only once the connection is
+  // established.
   return { keepAlive: true, timeout: timeoutMs, ...proxyAgentOptions(proxy) };
 }
 
-/** Describes why an export failed. The description omits the collector's response body, which may echo a secret header. */
+/**
+ * Describes why an export failed. The description omits the collector's response body, which may echo a
+ * secret header.
+ */
 export function exportFailureText(error: Error, { proxy }: Pick<Collector, "proxy">): string {
   const { code } = error as { code?: number | string };
   const text =
@@ -42,10 +46,15 @@ export function exportFailureText(error: Error, { proxy }: Pick<Collector, "prox
     : `${text}. The export went through a proxy: to go around it, add the collector to NO_PROXY`;
 }
 
-/** An HTTPS agent that rereads the certificate files for each connection. So renewed certificates take effect, and an unreadable file fails the export. The SDK would read the files only once, and would trust the system's CAs if it couldn't read the configured CA. */
+/**
+ * An HTTPS agent that rereads the certificate files for each connection. So renewed certificates take effect,
+ * and an unreadable file fails the export. The SDK would read the files only once, and would trust the
+ * system's CAs if it couldn't read the configured CA.
+ */
 class TlsAgent extends HttpsAgent {
   constructor(private readonly collector: Collector) {
-    // TLS session caching is off, because a resumed session would keep using a certificate that has been replaced.
+    // TLS session caching is off, because a resumed session would keep using a certificate that has been
+    // replaced.
     super({ ...agentOptions(collector), maxCachedSessions: 0 });
   }
 
@@ -77,7 +86,10 @@ class TlsAgent extends HttpsAgent {
   }
 }
 
-/** Reads a certificate or key file. The error omits the path, because someone may have put the private key itself into the environment variable instead of a path. */
+/**
+ * Reads a certificate or key file. The error omits the path, because someone may have put the private key
+ * itself into the environment variable instead of a path.
+ */
 async function readPemFile(path: string | undefined, setting: string): Promise<Buffer | undefined> {
   if (path === undefined) return undefined;
   return await readSmallFileAsync(path).catch((error: unknown) => {

@@ -8,7 +8,10 @@ import { hostname } from "node:os";
 
 let instanceIdSuffix: string | undefined;
 
-/** Returns the instance id of this process, such as `m1-3f9a61c2`. The first call fixes the suffix, so that traces, metrics and logs all carry the same id. */
+/**
+ * Returns the instance id of this process, such as `m1-3f9a61c2`. The first call fixes the suffix, so that
+ * traces, metrics and logs all carry the same id.
+ */
 export function instanceId(name: string, dataDir?: string): string {
   instanceIdSuffix ??= hash("sha256", directoryFingerprint(dataDir) ?? randomUUID()).slice(0, 8);
   return `${name}-${instanceIdSuffix}`;

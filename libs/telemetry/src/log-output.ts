@@ -3,9 +3,12 @@ import { constants, fstatSync, openSync, write, writeSync } from "node:fs";
 import { backgroundClock } from "@quorate/base";
 
 /**
- * A log that can't be written must neither block nor crash the process: the disk may be full or hang, and the reader of a pipe may be gone or stuck. So lines wait in a bounded buffer. When the buffer is full, further lines are dropped and counted.
+ * A log that can't be written must neither block nor crash the process: the disk may be full or hang, and the
+ * reader of a pipe may be gone or stuck. So lines wait in a bounded buffer. When the buffer is full, further
+ * lines are dropped and counted.
  *
- * A file is written on Node's thread pool. A pipe is written on this thread with non-blocking writes, because a pool thread that hangs on a pipe would keep the process from exiting.
+ * A file is written on Node's thread pool. A pipe is written on this thread with non-blocking writes, because
+ * a pool thread that hangs on a pipe would keep the process from exiting.
  */
 
 const BUFFERED_BYTES_MAX = 1024 * 1024;
@@ -59,12 +62,16 @@ export class LogOutput {
     }
     if (this.#isWritePending) return;
     this.#isWritePending = true;
-    // The write to a file is deferred to the end of this event loop iteration. If the process exits before then, `flush` still writes the iteration's lines in order.
+    // The write to a file is deferred to the end of this event loop iteration. If the process exits before
+    // then, `flush` still writes the iteration's lines in order.
     if (this.#isFile) setImmediate(() => this.#writeNext());
     else this.#writeNext();
   }
 
-  /** Writes the buffered lines synchronously. Called when the process exits, because the last log lines give the reason for the exit. */
+  /**
+   * Writes the buffered lines synchronously. Called when the process exits, because the last log lines give
+   * the reason for the exit.
+   */
   flush(): void {
     const deadline = performance.now() + FLUSH_TIMEOUT_MS;
     let remaining = Buffer.concat(this.#bufferedChunks.splice(0));
@@ -79,7 +86,9 @@ export class LogOutput {
 
   #writeNext(): void {
     const chunk =
-      this.#bufferedChunks.length === 1 ? this.#bufferedChunks.pop()! : Buffer.concat(this.#bufferedChunks.splice(0));
+      this.#bufferedChunks.length === 1
+        ? this.#bufferedChunks.pop()!
+        : Buffer.concat(this.#bufferedChunks.splice(0));
     if (this.#isFile)
       return write(this.#descriptor, chunk, (error, written) => this.#onWritten(chunk, error, written));
     const { error, written } = tryWrite(this.#descriptor, chunk);
@@ -114,7 +123,10 @@ function tryWrite(
   }
 }
 
-/** Returns a non-blocking descriptor for a pipe or terminal. Opens a new descriptor, because other processes may share the given descriptor and change its blocking mode. */
+/**
+ * Returns a non-blocking descriptor for a pipe or terminal. Opens a new descriptor, because other processes
+ * may share the given descriptor and change its blocking mode.
+ */
 function reopenNonBlocking(descriptor: number): number {
   try {
     return openSync(

@@ -52,7 +52,10 @@ export interface LogDestination {
 /** The functions that write out the buffered lines of this process's loggers. */
 const flushCallbacks: (() => void)[] = [];
 
-/** Writes all buffered log lines. This runs automatically when the process exits, but not when `execve` replaces the process. */
+/**
+ * Writes all buffered log lines. This runs automatically when the process exits, but not when `execve`
+ * replaces the process.
+ */
 export function flushLogs(): void {
   for (const flush of flushCallbacks) flush();
 }
@@ -61,7 +64,10 @@ export function flushAtExit(flush: () => void): void {
   if (flushCallbacks.push(flush) === 1) process.on("exit", flushLogs);
 }
 
-/** Creates a logger that writes to standard output or to `destination`. The logger never blocks on its output, and never throws if the output fails. */
+/**
+ * Creates a logger that writes to standard output or to `destination`. The logger never blocks on its output,
+ * and never throws if the output fails.
+ */
 export function createLogger(options: LoggerOptions, destination?: LogDestination): Logger {
   const settings: pino.LoggerOptions = {
     level: options.level,
@@ -71,7 +77,8 @@ export function createLogger(options: LoggerOptions, destination?: LogDestinatio
     timestamp: pino.stdTimeFunctions.isoTime,
     formatters: { level: (level) => ({ level }) },
     serializers: { error: serializeError },
-    // JSON leaves some control characters unescaped. They are escaped here, because people also read these lines in terminals.
+    // JSON leaves some control characters unescaped. They are escaped here, because people also read these
+    // lines in terminals.
     hooks: { streamWrite: (line) => `${printable(line.trimEnd())}\n` },
   };
   const deduplicator = new RepeatedLines(backgroundClock);
@@ -97,7 +104,10 @@ function serializeError(error: unknown): unknown {
   return pino.stdSerializers.errWithCause(error.cause === undefined ? asError(error) : error);
 }
 
-/** Adapts pino to {@link Logger}. This class merges the fields of child loggers itself, because pino would write duplicate JSON keys, which some log stores reject. */
+/**
+ * Adapts pino to {@link Logger}. This class merges the fields of child loggers itself, because pino would
+ * write duplicate JSON keys, which some log stores reject.
+ */
 class PinoLogger implements Logger {
   readonly #pino: pino.Logger;
   readonly #deduplicator: RepeatedLines;
@@ -140,8 +150,10 @@ class PinoLogger implements Logger {
   #write(level: Exclude<LogLevel, "silent">, message: string, fields: LogFields | undefined): void {
     if (!this.isEnabled(level)) return;
     const record = withHexIds({ ...this.#fields, ...fields });
-    const writeWithRepeatCount = (repeats: number): void => this.#pino[level]({ ...record, repeats }, message);
-    // Trace and debug lines are never deduplicated, because someone who enables these levels wants to see every line.
+    const writeWithRepeatCount = (repeats: number): void =>
+      this.#pino[level]({ ...record, repeats }, message);
+    // Trace and debug lines are never deduplicated, because someone who enables these levels wants to see
+    // every line.
     const isSuppressed =
       level !== "trace" &&
       level !== "debug" &&
@@ -192,7 +204,10 @@ const PRETTY_OPTIONS = {
   errorLikeObjectKeys: ["error"],
 };
 
-/** Formats JSON lines as readable text, on the calling thread. pino's own transports aren't used, because they run in a worker thread whose script file is missing from a bundled program. */
+/**
+ * Formats JSON lines as readable text, on the calling thread. pino's own transports aren't used, because they
+ * run in a worker thread whose script file is missing from a bundled program.
+ */
 function prettyStream(destination: LogDestination, colorize = false): pino.DestinationStream {
   const format = pretty.prettyFactory({ ...PRETTY_OPTIONS, colorize });
   return { write: (line) => destination.write(format(JSON.parse(line, printableField))) };
@@ -209,7 +224,9 @@ function printableField(name: string, value: unknown): unknown {
     : printable(value);
 }
 
-/** Converts the name of a log output to a file descriptor (for standard output and standard error) or a path. */
+/**
+ * Converts the name of a log output to a file descriptor (for standard output and standard error) or a path.
+ */
 function resolveOutput(output: string): number | string {
   if (output === "stderr") return 2;
   return ["stdout", "default", "systemd/journal"].includes(output) ? 1 : output;

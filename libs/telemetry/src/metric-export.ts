@@ -1,4 +1,6 @@
-// Exports metrics over OTLP. An export reads the metrics in Prometheus's text format, as a scrape does. So the export adds no cost to requests, and scrapes and exports show the same values. Besides, a gateway receives its member's metrics only as text.
+// Exports metrics over OTLP. An export reads the metrics in Prometheus's text format, as a scrape does. So
+// the export adds no cost to requests, and scrapes and exports show the same values. Besides, a gateway
+// receives its member's metrics only as text.
 import { backgroundClock, pause } from "@quorate/base";
 import { telemetryFailed } from "./guard-telemetry";
 
@@ -12,7 +14,10 @@ export interface MetricSnapshot {
   readonly readAt: number;
 }
 
-/** How long a stopping service waits for the final read of its metrics. The read can hang, because a gateway fetches metrics from its member, which may be down. */
+/**
+ * How long a stopping service waits for the final read of its metrics. The read can hang, because a gateway
+ * fetches metrics from its member, which may be down.
+ */
 const FINAL_READ_TIMEOUT_MS = 200;
 
 let snapshotSender: ((snapshot: MetricSnapshot) => void) | undefined;
@@ -33,7 +38,11 @@ export function startMetricExport(
   backgroundClock.setTimer(intervalMs, exportPeriodically);
 }
 
-/** Makes `source` the source of the metrics that this process exports, replacing any earlier source. In a combined member process the gateway registers last, and its metrics include the raft-node's metrics. Disposing of the result exports the final values. */
+/**
+ * Makes `source` the source of the metrics that this process exports, replacing any earlier source. In a
+ * combined member process the gateway registers last, and its metrics include the raft-node's metrics.
+ * Disposing of the result exports the final values.
+ */
 export function exportMetrics(source: MetricSource): AsyncDisposable {
   if (snapshotSender !== undefined) currentSource = source;
   return {

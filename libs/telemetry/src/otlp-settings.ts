@@ -1,4 +1,6 @@
-// Reads OpenTelemetry's standard environment variables without the SDK, so that a process that exports nothing never loads the SDK. An invalid value never stops the process: it causes a warning and counts as unset, as the specification demands.
+// Reads OpenTelemetry's standard environment variables without the SDK, so that a process that exports
+// nothing never loads the SDK. An invalid value never stops the process: it causes a warning and counts as
+// unset, as the specification demands.
 import { hideCredentials, readProxySettings, proxyFor } from "@quorate/base";
 import { unsupportedVariables, type Variables } from "./unsupported-variables";
 import { QUORATE_VERSION } from "./version";
@@ -13,7 +15,10 @@ export interface ProcessName {
   readonly instance: string;
 }
 
-/** The settings for sending one signal (traces, metrics or logs) to its OpenTelemetry collector. The SDK reads the variables for compression itself. */
+/**
+ * The settings for sending one signal (traces, metrics or logs) to its OpenTelemetry collector. The SDK reads
+ * the variables for compression itself.
+ */
 export interface Collector {
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
@@ -42,11 +47,17 @@ export interface OtlpSettings {
   readonly traces?: BatchedSignal | undefined;
   readonly logs?: BatchedSignal | undefined;
   readonly metrics?: { readonly collector: Collector; readonly intervalMs: number } | undefined;
-  /** One warning for each environment variable that is invalid or unsupported. The warnings contain no secrets. */
+  /**
+   * One warning for each environment variable that is invalid or unsupported. The warnings contain no
+   * secrets.
+   */
   readonly warnings: readonly string[];
 }
 
-/** The defaults of the OpenTelemetry specification. Times are in milliseconds. BSP is the batch span processor, and BLRP the batch log record processor. */
+/**
+ * The defaults of the OpenTelemetry specification. Times are in milliseconds. BSP is the batch span
+ * processor, and BLRP the batch log record processor.
+ */
 const OTEL_DEFAULTS = {
   endpoint: "http://localhost:4318",
   timeout: 10_000,
@@ -56,7 +67,10 @@ const OTEL_DEFAULTS = {
   queueSize: 2048,
   batchSize: 512,
 } as const;
-/** The largest value that a numeric variable may have. Node would fire a timer with a longer delay immediately. */
+/**
+ * The largest value that a numeric variable may have. Node would fire a timer with a longer delay
+ * immediately.
+ */
 const NUMBER_MAX = 2 ** 31 - 1;
 const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
 const HEADER_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
@@ -86,7 +100,10 @@ export function otlpSettings(name: ProcessName, env: Variables): OtlpSettings {
 }
 
 class VariableReader {
-  /** The warnings about invalid variables. A set avoids duplicates, because traces, metrics and logs read some of the same variables. */
+  /**
+   * The warnings about invalid variables. A set avoids duplicates, because traces, metrics and logs read some
+   * of the same variables.
+   */
   readonly warnings = new Set<string>();
 
   constructor(private readonly env: Variables) {}
@@ -122,7 +139,11 @@ class VariableReader {
 
   batching(processor: "BSP" | "BLRP"): Batching {
     return {
-      scheduledDelayMillis: this.number(`OTEL_${processor}_SCHEDULE_DELAY`, OTEL_DEFAULTS.delay[processor], 0),
+      scheduledDelayMillis: this.number(
+        `OTEL_${processor}_SCHEDULE_DELAY`,
+        OTEL_DEFAULTS.delay[processor],
+        0,
+      ),
       exportTimeoutMillis: this.number(`OTEL_${processor}_EXPORT_TIMEOUT`, OTEL_DEFAULTS.exportTimeout),
       maxQueueSize: this.number(`OTEL_${processor}_MAX_QUEUE_SIZE`, OTEL_DEFAULTS.queueSize),
       maxExportBatchSize: this.number(`OTEL_${processor}_MAX_EXPORT_BATCH_SIZE`, OTEL_DEFAULTS.batchSize),
@@ -163,7 +184,8 @@ class VariableReader {
       );
     if (exporters.length > 0) return exporters.includes("otlp");
     // An endpoint alone turns on only traces, so that an upgrade doesn't begin to send metrics and logs.
-    if (signal === "traces") return this.#readVariable(this.#chooseVariableName(signal, "ENDPOINT")) !== undefined;
+    if (signal === "traces")
+      return this.#readVariable(this.#chooseVariableName(signal, "ENDPOINT")) !== undefined;
     const endpoint = signalVariable(signal, "ENDPOINT");
     if (this.#readVariable(endpoint) !== undefined)
       this.warnings.add(`${endpoint} has no effect without ${variable}=otlp`);
@@ -183,7 +205,11 @@ class VariableReader {
     return undefined;
   }
 
-  /** Returns the HTTP headers for a signal's exports, or `undefined` if a header is malformed, which disables the export. The SDK would only omit the malformed header. But without a login or tenant header, the data could reach the wrong readers. */
+  /**
+   * Returns the HTTP headers for a signal's exports, or `undefined` if a header is malformed, which disables
+   * the export. The SDK would only omit the malformed header. But without a login or tenant header, the data
+   * could reach the wrong readers.
+   */
   #readHeaders(signal: Signal): Record<string, string> | undefined {
     const headers: Record<string, string> = {};
     for (const variable of ["OTEL_EXPORTER_OTLP_HEADERS", signalVariable(signal, "HEADERS")]) {
@@ -199,10 +225,15 @@ class VariableReader {
     return headers;
   }
 
-  /** Returns the name of the environment variable for a setting: the signal-specific variable if it is set, and otherwise the variable for all signals. */
+  /**
+   * Returns the name of the environment variable for a setting: the signal-specific variable if it is set,
+   * and otherwise the variable for all signals.
+   */
   #chooseVariableName(signal: Signal, setting: string): string {
     const signalSpecificVariable = signalVariable(signal, setting);
-    return this.#readVariable(signalSpecificVariable) === undefined ? `OTEL_EXPORTER_OTLP_${setting}` : signalSpecificVariable;
+    return this.#readVariable(signalSpecificVariable) === undefined
+      ? `OTEL_EXPORTER_OTLP_${setting}`
+      : signalSpecificVariable;
   }
 
   #readVariable(variable: string): string | undefined {

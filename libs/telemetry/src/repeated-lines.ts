@@ -4,7 +4,10 @@ import type { Clock } from "@quorate/base";
 export const SUMMARY_INTERVAL_MS = 60_000;
 /** How many equal lines are written before further ones are suppressed. */
 const EQUAL_LINES_MAX = 3;
-/** How many warnings with the same message are written before further ones are suppressed, even if their fields differ. A client can trigger some warnings with different fields each time. */
+/**
+ * How many warnings with the same message are written before further ones are suppressed, even if their
+ * fields differ. A client can trigger some warnings with different fields each time.
+ */
 const SAME_MESSAGE_WARNINGS_MAX = 100;
 /** How many distinct lines are tracked. Further ones are not deduplicated. */
 const TRACKED_LINES_MAX = 1000;
@@ -18,9 +21,15 @@ interface RepeatState {
   write: ((repeats: number) => void) | undefined;
 }
 
-/** Deduplicates log lines, so that a repeating line doesn't bury the others. The first few repeats of a line are written. Further repeats are only counted, and are written as one summary line. */
+/**
+ * Deduplicates log lines, so that a repeating line doesn't bury the others. The first few repeats of a line
+ * are written. Further repeats are only counted, and are written as one summary line.
+ */
 export class RepeatedLines {
-  /** The repeat state of each tracked line, keyed by the whole line or by a warning's message. The most recently suppressed line is last in the map. */
+  /**
+   * The repeat state of each tracked line, keyed by the whole line or by a warning's message. The most
+   * recently suppressed line is last in the map.
+   */
   readonly #repeatStates = new Map<string, RepeatState>();
 
   constructor(private readonly clock: Pick<Clock, "setTimer">) {}
@@ -39,7 +48,10 @@ export class RepeatedLines {
     return warning !== undefined && this.#countAndCheckSuppressed(warning, SAME_MESSAGE_WARNINGS_MAX, write);
   }
 
-  /** Writes a summary with the repeat count for each suppressed line. A line that has repeated since the last summary stays suppressed, and the other lines are forgotten. */
+  /**
+   * Writes a summary with the repeat count for each suppressed line. A line that has repeated since the last
+   * summary stays suppressed, and the other lines are forgotten.
+   */
   summarize(): void {
     for (const [key, repeatState] of [...this.#repeatStates]) {
       const { count, write } = repeatState;
@@ -57,7 +69,8 @@ export class RepeatedLines {
       return true;
     }
     repeatState.allowance -= 1;
-    if (this.#repeatStates.size < TRACKED_LINES_MAX || allowance === SAME_MESSAGE_WARNINGS_MAX) this.#repeatStates.set(key, repeatState);
+    if (this.#repeatStates.size < TRACKED_LINES_MAX || allowance === SAME_MESSAGE_WARNINGS_MAX)
+      this.#repeatStates.set(key, repeatState);
     return false;
   }
 

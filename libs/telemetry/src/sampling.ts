@@ -49,7 +49,10 @@ function parentBasedSampler(rootSampler: Sampler): Sampler {
   return (parent) => (parent === undefined ? rootSampler(undefined) : isSampled(parent));
 }
 
-/** Returns a sampler that samples the given fraction of the traces. For an existing trace the sampler decides by the trace id, so that all processes make the same decision. */
+/**
+ * Returns a sampler that samples the given fraction of the traces. For an existing trace the sampler decides
+ * by the trace id, so that all processes make the same decision.
+ */
 function ratioSampler(ratio: number, random: () => number): Sampler {
   return (parent) => {
     const ids = parent === undefined ? undefined : traceIdsOf(parent);

@@ -14,7 +14,10 @@ import type { Sampler } from "./sampling";
 import { formatTraceContext, traceIdsOf, type TraceContext } from "./trace-context";
 import type { Span, SpanAttributes, SpanOptions, Tracer } from "./tracer";
 
-/** Creates spans with an OpenTelemetry tracer. This class makes the sampling decision itself, so the wrapped tracer must record every span. */
+/**
+ * Creates spans with an OpenTelemetry tracer. This class makes the sampling decision itself, so the wrapped
+ * tracer must record every span.
+ */
 export class SdkTracer implements Tracer {
   readonly enabled = true;
   readonly #tracer: ApiTracer;
@@ -106,7 +109,10 @@ class SdkSpan implements Span {
   }
 }
 
-/** Maps span kinds to the member names of the enum `SpanKind`. The map holds names rather than enum values, because the first use of an enum value would load OpenTelemetry. */
+/**
+ * Maps span kinds to the member names of the enum `SpanKind`. The map holds names rather than enum values,
+ * because the first use of an enum value would load OpenTelemetry.
+ */
 const SPAN_KIND_NAMES: Readonly<Record<NonNullable<SpanOptions["kind"]>, keyof typeof SpanKind>> = {
   internal: "INTERNAL",
   server: "SERVER",
@@ -117,7 +123,9 @@ const SPAN_KIND_NAMES: Readonly<Record<NonNullable<SpanOptions["kind"]>, keyof t
 
 function parentContext(parent: TraceContext | undefined): Context {
   const remoteSpanContext = parent === undefined ? undefined : spanContextOf(parent);
-  return remoteSpanContext === undefined ? ROOT_CONTEXT : trace.setSpanContext(ROOT_CONTEXT, remoteSpanContext);
+  return remoteSpanContext === undefined
+    ? ROOT_CONTEXT
+    : trace.setSpanContext(ROOT_CONTEXT, remoteSpanContext);
 }
 
 function spanContextOf(context: TraceContext): SpanContext | undefined {

@@ -3,10 +3,16 @@ import { asError } from "@quorate/base";
 import { telemetryFailed } from "./guard-telemetry";
 import type { Batching } from "./otlp-settings";
 
-/** The value of OpenTelemetry's `ExportResultCode.FAILED`. It is copied here because the enum's package is not a direct dependency. */
+/**
+ * The value of OpenTelemetry's `ExportResultCode.FAILED`. It is copied here because the enum's package is not
+ * a direct dependency.
+ */
 const EXPORT_FAILED = 1;
 
-/** Creates a span processor that exports spans in batches, and reports lost spans to `onDropped`. The SDK's own queue drops spans without counting them. */
+/**
+ * Creates a span processor that exports spans in batches, and reports lost spans to `onDropped`. The SDK's
+ * own queue drops spans without counting them.
+ */
 export function createSpanQueue(
   exporter: SpanExporter,
   batching: Batching,

@@ -9,7 +9,9 @@ import { loadTracing } from "./start-tracing";
 import { QUORATE_BUILD } from "./version";
 
 /**
- * Creates the logger of a whole process: see {@link createLogger}. Logs which build is running, and registers the logger for exceptions in telemetry code. Also starts the OTLP export of logs and metrics, if the environment variables enable it.
+ * Creates the logger of a whole process: see {@link createLogger}. Logs which build is running, and registers
+ * the logger for exceptions in telemetry code. Also starts the OTLP export of logs and metrics, if the
+ * environment variables enable it.
  *
  * @param dataDir The data directory of a process that has one, for its {@link instanceId}.
  */
@@ -21,7 +23,8 @@ export function startLog(options: LoggerOptions, dataDir?: string): Logger {
   const exportThread = (logs ?? metrics) && new ExportThread(settings, EXPORT_FAILURES);
   const logger = createLogger({ ...options, mirror: logs && exportThread });
   logger.info(`Quorate ${QUORATE_BUILD} starts`);
-  // Telemetry bugs are logged as warnings rather than errors, because warnings are rate-limited even if their fields differ.
+  // Telemetry bugs are logged as warnings rather than errors, because warnings are rate-limited even if their
+  // fields differ.
   onTelemetryFailure((part, error) =>
     logger.warn(`${part} has met a bug, and the process goes on`, { error }),
   );

@@ -19,7 +19,8 @@ export interface Tracing {
 const SHUTDOWN_TIMEOUT_MS = 1000;
 
 /**
- * Starts to export spans by OTLP if the `OTEL_*` environment variables enable it. Otherwise the tracer is {@link NO_TRACER}. Call `startLog` first, so that warnings about the variables are logged.
+ * Starts to export spans by OTLP if the `OTEL_*` environment variables enable it. Otherwise the tracer is
+ * {@link NO_TRACER}. Call `startLog` first, so that warnings about the variables are logged.
  *
  * @param random Returns a number from 0 to below 1; replaced in tests.
  */
@@ -32,7 +33,10 @@ export function startTracing(name: ProcessName, env: Variables, random: () => nu
     onFailure: telemetryFailureListener(),
   });
   let shutdownPromise: Promise<void> | undefined;
-  return { tracer, shutdown: () => (shutdownPromise ??= withShutdownTimeout(shutdown(), traces.collector.url)) };
+  return {
+    tracer,
+    shutdown: () => (shutdownPromise ??= withShutdownTimeout(shutdown(), traces.collector.url)),
+  };
 }
 
 /** Returns the module with the OpenTelemetry tracing SDK, and loads it at the first call. */

@@ -26,18 +26,27 @@ const TRACEPARENT =
 const LAST_FLAGS_DIGIT_INDEX = 54;
 const SAMPLED_FLAG = 1;
 
-/** Validates a `traceparent` header. Returns `undefined` if the header is invalid, in which case the W3C standard demands a new trace. */
+/**
+ * Validates a `traceparent` header. Returns `undefined` if the header is invalid, in which case the W3C
+ * standard demands a new trace.
+ */
 export function parseTraceContext(text: string | undefined): TraceContext | undefined {
   return text !== undefined && TRACEPARENT.test(text) ? (text as TraceContext) : undefined;
 }
 
-/** Normalizes the `traceparent` of a sampled trace to version 00, which has a fixed length. Returns `undefined` if the text is invalid or the trace is not sampled. */
+/**
+ * Normalizes the `traceparent` of a sampled trace to version 00, which has a fixed length. Returns
+ * `undefined` if the text is invalid or the trace is not sampled.
+ */
 export function sampledContext(text: string | undefined): TraceContext | undefined {
   const ids = text !== undefined && isSampled(text) ? traceIdsOf(text) : undefined;
   return ids && formatTraceContext(ids);
 }
 
-/** Whether a trace context has the sampled flag. Reads only that flag, so that an unsampled request allocates nothing. */
+/**
+ * Whether a trace context has the sampled flag. Reads only that flag, so that an unsampled request allocates
+ * nothing.
+ */
 export function isSampled(context: string): boolean {
   return (Number.parseInt(context.charAt(LAST_FLAGS_DIGIT_INDEX), 16) & SAMPLED_FLAG) !== 0;
 }
@@ -51,7 +60,10 @@ export function traceIdsOf(text: string): TraceIds | undefined {
   return { traceId: text.slice(3, 35), spanId: text.slice(36, 52), sampled: isSampled(text) };
 }
 
-/** Returns the NATS headers that carry a trace context. Returns `undefined` if there is no context, because headers cost the broker time. */
+/**
+ * Returns the NATS headers that carry a trace context. Returns `undefined` if there is no context, because
+ * headers cost the broker time.
+ */
 export function traceHeaders(context: TraceContext | undefined): Headers | undefined {
   return context === undefined ? undefined : { [TRACE_HEADER]: context };
 }

@@ -24,7 +24,11 @@ export interface Span {
   end(): void;
 }
 
-/** Creates spans for sampled requests. For an unsampled request the methods return `undefined`, which costs almost nothing: the sampling decision is made once, before the OpenTelemetry SDK is called. Trace contexts are passed explicitly, as arguments. */
+/**
+ * Creates spans for sampled requests. For an unsampled request the methods return `undefined`, which costs
+ * almost nothing: the sampling decision is made once, before the OpenTelemetry SDK is called. Trace contexts
+ * are passed explicitly, as arguments.
+ */
 export interface Tracer {
   /** False if this tracer never makes a span. */
   readonly enabled: boolean;

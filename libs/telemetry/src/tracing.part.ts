@@ -1,4 +1,6 @@
-// Sets up the tracing SDK. This file is built as a separate bundle, because V8 keeps the whole source text of a loaded bundle in memory, whether the code is used or not. The separate bundle has its own copy of each module, so process-wide state is passed in as arguments.
+// Sets up the tracing SDK. This file is built as a separate bundle, because V8 keeps the whole source text of
+// a loaded bundle in memory, whether the code is used or not. The separate bundle has its own copy of each
+// module, so process-wide state is passed in as arguments.
 import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-proto";
 import { defaultResource, resourceFromAttributes } from "@opentelemetry/resources";
 import { AlwaysOnSampler, TracerProvider } from "@opentelemetry/sdk-trace";

@@ -1,6 +1,9 @@
 export type Variables = Readonly<Record<string, string | undefined>>;
 
-/** Describes an unsupported environment variable: a pattern for its name after `OTEL_`, what Quorate does instead, and a pattern for the values that are accepted because they match what Quorate does anyway. */
+/**
+ * Describes an unsupported environment variable: a pattern for its name after `OTEL_`, what Quorate does
+ * instead, and a pattern for the values that are accepted because they match what Quorate does anyway.
+ */
 type UnsupportedVariable = readonly [names: RegExp, instead: string, supported?: RegExp];
 
 /**
@@ -38,7 +41,10 @@ const UNSUPPORTED_VARIABLES: readonly UnsupportedVariable[] = [
   [/^PROFILES_EXPORTER$/, "no profiles are exported", /^none$/i],
 ];
 
-/** Returns a warning for each unsupported environment variable that is set. A warning shows the value only if the variable is an enumeration, and so holds no secret. */
+/**
+ * Returns a warning for each unsupported environment variable that is set. A warning shows the value only if
+ * the variable is an enumeration, and so holds no secret.
+ */
 export function unsupportedVariables(env: Variables): string[] {
   return Object.keys(env).flatMap((name) => {
     const value = name.startsWith("OTEL_") ? env[name]?.trim() : undefined;

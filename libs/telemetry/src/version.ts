@@ -1,4 +1,7 @@
-/** The version of all Quorate programs. etcd clients don't see it: they see the etcd version that the gateway is compatible with. */
+/**
+ * The version of all Quorate programs. etcd clients don't see it: they see the etcd version that the gateway
+ * is compatible with.
+ */
 export const QUORATE_VERSION = "0.4.0";
 
 /** The commit, which the bundler substitutes. It is undefined when the sources run unbundled. */

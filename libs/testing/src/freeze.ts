@@ -1,6 +1,10 @@
 import { readdirSync, readFileSync } from "node:fs";
 
-/** Sends SIGSTOP, and returns once every thread of the process has stopped. The kernel delivers the signal to one thread, and on a busy machine the other threads keep running until that thread is scheduled. On systems without `/proc` the function doesn't wait. */
+/**
+ * Sends SIGSTOP, and returns once every thread of the process has stopped. The kernel delivers the signal to
+ * one thread, and on a busy machine the other threads keep running until that thread is scheduled. On systems
+ * without `/proc` the function doesn't wait.
+ */
 export function freeze(pid: number): void {
   process.kill(pid, "SIGSTOP");
   const sleepCell = new Int32Array(new SharedArrayBuffer(4));

@@ -34,9 +34,11 @@ export interface NatsServer {
 }
 
 /**
- * Starts `nats-server` on the loopback interface, and waits until it accepts clients. This is a plain broker, without the configuration that Quorate generates for its own brokers.
+ * Starts `nats-server` on the loopback interface, and waits until it accepts clients. This is a plain broker,
+ * without the configuration that Quorate generates for its own brokers.
  *
- * @throws {Error} The broker could not be started, or exited at once. The message contains the broker's output.
+ * @throws {Error} The broker could not be started, or exited at once. The message contains the broker's
+ *   output.
  */
 export async function startNatsServer(options: NatsServerOptions = {}): Promise<NatsServer> {
   const { port = await freePort(), maxPayload = "1MB", config = "" } = options;

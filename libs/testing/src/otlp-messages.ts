@@ -1,4 +1,5 @@
-// Decodes OTLP export requests independently of the SDK that encoded them. The numeric arguments are the protobuf field numbers of opentelemetry-proto.
+// Decodes OTLP export requests independently of the SDK that encoded them. The numeric arguments are the
+// protobuf field numbers of opentelemetry-proto.
 import { ProtobufFields } from "./protobuf-fields";
 
 type Attributes = Readonly<Record<string, unknown>>;
@@ -34,7 +35,10 @@ export interface ExportedSpan extends ExportedItem, SpanIds {
 export interface ExportedMetric extends ExportedItem {
   readonly name: string;
   readonly unit: string;
-  /** "counter" is a cumulative, monotonic OTLP sum, and "histogram" a cumulative histogram. Any other sum or histogram is "other". */
+  /**
+   * "counter" is a cumulative, monotonic OTLP sum, and "histogram" a cumulative histogram. Any other sum or
+   * histogram is "other".
+   */
   readonly type: "gauge" | "counter" | "histogram" | "other";
   /** The data point's value. For a histogram, its count. */
   readonly value: number;
@@ -80,7 +84,10 @@ export function decodeMetrics(request: Buffer): ExportedMetric[] {
     const histogram = metric.message(9);
     return [
       ...decodeNumberPoints(gauge, "gauge"),
-      ...decodeNumberPoints(sum, sum.integer(2) === TEMPORALITY_CUMULATIVE && sum.integer(3) === 1 ? "counter" : "other"),
+      ...decodeNumberPoints(
+        sum,
+        sum.integer(2) === TEMPORALITY_CUMULATIVE && sum.integer(3) === 1 ? "counter" : "other",
+      ),
       ...histogram.messages(1).map((point): ExportedMetric => ({
         ...commonFields,
         type: histogram.integer(2) === TEMPORALITY_CUMULATIVE ? "histogram" : "other",

@@ -5,7 +5,10 @@ export function retainedBufferBytes(views: readonly Uint8Array[]): number {
   return bytes;
 }
 
-/** Uses up the current slab of Node's shared `Buffer` pool with throwaway allocations, as happens in an idle member between two writes. */
+/**
+ * Uses up the current slab of Node's shared `Buffer` pool with throwaway allocations, as happens in an idle
+ * member between two writes.
+ */
 export function exhaustBufferPool(): void {
   for (let part = 0; part < 4; part += 1) Buffer.allocUnsafe(Buffer.poolSize / 4);
 }

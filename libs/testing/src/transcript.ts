@@ -32,7 +32,9 @@ const SEPARATOR = "----";
 /**
  * Runs a transcript and returns it with the real output of its commands.
  *
- * A transcript consists of blocks that are separated by blank lines. A block has command lines, then `----`, then the commands' output. Lines before the `----` that start with `#` are comments and are kept. If all outputs are as expected, the result equals `text`.
+ * A transcript consists of blocks that are separated by blank lines. A block has command lines, then `----`,
+ * then the commands' output. Lines before the `----` that start with `#` are comments and are kept. If all
+ * outputs are as expected, the result equals `text`.
  *
  * @throws {TranscriptError} The text is malformed or a command failed.
  */
@@ -102,7 +104,10 @@ export function parseCommand(text: string, line: number): TranscriptCommand {
   return { name, positional, options, line };
 }
 
-/** Runs one command, and returns its output lines. Blank lines of the output are removed, because they would end the block when the file is read again. */
+/**
+ * Runs one command, and returns its output lines. Blank lines of the output are removed, because they would
+ * end the block when the file is read again.
+ */
 function runCommand(text: string, line: number, run: TranscriptRunner): string[] {
   const command = parseCommand(text, line);
   try {

@@ -25,11 +25,17 @@ const KNOWN_EXTENSIONS = new Set(["551d0f", "551d11", BASIC_CONSTRAINTS_OID, "55
  */
 const STRONG_SIGNATURE_OIDS = /^(?:2a864886f70d01010[bcd]|2a8648ce3d04030[234]|2b6570)$/;
 const RSA_BITS_MIN = 1024;
-/** The maximum number of certificates that a peer may present. No real chain is that long, and the search for a valid chain takes quadratic time. */
+/**
+ * The maximum number of certificates that a peer may present. No real chain is that long, and the search for
+ * a valid chain takes quadratic time.
+ */
 const CHAIN_LENGTH_MAX = 10;
 
 /**
- * Returns whether etcd would accept a certificate chain that OpenSSL has refused. Go's TLS library, which etcd uses, is more lenient: it ignores a certificate's key usage and Netscape type, supports `anyExtendedKeyUsage`, and tries every CA that has the issuer's name. Chains with name constraints or policy constraints are still refused.
+ * Returns whether etcd would accept a certificate chain that OpenSSL has refused. Go's TLS library, which
+ * etcd uses, is more lenient: it ignores a certificate's key usage and Netscape type, supports
+ * `anyExtendedKeyUsage`, and tries every CA that has the issuer's name. Chains with name constraints or
+ * policy constraints are still refused.
  *
  * @param presentedChain The certificates that the peer has presented, the leaf first.
  */
@@ -59,7 +65,9 @@ export function isChainAcceptedByEtcd(
           { ca, pathLength: Math.min(issuer.pathLength - 1, pathLengthOf(parseCertificateFields(ca))) },
         ];
       });
-      unverifiedIntermediates = unverifiedIntermediates.filter((candidate) => !issuers.some(({ ca }) => ca === candidate));
+      unverifiedIntermediates = unverifiedIntermediates.filter(
+        (candidate) => !issuers.some(({ ca }) => ca === candidate),
+      );
     }
     return false;
   } catch (error) {
@@ -70,7 +78,10 @@ export function isChainAcceptedByEtcd(
   }
 }
 
-/** Whether a certificate's extended key usage allows this role. A certificate without that extension allows every role. */
+/**
+ * Whether a certificate's extended key usage allows this role. A certificate without that extension allows
+ * every role.
+ */
 export function hasUsage(certificate: X509Certificate, role: TlsRole): boolean {
   // Node's `keyUsage` is the extended key usage.
   const usages = certificate.keyUsage as readonly string[] | undefined;

@@ -7,7 +7,10 @@ import type { Revocations } from "./revocations";
 export interface AllowedNames {
   /** The common name must be one of these. */
   readonly commonNames?: readonly string[] | undefined;
-  /** The certificate's subjectAltName must contain one of these DNS names or IP addresses. A certificate for `*.example.com` matches `a.example.com`. */
+  /**
+   * The certificate's subjectAltName must contain one of these DNS names or IP addresses. A certificate for
+   * `*.example.com` matches `a.example.com`.
+   */
   readonly hostnames?: readonly string[] | undefined;
 }
 
@@ -25,15 +28,18 @@ export function hasAllowedName(
 /**
  * Returns the revoked certificate of a chain, if there is one.
  *
- * @param presentedChain The certificates that the peer has presented, the leaf first. As in etcd, only their serial numbers are compared.
- * @param trustedCas The trusted CAs. Intermediate CAs among them are checked too. Otherwise the clients of a revoked intermediate CA could get in by omitting that CA from their chain.
+ * @param presentedChain The certificates that the peer has presented, the leaf first. As in etcd, only their
+ *   serial numbers are compared.
+ * @param trustedCas The trusted CAs. Intermediate CAs among them are checked too. Otherwise the clients of a
+ *   revoked intermediate CA could get in by omitting that CA from their chain.
  */
 export function findRevoked(
   presentedChain: readonly X509Certificate[],
   trustedCas: readonly X509Certificate[],
   { serials, serialsByIssuer }: Revocations,
 ): X509Certificate | undefined {
-  // Root CAs are skipped. A root can't be revoked, and many roots have a small serial number that another CA has also used, which would give a false match.
+  // Root CAs are skipped. A root can't be revoked, and many roots have a small serial number that another CA
+  // has also used, which would give a false match.
   const isRoot = (certificate: X509Certificate): boolean => certificate.checkIssued(certificate);
   const revoked = presentedChain.find(
     (certificate, index) => serials.has(certificate.serialNumber) && (index === 0 || !isRoot(certificate)),

@@ -1,11 +1,17 @@
 import type { X509Certificate } from "node:crypto";
 import { DER, DerReader } from "./der-reader";
 
-/** The fields of a certificate that Node's `X509Certificate` doesn't expose. Names and object identifiers are given as their DER encoding in hexadecimal. */
+/**
+ * The fields of a certificate that Node's `X509Certificate` doesn't expose. Names and object identifiers are
+ * given as their DER encoding in hexadecimal.
+ */
 export interface CertificateFields {
   readonly issuer: string;
   readonly signatureAlgorithm: string;
-  /** True for an X.509 version 1 certificate. Such a certificate has no extensions, so it can't declare itself a CA. */
+  /**
+   * True for an X.509 version 1 certificate. Such a certificate has no extensions, so it can't declare itself
+   * a CA.
+   */
   readonly isVersion1: boolean;
   readonly extensions: ReadonlyMap<string, { readonly isCritical: boolean; readonly value: Uint8Array }>;
 }
@@ -27,7 +33,8 @@ export function parseCertificateFields({ raw }: X509Certificate): CertificateFie
   const issuer = fields.readHex(DER.sequence);
   while (fields.nextTag !== undefined && fields.nextTag !== EXTENSIONS_TAG) fields.read(fields.nextTag);
   const extensions = new Map<string, { readonly isCritical: boolean; readonly value: Uint8Array }>();
-  const extensionList = fields.nextTag === undefined ? undefined : fields.enter(EXTENSIONS_TAG).enter(DER.sequence);
+  const extensionList =
+    fields.nextTag === undefined ? undefined : fields.enter(EXTENSIONS_TAG).enter(DER.sequence);
   while (extensionList?.nextTag !== undefined) {
     const extension = extensionList.enter(DER.sequence);
     const id = extension.readHex(DER.objectId);

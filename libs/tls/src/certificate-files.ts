@@ -13,7 +13,9 @@ export interface TlsFlags {
 
 /** Paths of files in PEM. */
 export interface CertificateFiles {
-  /** The file with the certificate and its intermediate certificates. Set both `cert` and `key`, or neither. */
+  /**
+   * The file with the certificate and its intermediate certificates. Set both `cert` and `key`, or neither.
+   */
   readonly cert?: string | undefined;
   readonly key?: string | undefined;
   /** The CAs that sign the certificates of the other side. */
@@ -63,7 +65,8 @@ const KEY_START = /-----BEGIN (?:[A-Z0-9]+ )?PRIVATE KEY-----/;
 const ENCRYPTED_KEY = /-----BEGIN ENCRYPTED PRIVATE KEY-----|^Proc-Type: *4, *ENCRYPTED/m;
 
 /**
- * Reads and validates a certificate, its key and the trusted CAs. All listeners and outgoing connections load their certificates with this function.
+ * Reads and validates a certificate, its key and the trusted CAs. All listeners and outgoing connections load
+ * their certificates with this function.
  *
  * @throws {TlsFilesError}
  */
@@ -92,7 +95,8 @@ export function readTlsFile<Content>(
 }
 
 /**
- * Parses all PEM certificates of a file, and ignores other text. A corrupt certificate is an error. OpenSSL would silently skip it, so a half-written CA file would lock clients out.
+ * Parses all PEM certificates of a file, and ignores other text. A corrupt certificate is an error. OpenSSL
+ * would silently skip it, so a half-written CA file would lock clients out.
  *
  * @throws {Error} The file has no PEM certificate, or a corrupt certificate.
  */
@@ -109,7 +113,12 @@ export function parseCertificates(file: Buffer): X509Certificate[] {
   }
 }
 
-function readCertificateAndKey(certPath: string, keyPath: string, flags: TlsFlags, read: ReadFile): Certificates {
+function readCertificateAndKey(
+  certPath: string,
+  keyPath: string,
+  flags: TlsFlags,
+  read: ReadFile,
+): Certificates {
   const privateKey = readTlsFile(flags.key, keyPath, parsePrivateKey, read);
   return readTlsFile(
     flags.cert,

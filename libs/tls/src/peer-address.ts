@@ -18,7 +18,11 @@ export function hasHostNames({ subjectAltName = "" }: X509Certificate): boolean 
   return /(?:^|, )(?:DNS|IP Address):/.test(subjectAltName);
 }
 
-/** Returns whether a peer's certificate is valid for the address from which the peer connects, by etcd's rules (`checkCertSAN`). The certificate must contain the address, a name that resolves to the address, or the name from the address's reverse lookup. A certificate that names no hosts is valid for every address. */
+/**
+ * Returns whether a peer's certificate is valid for the address from which the peer connects, by etcd's rules
+ * (`checkCertSAN`). The certificate must contain the address, a name that resolves to the address, or the
+ * name from the address's reverse lookup. A certificate that names no hosts is valid for every address.
+ */
 export async function isForAddress(
   certificate: X509Certificate,
   remoteAddress: string,
@@ -38,7 +42,8 @@ export async function isForAddress(
   const matchesReverseLookup = async (): Promise<boolean> => {
     const name = (await lookups.nameOf(address)).toLowerCase().replace(/\.$/, "");
     if (names.includes(name) || wildcardSuffixes.some((suffix) => name.endsWith(suffix))) return true;
-    // A certificate for Kubernetes pods often omits the cluster's domain, as in `*.peers.default.svc`, while a reverse lookup includes the domain. So the pod's name is also resolved under each wildcard suffix.
+    // A certificate for Kubernetes pods often omits the cluster's domain, as in `*.peers.default.svc`, while
+    // a reverse lookup includes the domain. So the pod's name is also resolved under each wildcard suffix.
     return await isAnyTrue(wildcardSuffixes.map((suffix) => resolvesToAddress(name.split(".")[0]! + suffix)));
   };
   return await isAnyTrue([
@@ -47,7 +52,10 @@ export async function isForAddress(
   ]);
 }
 
-/** Resolves to true as soon as any of the promises resolves to true, without waiting for the others. A rejected promise counts as false. */
+/**
+ * Resolves to true as soon as any of the promises resolves to true, without waiting for the others. A
+ * rejected promise counts as false.
+ */
 function isAnyTrue(results: readonly Promise<boolean>[]): Promise<boolean> {
   return new Promise((resolve) => {
     const pending = results.map(async (result) => (await result) && resolve(true));

@@ -4,7 +4,10 @@ import { DER, DerError, DerReader } from "./der-reader";
 export interface Revocations {
   /** The serial numbers in hexadecimal, as in Node's `X509Certificate.serialNumber`. */
   readonly serials: ReadonlySet<string>;
-  /** The revoked serial numbers, grouped by the CA that has revoked them. The key is the CA's name as DER in hexadecimal. */
+  /**
+   * The revoked serial numbers, grouped by the CA that has revoked them. The key is the CA's name as DER in
+   * hexadecimal.
+   */
   readonly serialsByIssuer: ReadonlyMap<string, ReadonlySet<string>>;
   /** The time by which the CA must publish the next CRL; `undefined` if no CRL states such a time. */
   readonly nextUpdate: Date | undefined;
@@ -23,7 +26,8 @@ const { integer: INTEGER, utcTime: UTC_TIME, generalizedTime: GENERALIZED_TIME, 
 /**
  * Parses one CRL (RFC 5280) in DER, or any number of CRLs in PEM. Signatures are not checked, as in etcd.
  *
- * General ASN.1 libraries need seconds for the large CRLs of some CAs, so this function parses only the fields that it needs.
+ * General ASN.1 libraries need seconds for the large CRLs of some CAs, so this function parses only the
+ * fields that it needs.
  *
  * @throws {RevocationListError}
  */
@@ -37,7 +41,8 @@ export function readRevocations(file: Uint8Array): Revocations {
   try {
     for (const list of blocks.length > 0 ? blocks : [file]) {
       const listNextUpdate = readCrl(list, serialsByIssuer);
-      if (listNextUpdate !== undefined && (nextUpdate === undefined || listNextUpdate < nextUpdate)) nextUpdate = listNextUpdate;
+      if (listNextUpdate !== undefined && (nextUpdate === undefined || listNextUpdate < nextUpdate))
+        nextUpdate = listNextUpdate;
     }
   } catch (error) {
     throw error instanceof DerError ? invalidListError() : error;
@@ -65,7 +70,8 @@ function readCrl(der: Uint8Array, serialsByIssuer: Map<string, Set<string>>): Da
       : undefined;
   if (list.nextTag !== SEQUENCE) return nextUpdate; // nothing is revoked
   const revokedEntries = list.enter(SEQUENCE);
-  while (revokedEntries.nextTag !== undefined) serials.add(formatSerial(revokedEntries.enter(SEQUENCE).read(INTEGER)));
+  while (revokedEntries.nextTag !== undefined)
+    serials.add(formatSerial(revokedEntries.enter(SEQUENCE).read(INTEGER)));
   return nextUpdate;
 }
 
@@ -92,7 +98,8 @@ function toEvenLengthHex(value: bigint): string {
 /** Parses an ASN.1 time. UTCTime has only two digits for the year: 50 to 99 mean 1950 to 1999. */
 function readTime(tag: number, content: Uint8Array): Date {
   const text = Buffer.from(content).toString("latin1");
-  const textWithFullYear = tag === GENERALIZED_TIME ? text : `${Number(text.slice(0, 2)) < 50 ? "20" : "19"}${text}`;
+  const textWithFullYear =
+    tag === GENERALIZED_TIME ? text : `${Number(text.slice(0, 2)) < 50 ? "20" : "19"}${text}`;
   const [, year, month, day, hour, minute, second] =
     /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/.exec(textWithFullYear) ?? [];
   const time = new Date(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);

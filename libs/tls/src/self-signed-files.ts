@@ -8,7 +8,9 @@ import { TlsFilesError } from "./certificate-files";
 import { selfSignedCertificate, type SelfSignedRequest } from "./issue-certificate";
 
 /**
- * Returns the paths of a self-signed certificate and its key: `cert.pem` and `key.pem` in `directory`. As in etcd, the files are kept across restarts. The files are regenerated if they are missing, unusable or expired.
+ * Returns the paths of a self-signed certificate and its key: `cert.pem` and `key.pem` in `directory`. As in
+ * etcd, the files are kept across restarts. The files are regenerated if they are missing, unusable or
+ * expired.
  *
  * @throws {TlsFilesError} The files can't be read or written.
  */

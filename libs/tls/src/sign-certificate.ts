@@ -64,7 +64,10 @@ export interface CertificatePair {
 }
 
 export interface RevocationRequest {
-  /** The serial numbers of the certificates to revoke, in hexadecimal, as in Node's `X509Certificate.serialNumber`. */
+  /**
+   * The serial numbers of the certificates to revoke, in hexadecimal, as in Node's
+   * `X509Certificate.serialNumber`.
+   */
   readonly serials: readonly string[];
   /** When the next list is due, in milliseconds since 1970. */
   readonly nextUpdate: number;
@@ -77,7 +80,8 @@ const COMMON_NAME_OID = "2.5.4.3";
 const ECDSA_WITH_SHA256 = new AlgorithmIdentifier({ algorithm: "1.2.840.10045.4.3.2" });
 
 /**
- * Generates a key pair and a certificate for it. Called through `issueCertificate`, which loads this module lazily.
+ * Generates a key pair and a certificate for it. Called through `issueCertificate`, which loads this module
+ * lazily.
  *
  * @param issuer The CA that signs the certificate. If omitted, the certificate is self-signed.
  */
@@ -111,7 +115,10 @@ export function signCertificate(request: CertificateRequest, issuer?: Certificat
   return { cert: toPem("CERTIFICATE", certificate), key: privateKey };
 }
 
-/** Creates a certificate revocation list (CRL) in PEM. Called through `issueRevocations`, which loads this module lazily. */
+/**
+ * Creates a certificate revocation list (CRL) in PEM. Called through `issueRevocations`, which loads this
+ * module lazily.
+ */
 export function signRevocations({ serials, nextUpdate }: RevocationRequest, issuer: CertificatePair): string {
   const now = new Date();
   const tbsCertList = new TBSCertList({

@@ -10,7 +10,12 @@ import {
 } from "./tls-verifier";
 
 export interface TlsDialerOptions extends TlsVerifierOptions {
-  /** How the server's certificate is verified. "member": the host must be in subjectAltName. "server": the host may also be in the common name, and Node's bundled CAs may be trusted too. "any-host": the certificate must be valid, but the host isn't checked. "anybody": the connection is encrypted but not verified. */
+  /**
+   * How the server's certificate is verified. "member": the host must be in subjectAltName. "server": the
+   * host may also be in the common name, and Node's bundled CAs may be trusted too. "any-host": the
+   * certificate must be valid, but the host isn't checked. "anybody": the connection is encrypted but not
+   * verified.
+   */
   readonly expects: "member" | "server" | "any-host" | "anybody";
 }
 
@@ -35,11 +40,18 @@ export class TlsDialer {
   ) {
     const { files, expects } = options;
     const trustsSystemCas = files.trustedCa === undefined && expects !== "anybody";
-    const ca = trustsSystemCas && [...systemAuthorities(), ...(expects === "server" ? getCACertificates() : [])];
+    const ca = trustsSystemCas && [
+      ...systemAuthorities(),
+      ...(expects === "server" ? getCACertificates() : []),
+    ];
     this.#verifier = new TlsVerifier(options, dependencies, ca ? { ca: [...new Set(ca)] } : {});
   }
 
-  /** Opens a TLS connection to `target.host`, or over a unix socket path or an existing socket, where `host` is only the name to verify. Write nothing before `onConnected` is called. If the server's certificate is refused, the socket is destroyed with a {@link ServerRefusedError} instead. */
+  /**
+   * Opens a TLS connection to `target.host`, or over a unix socket path or an existing socket, where `host`
+   * is only the name to verify. Write nothing before `onConnected` is called. If the server's certificate is
+   * refused, the socket is destroyed with a {@link ServerRefusedError} instead.
+   */
   connect(target: DialTarget, onConnected: () => void): TLSSocket {
     const socket = this.inspect(target, (refusal) => {
       if (refusal === undefined) onConnected();
@@ -48,7 +60,10 @@ export class TlsDialer {
     return socket;
   }
 
-  /** Like {@link connect}, but if the server's certificate is refused the connection stays open, so that the caller can close it gracefully. The caller must not write to a refused connection. */
+  /**
+   * Like {@link connect}, but if the server's certificate is refused the connection stays open, so that the
+   * caller can close it gracefully. The caller must not write to a refused connection.
+   */
   inspect(target: DialTarget, onVerified: (refusal: string | undefined) => void): TLSSocket {
     const { host = "localhost" } = target;
     const socket: TLSSocket = connect(
@@ -56,7 +71,8 @@ export class TlsDialer {
         ...target,
         ...(isIP(host) === 0 && { servername: host }),
         secureContext: this.#verifier.context(),
-        // Node's own verification is off. `TlsVerifier` decides instead, and takes OpenSSL's verdict on the chain into account.
+        // Node's own verification is off. `TlsVerifier` decides instead, and takes OpenSSL's verdict on the
+        // chain into account.
         rejectUnauthorized: false,
         checkServerIdentity: () => undefined,
       },

@@ -22,7 +22,10 @@ export interface TlsSecrets extends Certificates {
   readonly revocations?: Revocations;
 }
 
-/** Detects that certificate files were replaced on disk, as happens when certificates are renewed. The checks are asynchronous, so a hanging disk doesn't block the thread. */
+/**
+ * Detects that certificate files were replaced on disk, as happens when certificates are renewed. The checks
+ * are asynchronous, so a hanging disk doesn't block the thread.
+ */
 export class TlsFileWatch {
   readonly #paths: readonly string[];
   #fingerprint: string;
@@ -32,7 +35,10 @@ export class TlsFileWatch {
     this.#fingerprint = this.#paths.map(initialFingerprint).join();
   }
 
-  /** Reads the files if they have changed since the last call. Returns a function that supplies the new contents to {@link readTlsFiles}, or `undefined` if nothing has changed. */
+  /**
+   * Reads the files if they have changed since the last call. Returns a function that supplies the new
+   * contents to {@link readTlsFiles}, or `undefined` if nothing has changed.
+   */
   async readIfChanged(): Promise<ReadFile | undefined> {
     const fingerprints = await Promise.all(
       this.#paths.map((path) => stat(path).then(fileFingerprint, () => UNREADABLE_FINGERPRINT)),

@@ -39,7 +39,10 @@ export interface TlsDependencies extends TlsVerifierDependencies {
   readonly opened: (socket: Socket) => void;
 }
 
-/** The internals of a TLS socket that Node's `tls.Server` uses, and that `TlsTermination` uses in its place. `tls.Server` itself is unsuitable: it discards the client's certificate chain, and trusts only root CAs. */
+/**
+ * The internals of a TLS socket that Node's `tls.Server` uses, and that `TlsTermination` uses in its place.
+ * `tls.Server` itself is unsuitable: it discards the client's certificate chain, and trusts only root CAs.
+ */
 interface ServerSocket extends TLSSocket {
   readonly ssl: { verifyError(): NodeJS.ErrnoException | null };
   secureConnecting: boolean;
@@ -49,9 +52,15 @@ interface ServerSocket extends TLSSocket {
 
 /** The default handshake timeout, so that an idle client can't keep a connection open. */
 export const HANDSHAKE_TIMEOUT_MS = 5000;
-/** How long the socket of a refused client stays open, so that the client can read the TLS alert with the reason. */
+/**
+ * How long the socket of a refused client stays open, so that the client can read the TLS alert with the
+ * reason.
+ */
 const ALERT_READ_GRACE_MS = 1000;
-/** The time window for rate-limiting the log of refused connections. Within a window, each pair of address and reason is logged once, and at most `LOGGED_REFUSALS_MAX` pairs are logged. */
+/**
+ * The time window for rate-limiting the log of refused connections. Within a window, each pair of address and
+ * reason is logged once, and at most `LOGGED_REFUSALS_MAX` pairs are logged.
+ */
 const REFUSAL_LOG_WINDOW_MS = 1000;
 const LOGGED_REFUSALS_MAX = 20;
 
@@ -69,7 +78,8 @@ export class TlsTermination {
     const { clientCertificates, files } = options;
     this.#verifier = new TlsVerifier(options, dependencies, {
       honorCipherOrder: true,
-      // A client presents its certificate chain only in a full handshake, and must not change the chain later. So renegotiation is disabled, and with mTLS session tickets are disabled too.
+      // A client presents its certificate chain only in a full handshake, and must not change the chain
+      // later. So renegotiation is disabled, and with mTLS session tickets are disabled too.
       secureOptions:
         constants.SSL_OP_NO_RENEGOTIATION | (clientCertificates ? constants.SSL_OP_NO_TICKET : 0),
       sessionIdContext: "quorate",
@@ -77,7 +87,10 @@ export class TlsTermination {
     });
   }
 
-  /** Checks immediately whether the certificate files were replaced. The check also runs automatically twice a second. */
+  /**
+   * Checks immediately whether the certificate files were replaced. The check also runs automatically twice a
+   * second.
+   */
   checkFiles(): Promise<void> {
     return this.#verifier.checkFiles();
   }
@@ -117,7 +130,8 @@ export class TlsTermination {
     socket.on("error", (error: Error & { readonly reason?: string }) => {
       recordRefusal(error.reason ?? error.message);
       if (socket.destroyed) return;
-      // Closing is delayed, because otherwise the client would often miss the TLS alert that gives the reason.
+      // Closing is delayed, because otherwise the client would often miss the TLS alert that gives the
+      // reason.
       closeTimer.cancel();
       closeTimer = startTimer(ALERT_READ_GRACE_MS, () => socket.destroy());
     });

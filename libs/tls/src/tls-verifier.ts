@@ -36,7 +36,10 @@ export interface TlsVerifierDependencies {
   /** Logs reloaded certificates, and why connections are refused or closed. */
   readonly logger?:
     Record<"info" | "warn", (message: string, fields?: Record<string, unknown>) => void> | undefined;
-  /** Called when a new CRL revokes a certificate that was accepted earlier, after that certificate's connections were closed. The call also happens if the certificate has no open connection. */
+  /**
+   * Called when a new CRL revokes a certificate that was accepted earlier, after that certificate's
+   * connections were closed. The call also happens if the certificate has no open connection.
+   */
   readonly revoked?: (() => void) | undefined;
 }
 
@@ -59,7 +62,10 @@ export type TlsVerdict =
   | { readonly reason: string; readonly certificate?: undefined }
   | { readonly reason?: undefined; readonly certificate: X509Certificate };
 
-/** How many accepted certificate chains are remembered, to check them against later CRLs. That is more than members and applications use at a time. The oldest chains are forgotten first. */
+/**
+ * How many accepted certificate chains are remembered, to check them against later CRLs. That is more than
+ * members and applications use at a time. The oldest chains are forgotten first.
+ */
 const ACCEPTED_CHAINS_MAX = 4096;
 const FILE_POLL_MS = 500;
 
@@ -86,9 +92,14 @@ export function lacksTrustedCa(chainError: string): boolean {
  */
 export class TlsVerifier {
   readonly #fileGroups: readonly { readonly files: TlsFiles; readonly watch: TlsFileWatch }[];
-  /** The certificate chain that each open connection has presented. Tracked only if a CRL file is configured. */
+  /**
+   * The certificate chain that each open connection has presented. Tracked only if a CRL file is configured.
+   */
   readonly #openConnections = new Map<TLSSocket, readonly X509Certificate[]>();
-  /** The certificate chains that were accepted, by their fingerprints. Tracked only if the callback `dependencies.revoked` is set. */
+  /**
+   * The certificate chains that were accepted, by their fingerprints. Tracked only if the callback
+   * `dependencies.revoked` is set.
+   */
   readonly #acceptedChains = new Map<string, readonly X509Certificate[]>();
   #secrets: TlsSecrets = {};
   #trustedCas: readonly X509Certificate[] = [];
@@ -98,7 +109,8 @@ export class TlsVerifier {
   #reportedExpiredCrl: Revocations | undefined;
 
   /**
-   * @param contextOptions Further options for the TLS context. If `files.trustedCa` is not set, the option `ca` gives the trusted CAs.
+   * @param contextOptions Further options for the TLS context. If `files.trustedCa` is not set, the option
+   *   `ca` gives the trusted CAs.
    * @throws {TlsFilesError}
    */
   constructor(
@@ -250,7 +262,10 @@ export class TlsVerifier {
     if (revokedChains.length > 0) this.dependencies.revoked?.();
   }
 
-  /** Logs a warning if the CRL has expired. As in etcd, an expired CRL stays in use, whereas OpenSSL would refuse every client. */
+  /**
+   * Logs a warning if the CRL has expired. As in etcd, an expired CRL stays in use, whereas OpenSSL would
+   * refuse every client.
+   */
   #warnIfCrlExpired(): void {
     const { revocations } = this.#secrets;
     if (revocations?.nextUpdate === undefined || revocations === this.#reportedExpiredCrl) return;
@@ -268,7 +283,10 @@ export function systemAuthorities(): string[] {
   return [...new Set(getCACertificates("system"))];
 }
 
-/** Returns the peer's address as log fields. Call this early, because a closed socket no longer reports its address. */
+/**
+ * Returns the peer's address as log fields. Call this early, because a closed socket no longer reports its
+ * address.
+ */
 export function peerLogFields({ remoteAddress, remotePort }: RemoteAddress): RemoteAddress {
   return { remoteAddress: unmapIpv4(remoteAddress), remotePort };
 }

@@ -8,7 +8,8 @@ import { TlsTermination } from "./tls-termination";
 const TLS_VERSION_RANGE = { minVersion: "TLSv1.2", maxVersion: "TLSv1.3" } as const;
 
 /**
- * Tests whether a peer would accept a certificate, by running a real TLS handshake in memory. Host names are not compared.
+ * Tests whether a peer would accept a certificate, by running a real TLS handshake in memory. Host names are
+ * not compared.
  *
  * @param role The role of the certificate's owner.
  * @param verifier The peer's trusted CAs, revoked certificates and allowed names.
@@ -34,7 +35,10 @@ export async function trialHandshake(
         { ...(isClient ? peerOptions : ownerOptions), ...TLS_VERSION_RANGE, clientCertificates: isClient },
         { now, logger: { info: () => undefined, warn }, opened: () => isClient && resolve(undefined) },
       ).accept(serverEnd);
-      new TlsDialer(isClient ? { ...ownerOptions, expects: "anybody" } : { ...peerOptions, expects: "any-host" }, {})
+      new TlsDialer(
+        isClient ? { ...ownerOptions, expects: "anybody" } : { ...peerOptions, expects: "any-host" },
+        {},
+      )
         .connect({ socket: clientEnd }, () => !isClient && resolve(undefined))
         .on("error", (error: Error) => resolve(error.message));
     });

@@ -16,7 +16,10 @@ export class TokenSettingsError extends Error {
   override readonly name = "TokenSettingsError";
 }
 
-/** A key file can't be read. The error may be transient: a mount or a secrets agent may deliver the file later. */
+/**
+ * A key file can't be read. The error may be transient: a mount or a secrets agent may deliver the file
+ * later.
+ */
 export class UnreadableKeyError extends TokenSettingsError {}
 
 /** The parsed JWT settings of `--auth-token`, which has etcd's syntax. */
@@ -57,7 +60,9 @@ export function parseJwtSettings(setting: string, read?: (path: string) => Buffe
       .map((field): [string, string] => {
         const [name, ...value] = field.split("=");
         if (!AUTH_TOKEN_FIELDS.includes(name!) || value.length === 0)
-          throw new TokenSettingsError(`--auth-token: "${field}" is none of ${AUTH_TOKEN_FIELDS.join("=, ")}=`);
+          throw new TokenSettingsError(
+            `--auth-token: "${field}" is none of ${AUTH_TOKEN_FIELDS.join("=, ")}=`,
+          );
         return [name!, value.join("=")];
       }),
   );
@@ -81,16 +86,22 @@ export function parseJwtSettings(setting: string, read?: (path: string) => Buffe
 }
 
 /**
- * Issues and verifies JSON Web Tokens. As in etcd, each change of users or roles invalidates all issued tokens.
+ * Issues and verifies JSON Web Tokens. As in etcd, each change of users or roles invalidates all issued
+ * tokens.
  *
- * Copies of a cluster often get the same key files, so the JWT claim `cluster` names the issuing cluster. A token without that claim is accepted too, because programs that sign their own tokens don't write the claim.
+ * Copies of a cluster often get the same key files, so the JWT claim `cluster` names the issuing cluster. A
+ * token without that claim is accepted too, because programs that sign their own tokens don't write the
+ * claim.
  */
 export class JwtTokens implements TokenProvider {
   readonly #sign: ((claims: object) => string) | undefined;
   readonly #verify: (token: string) => unknown;
   #cachedTokenKeyHash = { tokenKey: "", hash: "" };
 
-  /** @throws {TokenSettingsError} A key doesn't suit the signing algorithm, or the public and private keys don't match. */
+  /**
+   * @throws {TokenSettingsError} A key doesn't suit the signing algorithm, or the public and private keys
+   *   don't match.
+   */
   constructor(
     { algorithm, ttlMs, signingKey, verificationKey }: JwtSettings,
     private readonly dependencies: Pick<TokenDependencies, "cluster"> = {},
@@ -138,7 +149,10 @@ export class JwtTokens implements TokenProvider {
     }
   }
 
-  /** Returns the value of the JWT claim `cluster`. Clusters that were bootstrapped with the same flags have the same id, so the value also contains a hash of the cluster's token key. */
+  /**
+   * Returns the value of the JWT claim `cluster`. Clusters that were bootstrapped with the same flags have
+   * the same id, so the value also contains a hash of the cluster's token key.
+   */
   #clusterClaim({ tokenKey }: AuthState): string {
     if (this.#cachedTokenKeyHash.tokenKey !== tokenKey) {
       const hash = createHash("sha256").update(tokenKey).digest("hex").slice(0, KEY_HASH_CHARACTERS);

@@ -4,7 +4,10 @@ import type { Subscription } from "@quorate/transport";
 import { JwtTokens, parseJwtSettings, TokenSettingsError, type JwtSettings } from "./jwt-tokens";
 import type { IssuedToken, TokenDependencies, TokenProvider } from "./token-provider";
 
-/** The minimum length of a rotated JWT secret, so that a truncated key file can't result in a guessable secret. */
+/**
+ * The minimum length of a rotated JWT secret, so that a truncated key file can't result in a guessable
+ * secret.
+ */
 const SECRET_BYTES_MIN = 16;
 
 /**

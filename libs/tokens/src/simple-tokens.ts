@@ -54,7 +54,8 @@ export class SimpleTokens implements TokenProvider {
     { isSession } = { isSession: false },
   ): { readonly token: string } {
     const issuedAt = this.dependencies.now();
-    // A session token gets a negative issue time. So the token counts as expired at any process that has no record of its use.
+    // A session token gets a negative issue time. So the token counts as expired at any process that has no
+    // record of its use.
     const encodedIssueTime = isSession ? -issuedAt : issuedAt;
     const claims = [
       Buffer.from(name).toString("base64url"),
@@ -63,7 +64,8 @@ export class SimpleTokens implements TokenProvider {
     ];
     const signedText = `${claims.join(".")}-${formatClusterId(this.dependencies)}`;
     const signature = signatureOf(tokenKey, signedText);
-    // The issue time comes from this machine's clock. Other processes are sent the token's age instead, which doesn't depend on synchronized clocks.
+    // The issue time comes from this machine's clock. Other processes are sent the token's age instead, which
+    // doesn't depend on synchronized clocks.
     this.#uses.recordIssue(tokenIdOf(signature), issuedAt);
     return { token: `${signedText}.${signature.toString("base64url")}` };
   }
@@ -99,7 +101,8 @@ export class SimpleTokens implements TokenProvider {
     const verifiedToken = verifyToken(tokenKey, formatClusterId(this.dependencies), token);
     if (verifiedToken === undefined) return undefined;
     this.#verifiedTokenCache.set(token, verifiedToken);
-    if (this.#verifiedTokenCache.size > VERIFIED_CACHE_SIZE) this.#verifiedTokenCache.delete(this.#verifiedTokenCache.keys().next().value!);
+    if (this.#verifiedTokenCache.size > VERIFIED_CACHE_SIZE)
+      this.#verifiedTokenCache.delete(this.#verifiedTokenCache.keys().next().value!);
     return verifiedToken;
   }
 }
@@ -120,7 +123,8 @@ function verifyToken(tokenKey: string, ownClusterId: string, token: string): Ver
   if (cluster !== ownClusterId) return undefined;
   const signature = Buffer.from(token.slice(signatureSeparator + 1), "base64url");
   const expectedSignature = signatureOf(tokenKey, token.slice(0, signatureSeparator));
-  if (signature.length !== expectedSignature.length || !timingSafeEqual(signature, expectedSignature)) return undefined;
+  if (signature.length !== expectedSignature.length || !timingSafeEqual(signature, expectedSignature))
+    return undefined;
   const caller: Caller = {
     user: Buffer.from(user, "base64url").toString(),
     revision: undefined,

@@ -15,7 +15,10 @@ export interface TokenCluster {
 }
 
 export interface TokenDependencies {
-  /** Returns the wall-clock time in milliseconds. A monotonic clock wouldn't do, because a token may be presented to a different gateway than the one that issued it. */
+  /**
+   * Returns the wall-clock time in milliseconds. A monotonic clock wouldn't do, because a token may be
+   * presented to a different gateway than the one that issued it.
+   */
   readonly now: () => number;
   /** The connection to the cluster's other processes. Missing in tests of a single process. */
   readonly cluster?: TokenCluster;
@@ -38,7 +41,9 @@ export interface TokenProvider {
   /**
    * Issues a token for a user.
    *
-   * @param options.isSession If true, the token expires once no gateway or fan-out remembers a use of it, as after all of them have restarted. In that case an ordinary token stays valid for its TTL, counted from its issue time.
+   * @param options.isSession If true, the token expires once no gateway or fan-out remembers a use of it, as
+   *   after all of them have restarted. In that case an ordinary token stays valid for its TTL, counted from
+   *   its issue time.
    */
   issue(
     state: AuthState,
@@ -53,7 +58,10 @@ export interface TokenProvider {
   revoke?(state: AuthState, token: string): boolean;
   /** Returns the token's user, or `undefined` if the token is invalid, has expired or was revoked. */
   callerOf(state: AuthState, token: string): Caller | undefined;
-  /** Starts the provider's background work. For simple tokens, that is exchanging their last-use times with other services. For JWTs, it is watching the key files. */
+  /**
+   * Starts the provider's background work. For simple tokens, that is exchanging their last-use times with
+   * other services. For JWTs, it is watching the key files.
+   */
   start?(): Subscription;
 }
 
@@ -73,7 +81,8 @@ export function parseAuthorization(authorization: string | undefined): string | 
 const ANONYMOUS: Caller = { user: "", revision: undefined, since: undefined };
 
 /**
- * Identifies the user who sent a request, when authentication is enabled. Returns an error code if the token is refused.
+ * Identifies the user who sent a request, when authentication is enabled. Returns an error code if the token
+ * is refused.
  *
  * @param commonName The common name in the client certificate. It names the user if there is no token.
  */

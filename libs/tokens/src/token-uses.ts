@@ -5,15 +5,26 @@ import type { TokenCluster, TokenDependencies } from "./token-provider";
 
 const { TokenUses: TokenUsesMessage } = quorate.internal.v1;
 
-/** The maximum number of tokens whose last use is remembered. The least recently used tokens are forgotten first. A forgotten token's TTL counts from its issue time. */
+/**
+ * The maximum number of tokens whose last use is remembered. The least recently used tokens are forgotten
+ * first. A forgotten token's TTL counts from its issue time.
+ */
 const TRACKED_TOKENS_MAX = 100_000;
-/** The maximum number of revoked tokens that are remembered. Forgetting older ones is mostly harmless: they have usually expired by then, and a session token is invalid without a remembered use. */
+/**
+ * The maximum number of revoked tokens that are remembered. Forgetting older ones is mostly harmless: they
+ * have usually expired by then, and a session token is invalid without a remembered use.
+ */
 const REVOKED_TOKENS_MAX = 10_000;
 /** Token uses within this interval are published together in one message. */
 const PUBLISH_BATCH_MS = 20;
 const USES_PER_MESSAGE_MAX = 2000;
 
-/** Tracks when each simple token (`--auth-token=simple`) was last used at any gateway or fan-out of the cluster, and which tokens are revoked. The processes gossip both uses and revocations. A lost message about a use only makes a token expire earlier. A lost revocation is sent again as soon as a process reports a use of that token. */
+/**
+ * Tracks when each simple token (`--auth-token=simple`) was last used at any gateway or fan-out of the
+ * cluster, and which tokens are revoked. The processes gossip both uses and revocations. A lost message about
+ * a use only makes a token expire earlier. A lost revocation is sent again as soon as a process reports a use
+ * of that token.
+ */
 export class TokenUses {
   /** The time of the last use, by token id. The least recently used token comes first. */
   readonly #lastUsedAtByTokenId = new Map<string, number>();
@@ -40,7 +51,10 @@ export class TokenUses {
     this.#publishSoon([id]);
   }
 
-  /** Records a newly issued token, and publishes the record at once, before the token's owner can present the token to other processes. */
+  /**
+   * Records a newly issued token, and publishes the record at once, before the token's owner can present the
+   * token to other processes.
+   */
   recordIssue(id: string, now: number): void {
     this.recordUse(id, now);
     this.#publishNow();
@@ -69,7 +83,8 @@ export class TokenUses {
       transport.subscribe(subjects.tokenUses, ({ payload }) => this.#receive(payload)),
       transport.onStatus((status) => {
         if (status !== "connected") return;
-        // After a reconnect, this process and the others have each missed messages, so all records are exchanged again.
+        // After a reconnect, this process and the others have each missed messages, so all records are
+        // exchanged again.
         requestAllUses();
         this.#publishAll();
       }),
@@ -104,13 +119,15 @@ export class TokenUses {
     if (usedAt <= (this.#lastUsedAtByTokenId.get(id) ?? 0)) return;
     this.#lastUsedAtByTokenId.delete(id); // reinserting keeps the map in least-recently-used order
     this.#lastUsedAtByTokenId.set(id, usedAt);
-    if (this.#lastUsedAtByTokenId.size > TRACKED_TOKENS_MAX) this.#lastUsedAtByTokenId.delete(this.#lastUsedAtByTokenId.keys().next().value!);
+    if (this.#lastUsedAtByTokenId.size > TRACKED_TOKENS_MAX)
+      this.#lastUsedAtByTokenId.delete(this.#lastUsedAtByTokenId.keys().next().value!);
   }
 
   #rememberRevocation(id: string): void {
     this.#lastUsedAtByTokenId.delete(id);
     this.#revokedTokenIds.add(id);
-    if (this.#revokedTokenIds.size > REVOKED_TOKENS_MAX) this.#revokedTokenIds.delete(this.#revokedTokenIds.values().next().value!);
+    if (this.#revokedTokenIds.size > REVOKED_TOKENS_MAX)
+      this.#revokedTokenIds.delete(this.#revokedTokenIds.values().next().value!);
   }
 
   #publishAll(): void {
@@ -131,7 +148,10 @@ export class TokenUses {
       this.#publishTimer ??= cluster.clock.setTimer(PUBLISH_BATCH_MS, () => this.#publish(cluster));
   }
 
-  /** Publishes the pending token uses and revocations. A use is sent as an age rather than a timestamp, because the machines' clocks may differ. */
+  /**
+   * Publishes the pending token uses and revocations. A use is sent as an age rather than a timestamp,
+   * because the machines' clocks may differ.
+   */
   #publish({ transport, subjects }: TokenCluster): void {
     const now = this.dependencies.now();
     const revokedIds = [...this.#unpublishedTokenIds.intersection(this.#revokedTokenIds)];
@@ -142,7 +162,11 @@ export class TokenUses {
     const unexpiredUses = uses.filter(({ ageMs }) => ageMs <= this.options.ttlMs);
     this.#unpublishedTokenIds.clear();
     this.#publishTimer = undefined;
-    for (let start = 0; start < Math.max(unexpiredUses.length, revokedIds.length); start += USES_PER_MESSAGE_MAX) {
+    for (
+      let start = 0;
+      start < Math.max(unexpiredUses.length, revokedIds.length);
+      start += USES_PER_MESSAGE_MAX
+    ) {
       const end = start + USES_PER_MESSAGE_MAX;
       const message = { uses: unexpiredUses.slice(start, end), ended: revokedIds.slice(start, end) };
       transport.publish(subjects.tokenUses, TokenUsesMessage.encode(message).finish());

@@ -12,7 +12,10 @@ export interface WatcherQuotasDependencies {
   readonly clock: Clock;
   /** Counts the open watchers of this process, by user. */
   readonly countOpenWatchers: () => ReadonlyMap<string, number>;
-  /** Returns each user's watcher limit. A fan-out doesn't provide this function, and learns the limits from the gateways' responses. */
+  /**
+   * Returns each user's watcher limit. A fan-out doesn't provide this function, and learns the limits from
+   * the gateways' responses.
+   */
   readonly limits?: () => ReadonlyMap<string, number>;
 }
 
@@ -24,7 +27,10 @@ interface WatcherReservation {
   readonly done: (refusal: QuotaRefusal | undefined) => void;
 }
 
-/** One exchange of watcher counts with the other gateways and fan-outs, which decides a batch of quota reservations. */
+/**
+ * One exchange of watcher counts with the other gateways and fan-outs, which decides a batch of quota
+ * reservations.
+ */
 interface QuotaRound {
   readonly number: number;
   readonly reservations: Set<WatcherReservation>;
@@ -38,17 +44,30 @@ interface QuotaRound {
 interface PeerWatcherCounts {
   readonly lastSeenAt: number;
   readonly hasLimits: boolean;
-  /** By user: the number of open watchers (`held`), and the number that the peer is currently trying to reserve (`claimed`). */
+  /**
+   * By user: the number of open watchers (`held`), and the number that the peer is currently trying to
+   * reserve (`claimed`).
+   */
   readonly counts: ReadonlyMap<string, { readonly held: number; readonly claimed: number }>;
 }
 
 const HEARTBEAT_MS = 1000;
-/** A process that has sent nothing for this long is considered down. Its watchers then no longer count against quotas, so that its clients can watch elsewhere. */
+/**
+ * A process that has sent nothing for this long is considered down. Its watchers then no longer count against
+ * quotas, so that its clients can watch elsewhere.
+ */
 const PEER_TIMEOUT_MS = 5000;
-/** How long to wait for the other processes' watcher counts. For a process that responds later, its last known counts are used. */
+/**
+ * How long to wait for the other processes' watcher counts. For a process that responds later, its last known
+ * counts are used.
+ */
 const RESPONSE_TIMEOUT_MS = 500;
 
-/** Enforces each user's watcher quota across all gateways and fan-outs. Before a process opens watchers, it asks the other processes how many watchers they have open. If two processes ask at the same time, the process with the lower id has priority. Nothing is sent while no user has a watcher quota. */
+/**
+ * Enforces each user's watcher quota across all gateways and fan-outs. Before a process opens watchers, it
+ * asks the other processes how many watchers they have open. If two processes ask at the same time, the
+ * process with the lower id has priority. Nothing is sent while no user has a watcher quota.
+ */
 export class WatcherQuotas {
   readonly #peers = new Map<string, PeerWatcherCounts>();
   #waitingReservations = new Set<WatcherReservation>();
@@ -66,7 +85,10 @@ export class WatcherQuotas {
   start(): void {
     const { transport, subjects } = this.dependencies;
     this.#subscription = transport.subscribe(subjects.tokenUses, ({ payload }) => {
-      const counts = tryDecode((bytes) => decodeMessage("TokenUses", TokenUsesMessage, bytes), payload)?.watchers;
+      const counts = tryDecode(
+        (bytes) => decodeMessage("TokenUses", TokenUsesMessage, bytes),
+        payload,
+      )?.watchers;
       if (counts != null && counts.sender !== this.id) this.#receive(counts);
     });
     this.#publish({ isNew: true });
@@ -96,7 +118,8 @@ export class WatcherQuotas {
   /**
    * Reserves quota for `count` more watchers of a user.
    *
-   * @param done Called with the decision, possibly synchronously. If the reservation is granted, `done` must open the watchers before it returns.
+   * @param done Called with the decision, possibly synchronously. If the reservation is granted, `done` must
+   *   open the watchers before it returns.
    * @returns A function that cancels the reservation.
    */
   reserve(user: string, count: number, done: WatcherReservation["done"]): () => void {
@@ -106,7 +129,10 @@ export class WatcherQuotas {
       this.#waitingReservations.add(reservation);
       this.#startRound();
     }
-    return () => void (this.#waitingReservations.delete(reservation) || this.#currentRound?.reservations.delete(reservation));
+    return () =>
+      void (
+        this.#waitingReservations.delete(reservation) || this.#currentRound?.reservations.delete(reservation)
+      );
   }
 
   get #hasLimits(): boolean {
@@ -150,14 +176,19 @@ export class WatcherQuotas {
       const usedCount = totals.get(user) ?? 0;
       const fitsQuota = usedCount + count <= limit;
       if (fitsQuota) totals.set(user, usedCount + count);
-      // The refusal is deferred if a process with watchers of this user hasn't responded. That process may have just exited, and the new watcher may be replacing one that it had. A wrong refusal is costly, because clients don't retry a refused watch.
+      // The refusal is deferred if a process with watchers of this user hasn't responded. That process may
+      // have just exited, and the new watcher may be replacing one that it had. A wrong refusal is costly,
+      // because clients don't retry a refused watch.
       else if ([...awaited].some((id) => this.#peers.get(id)?.counts.has(user) === true)) {
         deferredReservations.push(reservation);
         continue;
       }
-      // The usage in the error message excludes other pending reservations that exceed the limit, because those reservations will be refused too.
+      // The usage in the error message excludes other pending reservations that exceed the limit, because
+      // those reservations will be refused too.
       const reportedUsage = Math.min(usedCount, Math.max(limit, openCounts.get(user) ?? 0));
-      done(fitsQuota ? undefined : { prefix: EMPTY_BYTES, user, name: "watchers", limit, use: reportedUsage });
+      done(
+        fitsQuota ? undefined : { prefix: EMPTY_BYTES, user, name: "watchers", limit, use: reportedUsage },
+      );
     }
     this.#currentRound = undefined;
     this.#waitingReservations = new Set([
@@ -197,7 +228,8 @@ export class WatcherQuotas {
     }));
     const counts = new Map(reportedCounts.map((userCounts) => [userCounts.user, userCounts]));
     this.#peers.set(id, { lastSeenAt: this.dependencies.clock.now(), hasLimits: hasLimits === true, counts });
-    if (requestingRoundNumber) this.#publish({ answersTo: id, answers: requestingRoundNumber }, [...counts.keys()]);
+    if (requestingRoundNumber)
+      this.#publish({ answersTo: id, answers: requestingRoundNumber }, [...counts.keys()]);
     else if ((isNew || this.#heartbeatTimer === undefined) && this.isActive) this.#publish({});
     const round = this.#currentRound;
     if (round === undefined || addresseeId !== this.id || answeredRoundNumber !== round.number) return;
@@ -206,7 +238,8 @@ export class WatcherQuotas {
   }
 
   /**
-   * Publishes this process's watcher counts. Every message has all counts, so a lost message does no lasting harm.
+   * Publishes this process's watcher counts. Every message has all counts, so a lost message does no lasting
+   * harm.
    *
    * @param requestedUsers The users whose limits the receiver needs.
    */

@@ -40,14 +40,16 @@ const USER_JWT = /-----BEGIN NATS USER JWT-----\s+(\S+)\s/;
 const USER_AND_PASSWORD = /^([^\s:]{1,64}):(.+)$/;
 
 /**
- * Builds the connection options from the broker settings, and reads the files that the settings name. Each result is for one connection, which rereads the files whenever it reconnects.
+ * Builds the connection options from the broker settings, and reads the files that the settings name. Each
+ * result is for one connection, which rereads the files whenever it reconnects.
  *
  * @throws {BrokerAccessError} A file is missing, invalid, or readable by all users, or two settings
  *   contradict each other.
  */
 export function brokerAccess(settings: BrokerSettings): BrokerAccess {
   const { natsUrl, brokerCredentials } = settings;
-  // The addresses are validated here because the `nats` package's errors would quote the whole address. A malformed address may contain a password that can't be recognized, because its `@` is missing.
+  // The addresses are validated here because the `nats` package's errors would quote the whole address. A
+  // malformed address may contain a password that can't be recognized, because its `@` is missing.
   const invalidIndex = natsUrl.findIndex((url) => !isServerAddress(url));
   if (invalidIndex >= 0)
     throw new BrokerAccessError(
@@ -65,7 +67,9 @@ export function brokerAccess(settings: BrokerSettings): BrokerAccess {
     return { ...access, ...loadCredentials(brokerCredentials) };
   }
   if (urlLogin === undefined) return { ...access, login: undefined };
-  const urlsWithOtherLogin = urls.filter(({ user, pass }) => user !== urlLogin.user || pass !== urlLogin.pass);
+  const urlsWithOtherLogin = urls.filter(
+    ({ user, pass }) => user !== urlLogin.user || pass !== urlLogin.pass,
+  );
   if (urlsWithOtherLogin.length > 0)
     throw new BrokerAccessError("All broker URLs must have the same user and password");
   if (urlLogin.user === "" || urlLogin.user.length > 64)
@@ -88,7 +92,10 @@ export function readPublicKey(path: string): string {
   return parseUserKey(readCredentialsFile(path), path).publicKey;
 }
 
-/** Returns the inbox token for a public key: the part of a subject that identifies the user's inboxes. See {@link BrokerAccess.login}. */
+/**
+ * Returns the inbox token for a public key: the part of a subject that identifies the user's inboxes. See
+ * {@link BrokerAccess.login}.
+ */
 export function inboxTokenForKey(publicKey: string): string {
   return publicKey.slice(0, INBOX_TOKEN_LENGTH);
 }
@@ -203,7 +210,10 @@ function readCredentialsFile(path: string): string {
   }
 }
 
-/** Finds the user's nkey in the content of a credentials file. An error never quotes the content, because the content may be some other secret. */
+/**
+ * Finds the user's nkey in the content of a credentials file. An error never quotes the content, because the
+ * content may be some other secret.
+ */
 function parseUserKey(content: string, path: string): UserKey {
   const lines = content.split("\n").map((line) => line.trim());
   const candidates = lines.length === 1 || USER_JWT.test(content) ? lines : [];
@@ -215,7 +225,10 @@ function parseUserKey(content: string, path: string): UserKey {
   return key;
 }
 
-/** Splits a URL into the server address, user and password. The `nats` package doesn't strip credentials from a URL, and would show the password in errors. */
+/**
+ * Splits a URL into the server address, user and password. The `nats` package doesn't strip credentials from
+ * a URL, and would show the password in errors.
+ */
 function splitCredentials(url: string): {
   readonly server: string;
   readonly user?: string;

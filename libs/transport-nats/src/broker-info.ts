@@ -59,7 +59,9 @@ export async function fetchBrokerInfo(
 }
 
 /**
- * Counts the distinct brokers that respond at these addresses. Several addresses may lead to the same broker. If a broker is part of a NATS cluster, the result is at least 2, because the cluster's other brokers may be down or have other addresses.
+ * Counts the distinct brokers that respond at these addresses. Several addresses may lead to the same broker.
+ * If a broker is part of a NATS cluster, the result is at least 2, because the cluster's other brokers may be
+ * down or have other addresses.
  *
  * @returns `undefined` if no broker answers.
  */

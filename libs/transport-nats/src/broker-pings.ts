@@ -24,10 +24,17 @@ interface PingState {
 
 const PING_INTERVAL_MS = 500;
 const UNANSWERED_PINGS_MAX = 2;
-/** Each connection is pinged at least once within this many ping intervals. Otherwise the broker would ping the idle connection after its `ping_interval` of 2 s, which would wake this process an extra time. */
+/**
+ * Each connection is pinged at least once within this many ping intervals. Otherwise the broker would ping
+ * the idle connection after its `ping_interval` of 2 s, which would wake this process an extra time.
+ */
 const INTERVALS_PER_CYCLE = 3;
 
-/** Pings a broker to detect that it hangs. The `nats` library can do this too, but there each connection has its own timer that wakes the process, and a member has six connections. Here the connections to one broker share a timer and are pinged round-robin. Once a connection misses a pong, all connections are pinged. */
+/**
+ * Pings a broker to detect that it hangs. The `nats` library can do this too, but there each connection has
+ * its own timer that wakes the process, and a member has six connections. Here the connections to one broker
+ * share a timer and are pinged round-robin. Once a connection misses a pong, all connections are pinged.
+ */
 export class BrokerPings {
   #pingStates: PingState[] = [];
   #timer: Timer | undefined;
@@ -65,13 +72,16 @@ export class BrokerPings {
   #tick(): void {
     for (const state of this.#pingStates) {
       const bytes = state.connection.receivedBytes();
-      // On a slow link, a pong may be queued behind a large message. So any received byte counts as proof that the broker is alive.
+      // On a slow link, a pong may be queued behind a large message. So any received byte counts as proof
+      // that the broker is alive.
       if (bytes !== state.receivedBytes || !state.connection.isConnected()) state.unanswered = 0;
       state.receivedBytes = bytes;
     }
     const connected = this.#connected();
     const isResponseMissing = connected.some(({ unanswered }) => unanswered > 0);
-    const pingCount = isResponseMissing ? connected.length : Math.ceil(connected.length / INTERVALS_PER_CYCLE);
+    const pingCount = isResponseMissing
+      ? connected.length
+      : Math.ceil(connected.length / INTERVALS_PER_CYCLE);
     for (let pinged = 0; pinged < pingCount; pinged += 1) {
       this.#roundRobinIndex = (this.#roundRobinIndex + 1) % connected.length;
       this.#pingOrGiveUp(connected[this.#roundRobinIndex]!);
@@ -87,6 +97,7 @@ export class BrokerPings {
       return state.connection.onStale();
     }
     state.unanswered += 1;
-    state.connection.ping().then(resetCount, resetCount); // a ping that fails because the connection has ended doesn't count as unanswered
+    // A ping that fails because the connection has ended doesn't count as unanswered.
+    state.connection.ping().then(resetCount, resetCount);
   }
 }

@@ -33,13 +33,23 @@ const TLS_FLAGS = {
   key: "--broker-key-file",
   trustedCa: "--broker-trusted-ca-file",
 };
-/** How long to wait for a broker's plaintext INFO before trying a TLS handshake first (NATS's `handshake_first`). The handshake isn't tried earlier, because ordinary brokers log it as an error. */
+/**
+ * How long to wait for a broker's plaintext INFO before trying a TLS handshake first (NATS's
+ * `handshake_first`). The handshake isn't tried earlier, because ordinary brokers log it as an error.
+ */
 const INFO_WAIT_MS = 200;
-/** How long a reconnect waits for a plaintext INFO before trying a TLS handshake first, if the brokers previously sent their INFO first. The wait is longer because brokers are busy after a failure, and needless handshakes add to their load. */
+/**
+ * How long a reconnect waits for a plaintext INFO before trying a TLS handshake first, if the brokers
+ * previously sent their INFO first. The wait is longer because brokers are busy after a failure, and needless
+ * handshakes add to their load.
+ */
 const RECONNECT_INFO_WAIT_MS = 1000;
 /** Matches OpenSSL's error codes for a peer that sends plain text instead of TLS. */
 const PLAINTEXT_ERROR_CODE = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)/;
-/** Matches the Bun versions before 1.4, whose TLS is unsafe: they trust the system's CAs even if a CA is configured. Some of these versions don't check the host name either. */
+/**
+ * Matches the Bun versions before 1.4, whose TLS is unsafe: they trust the system's CAs even if a CA is
+ * configured. Some of these versions don't check the host name either.
+ */
 const UNSAFE_BUN_VERSIONS = /^(?:0|1\.[0-3])\./;
 
 /**
@@ -69,7 +79,8 @@ export class BrokerTls {
     const { brokerTrustedCaFile: ca, brokerCertFile: certFile, brokerKeyFile: keyFile } = settings;
     if ((certFile === undefined) !== (keyFile === undefined))
       throw new BrokerAccessError("Give both --broker-cert-file and --broker-key-file, or neither");
-    // A `tls://` address must enable TLS here. The `nats` library ignores the scheme, and would send the password to a broker without TLS.
+    // A `tls://` address must enable TLS here. The `nats` library ignores the scheme, and would send the
+    // password to a broker without TLS.
     const isTlsRequired = settings.needsTls === true || servers.some((url) => url.startsWith("tls://"));
     if (ca === undefined && certFile === undefined && !isTlsRequired) return undefined;
     const { bun = "" } = process.versions;
@@ -85,7 +96,10 @@ export class BrokerTls {
     }
   }
 
-  /** The TLS options for the `nats` library. They are getters, because the library reads them again for each connection attempt. */
+  /**
+   * The TLS options for the `nats` library. They are getters, because the library reads them again for each
+   * connection attempt.
+   */
   get options(): TlsOptions {
     return Object.defineProperties<TlsOptions>(
       {},
@@ -101,7 +115,10 @@ export class BrokerTls {
     return this.#isHandshakeFirst;
   }
 
-  /** Describes what is wrong with the certificate files, such as an unreadable file or an expired certificate. `undefined` if this client sees no problem. */
+  /**
+   * Describes what is wrong with the certificate files, such as an unreadable file or an expired certificate.
+   * `undefined` if this client sees no problem.
+   */
   get problem(): string | undefined {
     const { cert } = this.#clientCertificate.newest;
     const expiry = cert === undefined ? Infinity : Date.parse(new X509Certificate(cert).validTo);
@@ -112,7 +129,9 @@ export class BrokerTls {
     return this.#clientCertificate.problem ?? this.#trustedCas.problem ?? expiryMessage;
   }
 
-  /** A TLS context with only this client's certificate, for probing handshakes that don't verify the broker. */
+  /**
+   * A TLS context with only this client's certificate, for probing handshakes that don't verify the broker.
+   */
   get ownContext(): SecureContext {
     return createEtcdSecureContext(this.#clientCertificate.newest);
   }
@@ -122,14 +141,19 @@ export class BrokerTls {
     this.#clientCertificate.accept();
   }
 
-  /** Returns the INFO line of a broker with `handshake_first`. The handshake starts after a short delay, so that the caller can abort it if a plaintext INFO arrives on another connection. */
+  /**
+   * Returns the INFO line of a broker with `handshake_first`. The handshake starts after a short delay, so
+   * that the caller can abort it if a plaintext INFO arrives on another connection.
+   */
   async readInfoAfterHandshake(server: string, timeoutMs: number, signal: AbortSignal): Promise<string> {
     await abortableDelay(INFO_WAIT_MS, signal);
     return readBrokerFirstLine(server, { timeoutMs, signal, secureContext: this.ownContext });
   }
 
   /**
-   * Detects whether the brokers have `handshake_first` (TLS handshake before INFO), in parallel with a connection attempt. If only some brokers have it, this client starts with the handshake. The other brokers refuse such an attempt at once, whereas the opposite mistake costs a timeout.
+   * Detects whether the brokers have `handshake_first` (TLS handshake before INFO), in parallel with a
+   * connection attempt. If only some brokers have it, this client starts with the handshake. The other
+   * brokers refuse such an attempt at once, whereas the opposite mistake costs a timeout.
    *
    * @returns True if the running attempt uses the wrong order of handshake and INFO. Later attempts use the
    *   right one. Never rejects.
@@ -147,16 +171,21 @@ export class BrokerTls {
       this.#isHandshakeFirst = true;
     } catch (error) {
       const { errors = [] } = error as { readonly errors?: readonly NodeJS.ErrnoException[] };
-      const plaintextServers = this.servers.filter((_, index) => PLAINTEXT_ERROR_CODE.test(errors[index]?.code ?? ""));
+      const plaintextServers = this.servers.filter((_, index) =>
+        PLAINTEXT_ERROR_CODE.test(errors[index]?.code ?? ""),
+      );
       if (!signal.aborted) await this.#detectOrderFromFirstLines(plaintextServers, { timeoutMs, signal });
     }
     return this.#isHandshakeFirst !== wasHandshakeFirst;
   }
 
   /**
-   * Decides between handshake-first and INFO-first from the first line of each broker that answered a TLS handshake in plain text. An ordinary broker sends an INFO. A broker with `handshake_first` sends a plaintext error if it is at `max_connections`.
+   * Decides between handshake-first and INFO-first from the first line of each broker that answered a TLS
+   * handshake in plain text. An ordinary broker sends an INFO. A broker with `handshake_first` sends a
+   * plaintext error if it is at `max_connections`.
    *
-   * Without this check a wrong guess could last forever: an attempt that waits for an INFO takes the broker's last free connection, so the broker refuses the probe of `detectHandshakeOrder`.
+   * Without this check a wrong guess could last forever: an attempt that waits for an INFO takes the broker's
+   * last free connection, so the broker refuses the probe of `detectHandshakeOrder`.
    */
   async #detectOrderFromFirstLines(servers: readonly string[], options: FirstLineOptions): Promise<void> {
     const lines = await Promise.all(
@@ -197,7 +226,10 @@ function createRotatingCertificates(files: CertificateFiles): RotatingSecret<Cer
   return new RotatingSecret(read(), read);
 }
 
-/** Returns a function that checks a broker's certificate against the broker's address. The `nats` library doesn't pass a broker's IP address to Node, so Node would look for `localhost` in the certificate. */
+/**
+ * Returns a function that checks a broker's certificate against the broker's address. The `nats` library
+ * doesn't pass a broker's IP address to Node, so Node would look for `localhost` in the certificate.
+ */
 function createServerIdentityCheck(urls: readonly string[]): typeof checkServerIdentity {
   const addresses = urls.map(hostOf).filter((host) => isIP(host) > 0);
   return (host: string, presented: PeerCertificate) => {

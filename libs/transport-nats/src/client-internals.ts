@@ -17,34 +17,61 @@ export interface ClientInternals {
   readonly receivedBytes: number;
   /** True if the connection uses TLS. */
   readonly isEncrypted: boolean;
-  /** Registers a listener that is called synchronously with each status event. The library's public iterator would report the event several event loop turns later. */
+  /**
+   * Registers a listener that is called synchronously with each status event. The library's public iterator
+   * would report the event several event loop turns later.
+   */
   onStatus(listener: (status: Status) => void): void;
-  /** Registers a listener for the text of each `-ERR` from the broker. The listener runs before the status event, which has only an error code that is the same for all of the broker's limits. */
+  /**
+   * Registers a listener for the text of each `-ERR` from the broker. The listener runs before the status
+   * event, which has only an error code that is the same for all of the broker's limits.
+   */
   onError(listener: (text: string) => void): void;
-  /** Registers a listener for the broker's pings. The library answers pings without emitting a status event. */
+  /**
+   * Registers a listener for the broker's pings. The library answers pings without emitting a status event.
+   */
   onPing(listener: () => void): void;
   /**
    * Destroys the socket at once. The library itself would wait for pending writes, which a paused broker
    * never reads.
    */
   destroySocket(): void;
-  /** Makes each reconnect attempt end when the next attempt begins. By default the library lets a timed-out attempt continue. If that attempt's socket connects later and then closes, the library thinks that the working connection was lost, and opens a second connection. Messages then arrive twice, and the bytes of both sockets get mixed. */
+  /**
+   * Makes each reconnect attempt end when the next attempt begins. By default the library lets a timed-out
+   * attempt continue. If that attempt's socket connects later and then closes, the library thinks that the
+   * working connection was lost, and opens a second connection. Messages then arrive twice, and the bytes of
+   * both sockets get mixed.
+   */
   endAbandonedAttempts(): void;
   /** Restores servers that the library removed because they did not answer its first attempt to connect. */
   restoreServers(servers: readonly string[]): void;
-  /** Sets the TLS server name for the brokers that were learned by gossip. The library knows a server name only if it has itself connected by that name. */
+  /**
+   * Sets the TLS server name for the brokers that were learned by gossip. The library knows a server name
+   * only if it has itself connected by that name.
+   */
   setTlsServerNames(first: BrokerAddress): void;
   /** The brokers that the library may connect to, including those that a broker announced. */
   readonly servers: readonly BrokerAddress[];
-  /** Keeps reconnects working after the system clock was set back. The library measures the delay since its last attempt with the system clock. So without this patch it would wait for as long as the clock was set back. */
+  /**
+   * Keeps reconnects working after the system clock was set back. The library measures the delay since its
+   * last attempt with the system clock. So without this patch it would wait for as long as the clock was set
+   * back.
+   */
   ignoreClockChanges(): void;
-  /** Closes a connection whose broker doesn't respond, and reconnects. The unresponsive broker is tried last. */
+  /**
+   * Closes a connection whose broker doesn't respond, and reconnects. The unresponsive broker is tried last.
+   */
   closeStaleConnection(): void;
   /** Writes published messages to the socket now, instead of at the end of the event loop turn. */
   flushNow(): void;
-  /** Makes the library keep retrying after a refused login. By default it would close the client permanently. */
+  /**
+   * Makes the library keep retrying after a refused login. By default it would close the client permanently.
+   */
   retryRefusedLogins(): void;
-  /** Makes the parser preallocate an exact-size buffer for a payload that arrives in several chunks. See {@link reserveSplitPayloads}. */
+  /**
+   * Makes the parser preallocate an exact-size buffer for a payload that arrives in several chunks. See
+   * {@link reserveSplitPayloads}.
+   */
   reserveSplitPayloads(): void;
 }
 
@@ -165,7 +192,8 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
       };
     },
     closeStaleConnection: () => {
-      // The library tries its servers round-robin, but begins its first reconnect with the current broker. So that broker is moved to the end of the list.
+      // The library tries its servers round-robin, but begins its first reconnect with the current broker. So
+      // that broker is moved to the end of the list.
       const servers = protocol.servers.getServers();
       if (servers[0] === protocol.servers.getCurrentServer()) servers.push(servers.shift()!);
       protocol.disconnect();
@@ -252,7 +280,10 @@ interface RawMessage {
   readonly _rdata: Uint8Array;
 }
 
-/** Returns a message's headers as raw bytes. The library offers them only in decoded form, and its parser isn't safe for untrusted input. */
+/**
+ * Returns a message's headers as raw bytes. The library offers them only in decoded form, and its parser
+ * isn't safe for untrusted input.
+ */
 export function rawHeaderBlock(message: Msg): Uint8Array | undefined {
   // An endpoint of a service gets a wrapped message.
   const { msg = message } = message as { readonly msg?: Msg };

@@ -11,11 +11,20 @@ export interface RetryingTransportOptions extends Omit<NatsTransportOptions, "on
 }
 
 export interface ConnectRetryOptions {
-  /** How long to keep retrying, in milliseconds. After that, no new pass over all brokers starts. 0 means a single pass. */
+  /**
+   * How long to keep retrying, in milliseconds. After that, no new pass over all brokers starts. 0 means a
+   * single pass.
+   */
   readonly waitMs: number;
-  /** Receives a warning each time all brokers have failed to respond, which is every few seconds. After connecting, the logger also receives the broker's notices. */
+  /**
+   * Receives a warning each time all brokers have failed to respond, which is every few seconds. After
+   * connecting, the logger also receives the broker's notices.
+   */
   readonly logger: { warn(message: string, fields: Readonly<Record<string, unknown>>): void };
-  /** Called if the broker later denies a permission that is listed in `needs`, so that the process can't work any more. May be called several times. */
+  /**
+   * Called if the broker later denies a permission that is listed in `needs`, so that the process can't work
+   * any more. May be called several times.
+   */
   readonly denied?: (error: BrokerDeniedError) => void;
 }
 
@@ -41,7 +50,8 @@ export async function connectWithRetry(
   const monitoredOptions = { ...options, onNotice: monitor.onNotice };
   for (;;) {
     try {
-      // The last attempt keeps the full connect timeout, even beyond the deadline, because the same timeout applies to all later reconnects.
+      // The last attempt keeps the full connect timeout, even beyond the deadline, because the same timeout
+      // applies to all later reconnects.
       const transport = await NatsTransport.connect(monitoredOptions, dependencies);
       await monitor.probe(transport);
       monitor.denied = denied;
@@ -59,9 +69,15 @@ export async function connectWithRetry(
   }
 }
 
-/** Monitors the broker's permission denials, and separates those that stop the process from working from harmless ones. */
+/**
+ * Monitors the broker's permission denials, and separates those that stop the process from working from
+ * harmless ones.
+ */
 class PermissionMonitor {
-  /** Called when the broker denies a needed permission after startup. Unset during the initial permission probe. */
+  /**
+   * Called when the broker denies a needed permission after startup. Unset during the initial permission
+   * probe.
+   */
   denied: ((error: BrokerDeniedError) => void) | undefined;
   #denialsDuringProbe: BrokerDeniedError[] | undefined;
 
@@ -112,16 +128,25 @@ export interface BrokerNeeds {
   readonly publish: readonly string[];
   /** The subjects to which the process subscribes, each either exactly or as a wider pattern. */
   readonly subscribe: readonly string[];
-  /** Subjects without subscribers, for testing permissions. Publishing an empty message to them shows at once whether the broker allows publishing. */
+  /**
+   * Subjects without subscribers, for testing permissions. Publishing an empty message to them shows at once
+   * whether the broker allows publishing.
+   */
   readonly probes: readonly string[];
 }
 
-/** Matches the subject of the process's inbox subscription, for any user. After the credentials were renewed, the inbox may belong to a different user than the one in `needs`. */
+/**
+ * Matches the subject of the process's inbox subscription, for any user. After the credentials were renewed,
+ * the inbox may belong to a different user than the one in `needs`.
+ */
 const OWN_INBOX_SUBSCRIPTION = /\.inbox\.[^.]+\.[^.]+\.\*\.\*$/;
 
 type Denial = Extract<TransportNotice, { readonly kind: "permission-denied" }>;
 
-/** True if the process can't work without the denied permission. Other denials must not stop the process: a requester chooses the reply subject, and could choose a subject to which this process may not publish. */
+/**
+ * True if the process can't work without the denied permission. Other denials must not stop the process: a
+ * requester chooses the reply subject, and could choose a subject to which this process may not publish.
+ */
 export function isNeeded({ operation, subject }: Denial, needs: BrokerNeeds): boolean {
   const matchesSubject = (patterns: readonly string[]): boolean =>
     patterns.some((pattern) => pattern === subject || subjectMatches(pattern, subject));

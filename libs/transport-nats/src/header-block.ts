@@ -13,7 +13,12 @@ export interface HeaderBlock {
 
 const STATUS_LINE = /^NATS\/1\.0 +(\d{3})(?: |$)/;
 
-/** Parses the headers of a received message. Never throws, and takes linear time, because any client can send any headers and the broker doesn't check them. The library's own parser throws on names that aren't ASCII. That parser also compares each name with all earlier names, which takes minutes for the 200,000 headers that fit into a message. */
+/**
+ * Parses the headers of a received message. Never throws, and takes linear time, because any client can send
+ * any headers and the broker doesn't check them. The library's own parser throws on names that aren't ASCII.
+ * That parser also compares each name with all earlier names, which takes minutes for the 200,000 headers
+ * that fit into a message.
+ */
 export function readHeaderBlock(block: Uint8Array): HeaderBlock {
   const text = Buffer.from(block.buffer, block.byteOffset, block.byteLength).toString("utf8");
   const firstLineEnd = lineEnd(text, 0);

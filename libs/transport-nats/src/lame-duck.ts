@@ -1,14 +1,20 @@
 import type { Clock, Timer } from "@quorate/base";
 
 export interface LameDuckOptions {
-  /** Finishes any work that still needs the old connection, such as a leadership transfer, before the client moves to another broker. */
+  /**
+   * Finishes any work that still needs the old connection, such as a leadership transfer, before the client
+   * moves to another broker.
+   */
   readonly beforeMove: () => Promise<void>;
   /** The maximum time for `beforeMove` and the flush together, in milliseconds. */
   readonly withinMs: number;
 }
 
 /**
- * Disconnects from a broker in lame-duck mode, after finishing pending work. The broker would eventually close the connections itself, but without leaving time for last messages, and the `nats` library only reports the mode. A lame-duck broker accepts no new connections, so the library reconnects to another broker.
+ * Disconnects from a broker in lame-duck mode, after finishing pending work. The broker would eventually
+ * close the connections itself, but without leaving time for last messages, and the `nats` library only
+ * reports the mode. A lame-duck broker accepts no new connections, so the library reconnects to another
+ * broker.
  *
  * @param broker `flush` sends pending messages; `leave` closes the connection, after which the library
  *   reconnects.

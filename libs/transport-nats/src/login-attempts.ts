@@ -15,11 +15,20 @@ import {
   type NatsTransportOptions,
 } from "./options";
 
-/** Up to this many refused logins cause neither a backoff nor a warning. A broker refuses all logins while it reloads, and during a rotation both the old and the new secret may be tried. */
+/**
+ * Up to this many refused logins cause neither a backoff nor a warning. A broker refuses all logins while it
+ * reloads, and during a rotation both the old and the new secret may be tried.
+ */
 const TOLERATED_REFUSALS = 3;
-/** The minimum delay between login attempts once `TOLERATED_REFUSALS` is exceeded, because the broker logs each refusal. */
+/**
+ * The minimum delay between login attempts once `TOLERATED_REFUSALS` is exceeded, because the broker logs
+ * each refusal.
+ */
 const RETRY_AFTER_REFUSAL_MS = 500;
-/** The minimum interval between extra checks of the credential files, or of whether the brokers expect the TLS handshake first. Login attempts themselves are not limited by it. */
+/**
+ * The minimum interval between extra checks of the credential files, or of whether the brokers expect the TLS
+ * handshake first. Login attempts themselves are not limited by it.
+ */
 const RECHECK_INTERVAL_MS = 1000;
 
 /**
@@ -46,7 +55,8 @@ export class LoginAttempts {
   get connectionOptions(): ConnectionOptions {
     const authenticator: Authenticator = (nonce) => {
       const loginFields = this.options.authenticator?.(nonce);
-      // Remember this attempt's inbox prefix now. Other connections may share the credentials file, and switch it to another secret.
+      // Remember this attempt's inbox prefix now. Other connections may share the credentials file, and
+      // switch it to another secret.
       this.#inboxPrefix = this.#offeredInboxPrefix;
       this.onAttempt();
       return this.options.onUnresponsive === undefined
@@ -107,7 +117,9 @@ export class LoginAttempts {
     if (type !== Events.Error || data !== ErrorCode.AuthorizationViolation) return false;
     this.#refusedLoginCount += 1;
     if (this.#refusedLoginCount > TOLERATED_REFUSALS)
-      this.#reportLoginFailure(tls?.problem ?? credentialsFile?.whyRefused() ?? "the broker refuses the user");
+      this.#reportLoginFailure(
+        tls?.problem ?? credentialsFile?.whyRefused() ?? "the broker refuses the user",
+      );
     return true;
   }
 

@@ -43,8 +43,11 @@ export interface NatsLinkOptions extends Pick<NatsTransportOptions, "onAddresses
 /**
  * Implements {@link BrokerLink} with the `nats` package.
  *
- * - No message is passed to the library while it is disconnected, because the library would buffer some messages and send them after reconnecting. Unsent messages are discarded when the connection breaks.
- * - The class uses only callbacks, no iterators. An exception in a handler must not propagate into the library: the library's reader would stop permanently while the connection seems to work. So such an exception ends the process.
+ * - No message is passed to the library while it is disconnected, because the library would buffer some
+ *   messages and send them after reconnecting. Unsent messages are discarded when the connection breaks.
+ * - The class uses only callbacks, no iterators. An exception in a handler must not propagate into the
+ *   library: the library's reader would stop permanently while the connection seems to work. So such an
+ *   exception ends the process.
  */
 export class NatsLink implements BrokerLink {
   inbox: string;
@@ -82,7 +85,8 @@ export class NatsLink implements BrokerLink {
       if (notice.kind === "lame-duck") this.#leaveLameDuckBroker();
       if (notice.kind !== "permission-denied") return;
       if (options.endsDeniedRequests) this.#onRespondersLost(new Set([notice.subject]));
-      // A user's permissions are part of the JWT. So if the credentials file has a new JWT, reconnect with it, because it may allow more.
+      // A user's permissions are part of the JWT. So if the credentials file has a new JWT, reconnect with
+      // it, because it may allow more.
       if (logins.hasNewSecret()) internals.destroySocket();
     };
     options.onAddresses?.(internals.servers);
@@ -118,7 +122,10 @@ export class NatsLink implements BrokerLink {
     return this.#status === "connected" && this.#internals.connected;
   }
 
-  /** The current broker's `max_payload`. It is read each time, because brokers of one cluster may have different limits, and a client may move between them. */
+  /**
+   * The current broker's `max_payload`. It is read each time, because brokers of one cluster may have
+   * different limits, and a client may move between them.
+   */
   get messageBytesMax(): number {
     return this.#connection.info?.max_payload ?? 0;
   }
@@ -152,14 +159,17 @@ export class NatsLink implements BrokerLink {
         ...(reply === undefined ? {} : { reply }),
         ...(headers === undefined ? {} : { headers: toNatsHeaders(headers) }),
       };
-      // The library keeps a reference to the payload until it flushes at the end of the event loop turn, but the caller may reuse the buffer. So a small payload is copied into a pooled buffer. A large payload is flushed at once, which copies it anyway.
+      // The library keeps a reference to the payload until it flushes at the end of the event loop turn, but
+      // the caller may reuse the buffer. So a small payload is copied into a pooled buffer. A large payload
+      // is flushed at once, which copies it anyway.
       const isLarge = payload.length >= LARGE_PAYLOAD_BYTES;
       this.#connection.publish(subject, isLarge ? payload : Buffer.from(payload), options);
       if (isLarge) this.#internals.flushNow();
       return true;
     } catch (error) {
       // Publishing while the connection is closing is expected and needs no notice.
-      if (this.#closePromise === undefined) this.options.onNotice({ kind: "not-publishable", subject, error });
+      if (this.#closePromise === undefined)
+        this.options.onNotice({ kind: "not-publishable", subject, error });
       return false;
     }
   }
@@ -263,7 +273,8 @@ export class NatsLink implements BrokerLink {
       timer?.cancel();
     }
     const closed = this.#connection.close(); // harmless if the drain has already closed it
-    // With `onUnresponsive`, failed pings don't close the connection. So the socket is destroyed here, or the library would wait forever for a paused broker.
+    // With `onUnresponsive`, failed pings don't close the connection. So the socket is destroyed here, or the
+    // library would wait forever for a paused broker.
     if (this.options.onUnresponsive !== undefined) this.#internals.destroySocket();
     await closed;
     this.#setStatus("closed");
@@ -277,7 +288,8 @@ export class NatsLink implements BrokerLink {
   readonly #setStatus = (status: TransportStatus): void => {
     if (status === this.#status || this.#status === "closed") return;
     if (status === "connected") {
-      if (this.#closePromise !== undefined) return; // don't report "connected" while closing, because listeners could no longer subscribe
+      // don't report "connected" while closing, because listeners could no longer subscribe.
+      if (this.#closePromise !== undefined) return;
       this.options.logins.succeeded();
       this.#reportServerInfo();
     }

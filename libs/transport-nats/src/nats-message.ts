@@ -43,7 +43,10 @@ export class NatsMessage implements LinkMessage {
   }
 }
 
-/** Converts headers to the header object of the `nats` package. That object encodes itself, so connections of the newer NATS client packages accept it too. */
+/**
+ * Converts headers to the header object of the `nats` package. That object encodes itself, so connections of
+ * the newer NATS client packages accept it too.
+ */
 export function toNatsHeaders(headers: Headers): MsgHdrs {
   const result = newHeaders();
   for (const [name, value] of Object.entries(headers)) result.set(name, value);

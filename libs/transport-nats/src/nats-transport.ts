@@ -21,14 +21,18 @@ export interface NatsTransportDependencies {
   readonly clock: Clock;
   /** Provides direct connections between processes, over which some messages bypass the broker. */
   readonly directLink?: DirectLinkProvider | undefined;
-  /** A pinger that is shared with other connections to the same broker. By default the connection gets its own. */
+  /**
+   * A pinger that is shared with other connections to the same broker. By default the connection gets its
+   * own.
+   */
   readonly pings?: BrokerPings | undefined;
 }
 
 /** {@link Transport} on a NATS broker. */
 export const NatsTransport = {
   /**
-   * Connects to one of the brokers, trying all of them until `connectTimeoutMs` has passed. Afterwards the transport reconnects automatically and indefinitely.
+   * Connects to one of the brokers, trying all of them until `connectTimeoutMs` has passed. Afterwards the
+   * transport reconnects automatically and indefinitely.
    *
    * @throws {BrokerUnreachableError} No broker answered in time.
    * @throws {BrokerRefusedError} Brokers refused the login twice.
@@ -126,13 +130,18 @@ export async function dial(
       throw new NoResponseError();
     });
     try {
-      const connection = await withTimeLimit(remainingMs, Promise.race([connecting, handshakeOrderCheck]), clock);
+      const connection = await withTimeLimit(
+        remainingMs,
+        Promise.race([connecting, handshakeOrderCheck]),
+        clock,
+      );
       logins.succeeded();
       return { connection, logins };
     } catch (error) {
       logins.cancelOrderDetection();
       if (error instanceof NatsError && error.isAuthError()) {
-        // A single refusal is retried, because nats-server refuses even correct logins while it reloads its configuration.
+        // A single refusal is retried, because nats-server refuses even correct logins while it reloads its
+        // configuration.
         if (wasRefused)
           throw new BrokerRefusedError(options.servers, {
             cause: error,
@@ -141,7 +150,8 @@ export async function dial(
         wasRefused = true;
       }
       cause = error;
-      if (options.first !== undefined) deadline = 0; // the caller chose this broker, and decides when to try again
+      // The caller chose this broker, and decides when to try again.
+      if (options.first !== undefined) deadline = 0;
       tlsError ??= toTlsError(error);
       void connecting.then((lateConnection) => lateConnection.close()).catch(() => {});
     }
@@ -149,7 +159,10 @@ export async function dial(
   }
 }
 
-/** Asks the brokers whether they refuse connections, and returns the first refusal. This is needed because during the first connect the library reports a timeout instead of a broker's refusal. */
+/**
+ * Asks the brokers whether they refuse connections, and returns the first refusal. This is needed because
+ * during the first connect the library reports a timeout instead of a broker's refusal.
+ */
 async function findRefusal(servers: readonly string[]): Promise<BrokerClosedError | undefined> {
   const text = (await Promise.all(servers.map(readRefusal))).find((refusal) => refusal !== undefined);
   return text === undefined ? undefined : new BrokerClosedError(text);

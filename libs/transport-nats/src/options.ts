@@ -14,7 +14,10 @@ export interface CredentialsFile {
   refresh(): boolean;
   /** Records that the last login has succeeded. */
   accept(): void;
-  /** Adapts an inbox prefix to rotated credentials. Takes the prefix of the user that the file contained at first, and returns the prefix of the user of the latest login. */
+  /**
+   * Adapts an inbox prefix to rotated credentials. Takes the prefix of the user that the file contained at
+   * first, and returns the prefix of the user of the latest login.
+   */
   inboxPrefix(initialPrefix: string): string;
   whyRefused(): string;
 }
@@ -27,12 +30,18 @@ export interface BrokerAddress {
   readonly address: string;
   /** The host name that the broker's certificate must have, if the address is an IP address. */
   readonly tlsName: string;
-  /** Whether the broker expects the TLS handshake before its INFO (`handshake_first`). Set only if the broker's INFO has just been read, so that the connection needn't probe for it. */
+  /**
+   * Whether the broker expects the TLS handshake before its INFO (`handshake_first`). Set only if the
+   * broker's INFO has just been read, so that the connection needn't probe for it.
+   */
   readonly isHandshakeFirst?: boolean;
 }
 
 export interface NatsTransportOptions extends TransportCoreOptions {
-  /** The brokers' addresses, as `host:port` or `nats://host:port`. One broker is chosen at random, and the others are tried if it fails. */
+  /**
+   * The brokers' addresses, as `host:port` or `nats://host:port`. One broker is chosen at random, and the
+   * others are tried if it fails.
+   */
   readonly servers: readonly string[];
   /** If set, the initial `connect` tries only this broker. Later reconnects try all brokers. */
   readonly first?: BrokerAddress | undefined;
@@ -67,25 +76,44 @@ export interface NatsTransportOptions extends TransportCoreOptions {
   readonly connectTimeoutMs?: number;
   /** The maximum time for unfinished work when closing, in milliseconds. Default 1000. */
   readonly drainTimeoutMs?: number;
-  /** Called when the broker enters lame-duck mode and another broker is available. The old connection is kept until the returned promise settles. Default: does nothing. */
+  /**
+   * Called when the broker enters lame-duck mode and another broker is available. The old connection is kept
+   * until the returned promise settles. Default: does nothing.
+   */
   readonly beforeMove?: () => Promise<void>;
   /** The maximum time for `beforeMove` and for sending pending messages, in milliseconds. Default 1000. */
   readonly moveWithinMs?: number;
-  /** Called with all brokers that the connection knows: once after connecting, and again whenever a broker announces changes. Must not throw. */
+  /**
+   * Called with all brokers that the connection knows: once after connecting, and again whenever a broker
+   * announces changes. Must not throw.
+   */
   readonly onAddresses?: ((addresses: readonly BrokerAddress[]) => void) | undefined;
-  /** Called instead of closing the connection when pings stay unanswered. With this option the client declares that it chooses its broker itself. So a member that has lost its quorum doesn't disconnect the client either. */
+  /**
+   * Called instead of closing the connection when pings stay unanswered. With this option the client declares
+   * that it chooses its broker itself. So a member that has lost its quorum doesn't disconnect the client
+   * either.
+   */
   readonly onUnresponsive?: (() => void) | undefined;
-  /** Computes `inboxPrefix` from the INFO of the first broker, for a client that can't know the prefix earlier. */
+  /**
+   * Computes `inboxPrefix` from the INFO of the first broker, for a client that can't know the prefix
+   * earlier.
+   */
   readonly inboxPrefixFromInfo?: ((info: ServerInfo | undefined) => string) | undefined;
   /** Called with the INFO of each broker, before any message is sent there. Must not throw. */
   readonly onServerInfo?: (info: ServerInfo) => void;
   /** Called synchronously with each {@link TransportNotice}. Must not throw. */
   readonly onNotice?: (notice: TransportNotice) => void;
-  /** If true, a request to a subject that the broker denies fails at once, as "disconnected". By default such a request times out. */
+  /**
+   * If true, a request to a subject that the broker denies fails at once, as "disconnected". By default such
+   * a request times out.
+   */
   readonly endsDeniedRequests?: boolean;
 }
 
-/** The name of a field in the NATS CONNECT message, by which a client declares that it chooses its broker itself. The broker ignores the field. */
+/**
+ * The name of a field in the NATS CONNECT message, by which a client declares that it chooses its broker
+ * itself. The broker ignores the field.
+ */
 export const CHOOSES_BROKER = "quorate_chooses_broker";
 
 /** The maximum size of a message's headers, which count towards the broker's limit. */
@@ -107,7 +135,10 @@ export function reconnectWaitMsOf(options: NatsTransportOptions): number {
   return options.reconnectWaitMs ?? 50;
 }
 
-/** Builds the options for the `nats` library. Every relevant option is set, because the library's defaults (a ping every 2 minutes, 10 reconnect attempts) are unsuitable. */
+/**
+ * Builds the options for the `nats` library. Every relevant option is set, because the library's defaults (a
+ * ping every 2 minutes, 10 reconnect attempts) are unsuitable.
+ */
 export function connectionOptions(options: NatsTransportOptions): ConnectionOptions {
   return {
     servers: options.first === undefined ? [...options.servers] : [options.first.url],

@@ -1,4 +1,6 @@
-// Measures a broker's `ping_interval`. The INFO doesn't contain the interval, and a service can't observe it, because a broker doesn't ping a client that sends messages. So this module opens an idle connection that only answers pings, and measures the time between the first two pings.
+// Measures a broker's `ping_interval`. The INFO doesn't contain the interval, and a service can't observe it,
+// because a broker doesn't ping a client that sends messages. So this module opens an idle connection that
+// only answers pings, and measures the time between the first two pings.
 import type { Clock, Timer } from "@quorate/base";
 import { Events } from "nats";
 import { internalsOf } from "./client-internals";
@@ -19,7 +21,8 @@ export interface PingInterval {
 }
 
 /**
- * Measures the ping interval of the broker at the one address in `options.servers`. The call takes up to `intervalMsMax` plus 3.4 s (`FIRST_PING_MS` and `PING_TOLERANCE_MS`).
+ * Measures the ping interval of the broker at the one address in `options.servers`. The call takes up to
+ * `intervalMsMax` plus 3.4 s (`FIRST_PING_MS` and `PING_TOLERANCE_MS`).
  *
  * @returns `undefined` if the connection has ended too early.
  * @throws As `NatsTransport.connect` does.
@@ -37,7 +40,8 @@ export async function measurePingInterval(
     return await new Promise((resolve) => {
       let firstPingAt: number | undefined;
       timer = clock.setTimer(FIRST_PING_MS + intervalMsMax + PING_TOLERANCE_MS, () =>
-        // If no ping has arrived at all, the broker hangs or a proxy answers in its place, so the interval is unknown.
+        // If no ping has arrived at all, the broker hangs or a proxy answers in its place, so the interval is
+        // unknown.
         resolve(firstPingAt === undefined ? undefined : { broker: brokerName, intervalMs: Infinity }),
       );
       internals.onPing(() => {

@@ -15,7 +15,10 @@ export interface FirstLineOptions {
    * sent, and a plaintext INFO proves nothing either.
    */
   readonly secureContext?: SecureContext;
-  /** If true, skips the INFO and returns the next line. Only a broker that refuses the connection sends a second line unprompted. */
+  /**
+   * If true, skips the INFO and returns the next line. Only a broker that refuses the connection sends a
+   * second line unprompted.
+   */
   readonly skipsInfo?: boolean;
   /** Runs after the line was read, before the connection is closed. Must not reject. */
   readonly beforeClose?: (line: string, socket: Socket) => Promise<void>;
@@ -70,7 +73,10 @@ export function parseBrokerError(line: string): string | undefined {
 /** The timeout for a TLS handshake that is completed only to close the connection cleanly. */
 const HANDSHAKE_TIMEOUT_MS = 1000;
 
-/** Completes the TLS handshake that the broker's INFO has demanded, and then closes the connection. The broker would log an error if the client disconnected before the handshake. */
+/**
+ * Completes the TLS handshake that the broker's INFO has demanded, and then closes the connection. The broker
+ * would log an error if the client disconnected before the handshake.
+ */
 export async function closeAfterHandshake(
   socket: Socket,
   secureContext: SecureContext | undefined,

@@ -1,7 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "@quorate/base";
 
-/** A secret that is read from files which may be rotated. Each connection attempt rereads the files. The files aren't watched: a broker itself closes a connection whose secret is no longer valid, and closing it earlier would only fail more requests. */
+/**
+ * A secret that is read from files which may be rotated. Each connection attempt rereads the files. The files
+ * aren't watched: a broker itself closes a connection whose secret is no longer valid, and closing it earlier
+ * would only fail more requests.
+ */
 export class RotatingSecret<Secret> {
   /** Why the files couldn't be used at the last reading. */
   problem: string | undefined;
@@ -50,10 +54,14 @@ export class RotatingSecret<Secret> {
     }
   }
 
-  /** Returns the secret to use in the next login attempt. The first attempt uses the newest secret. The second uses the last accepted secret, because the brokers may not know the newest secret yet. */
+  /**
+   * Returns the secret to use in the next login attempt. The first attempt uses the newest secret. The second
+   * uses the last accepted secret, because the brokers may not know the newest secret yet.
+   */
   offer(): Secret {
     this.refresh();
-    // From the third attempt on, the choice is random. Brokers are tried round-robin, so with strictly alternating secrets each broker might always get the secret that it refuses.
+    // From the third attempt on, the choice is random. Brokers are tried round-robin, so with strictly
+    // alternating secrets each broker might always get the secret that it refuses.
     const usesNewestSecret = this.#attemptCount < 2 ? this.#attemptCount === 0 : Math.random() < 0.5;
     this.#attemptCount += 1;
     this.#lastOfferedSecret = usesNewestSecret ? this.#newestSecret : this.#lastAcceptedSecret;

@@ -13,7 +13,11 @@ export interface PayloadParser {
   msgBuf?: PartialPayload | undefined;
 }
 
-/** Makes the `nats` parser collect a payload that arrives in several chunks in one buffer of exactly the payload's size. The library's own buffer doubles repeatedly, is zeroed and copied each time, and needs up to four times the memory in total. */
+/**
+ * Makes the `nats` parser collect a payload that arrives in several chunks in one buffer of exactly the
+ * payload's size. The library's own buffer doubles repeatedly, is zeroed and copied each time, and needs up
+ * to four times the memory in total.
+ */
 export function reserveSplitPayloads(parser: PayloadParser): void {
   const parse = parser.parse.bind(parser);
   parser.parse = (chunk) => {

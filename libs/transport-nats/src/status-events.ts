@@ -23,7 +23,8 @@ export function reportStatus(
     case Events.Disconnect:
       return changed("disconnected");
     case Events.Reconnect: {
-      // The event was raised a few event loop turns ago, so the new connection may already be lost. In that case a disconnect event follows.
+      // The event was raised a few event loop turns ago, so the new connection may already be lost. In that
+      // case a disconnect event follows.
       if (!internals.connected) return;
       const maxPayload = connection.info?.max_payload ?? 0;
       if (maxPayload < options.neededPayloadBytes) {
@@ -55,7 +56,10 @@ function errorNotice(event: Status, text: string): TransportNotice {
   };
 }
 
-/** Formats the server address in a status event. The library's type allows other values, but an address is a string. */
+/**
+ * Formats the server address in a status event. The library's type allows other values, but an address is a
+ * string.
+ */
 function formatServer(data: Status["data"]): string {
   return typeof data === "string" ? data : JSON.stringify(data);
 }

@@ -28,7 +28,11 @@ export class NoResponseError extends Error {
   }
 }
 
-/** Adds likely causes to the error for a timeout or a closed connection. For example, with TLS 1.3 a broker refuses a client certificate only after the handshake. The library misses that refusal, and reports a timeout. */
+/**
+ * Adds likely causes to the error for a timeout or a closed connection. For example, with TLS 1.3 a broker
+ * refuses a client certificate only after the handshake. The library misses that refusal, and reports a
+ * timeout.
+ */
 export function withTlsHint(cause: unknown, hasTls: boolean): unknown {
   const advice = hasTls
     ? CLIENT_CERTIFICATE_ADVICE
@@ -42,7 +46,10 @@ export function withTlsHint(cause: unknown, hasTls: boolean): unknown {
     : cause;
 }
 
-/** Whether the broker closed the connection without responding, as it does when an expected TLS handshake doesn't arrive. The library reports that as "connection refused", but without a system error code. */
+/**
+ * Whether the broker closed the connection without responding, as it does when an expected TLS handshake
+ * doesn't arrive. The library reports that as "connection refused", but without a system error code.
+ */
 function wasClosedWithoutResponse(cause: unknown): boolean {
   if (!(cause instanceof NatsError) || cause.code !== ErrorCode.ConnectionRefused) return false;
   return cause.chainedError !== undefined && !("code" in cause.chainedError);

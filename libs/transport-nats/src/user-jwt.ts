@@ -9,16 +9,21 @@ interface UserClaims {
 }
 
 /**
- * Returns the subject token that identifies a user's inboxes. A JWT can specify the token, in a tag or in its subscribe permissions, so that permissions and exports stay the same when the user gets a new key. Specifying a token grants nothing: the broker still decides who may subscribe there.
+ * Returns the subject token that identifies a user's inboxes. A JWT can specify the token, in a tag or in its
+ * subscribe permissions, so that permissions and exports stay the same when the user gets a new key.
+ * Specifying a token grants nothing: the broker still decides who may subscribe there.
  *
- * @param keyToken The token that is derived from the user's key. If the JWT has no tag, this token is used wherever the permissions allow it, because account exports may refer to it.
+ * @param keyToken The token that is derived from the user's key. If the JWT has no tag, this token is used
+ *   wherever the permissions allow it, because account exports may refer to it.
  */
 export function inboxTokenForJwt(jwt: string, keyToken: string): string {
   const { nats } = decodeClaims(jwt);
   const [tokenFromTag] = stringItems(nats?.tags).flatMap((tag) => INBOX_TAG.exec(tag)?.[1] ?? []);
   if (tokenFromTag !== undefined) return tokenFromTag;
   const allowedSubjects = stringItems(nats?.sub?.allow);
-  const inboxPermissions = allowedSubjects.map((subject) => INBOX_PERMISSION.exec(subject)).filter((match) => match !== null);
+  const inboxPermissions = allowedSubjects
+    .map((subject) => INBOX_PERMISSION.exec(subject))
+    .filter((match) => match !== null);
   const allowsKeyToken = inboxPermissions.some(([, root = ""]) =>
     allowedSubjects.some((pattern) => subjectMatches(pattern, `${root}.${keyToken}.name.r.0`)),
   );
@@ -31,7 +36,10 @@ export function expiryOfJwt(jwt: string): number | undefined {
   return typeof exp === "number" && exp > 0 ? exp * 1000 : undefined;
 }
 
-/** Decodes the claims of a JWT. Validation is left to the broker, so a JWT that can't be decoded is treated as having no claims. */
+/**
+ * Decodes the claims of a JWT. Validation is left to the broker, so a JWT that can't be decoded is treated as
+ * having no claims.
+ */
 function decodeClaims(jwt: string): UserClaims {
   try {
     return (JSON.parse(Buffer.from(jwt.split(".")[1] ?? "", "base64url").toString()) ?? {}) as UserClaims;

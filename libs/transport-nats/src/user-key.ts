@@ -8,14 +8,22 @@ const PKCS8_PREFIX = Buffer.from("302e020100300506032b657004220420", "hex");
 const BASE32_ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 const SEED_BYTES = 36;
 
-/** A broker user's credential: an nkey, which is an encoded Ed25519 key. This class signs with Node's crypto module. The nkeys package signs in plain JavaScript, which blocks the process for 100 ms or more on each connection. */
+/**
+ * A broker user's credential: an nkey, which is an encoded Ed25519 key. This class signs with Node's crypto
+ * module. The nkeys package signs in plain JavaScript, which blocks the process for 100 ms or more on each
+ * connection.
+ */
 export class UserKey {
   /** Identifies the user to the broker. */
   readonly publicKey: string;
   readonly #privateKey: KeyObject;
 
   private constructor(rawPrivateKey: Uint8Array) {
-    this.#privateKey = createPrivateKey({ key: Buffer.concat([PKCS8_PREFIX, rawPrivateKey]), format: "der", type: "pkcs8" });
+    this.#privateKey = createPrivateKey({
+      key: Buffer.concat([PKCS8_PREFIX, rawPrivateKey]),
+      format: "der",
+      type: "pkcs8",
+    });
     const spki = createPublicKey(this.#privateKey).export({ format: "der", type: "spki" });
     this.publicKey = encodeNkey([USER_PREFIX], spki.subarray(-32));
   }
@@ -69,6 +77,8 @@ function toBase32(bytes: Uint8Array): string {
 
 function fromBase32(text: string): Buffer | undefined {
   if (!/^[A-Z2-7]*$/.test(text)) return undefined;
-  const bits = Array.from(text, (letter) => BASE32_ALPHABET.indexOf(letter).toString(2).padStart(5, "0")).join("");
+  const bits = Array.from(text, (letter) =>
+    BASE32_ALPHABET.indexOf(letter).toString(2).padStart(5, "0"),
+  ).join("");
   return Buffer.from((bits.match(/.{8}/g) ?? []).map((eightBits) => parseInt(eightBits, 2)));
 }

@@ -9,9 +9,17 @@ import type {
   ServiceEndpoint,
 } from "./transport";
 
-/** A client's low-level connection to a broker, which each transport implementation provides. A link carries single messages within the broker's payload limit. `TransportCore` adds request/response and fragmentation on top, for all implementations. */
+/**
+ * A client's low-level connection to a broker, which each transport implementation provides. A link carries
+ * single messages within the broker's payload limit. `TransportCore` adds request/response and fragmentation
+ * on top, for all implementations.
+ */
 export interface BrokerLink {
-  /** The prefix of this client's private subjects, such as `_INBOX.x`, without a dot at the end. No other client uses this prefix. The prefix changes if the link logs in as another user, and the link then reports "disconnected" again to signal the change. */
+  /**
+   * The prefix of this client's private subjects, such as `_INBOX.x`, without a dot at the end. No other
+   * client uses this prefix. The prefix changes if the link logs in as another user, and the link then
+   * reports "disconnected" again to signal the change.
+   */
   readonly inbox: string;
   readonly connected: boolean;
   /** The largest message in bytes, headers included. 0: unknown. */
@@ -23,7 +31,8 @@ export interface BrokerLink {
    * Registers the link's listeners. Must be called once, before any other method.
    *
    * @param statusChanged Called synchronously on each change of the connection status.
-   * @param onRespondersLost Called if the route to these subjects has broken, so that pending requests to them may get no response.
+   * @param onRespondersLost Called if the route to these subjects has broken, so that pending requests to
+   *   them may get no response.
    */
   attach(
     statusChanged: (status: TransportStatus) => void,
@@ -36,10 +45,13 @@ export interface BrokerLink {
    * broker's limit.
    */
   canSendUnfragmented?(subject: string, bytes: number): boolean;
-  /** Returns how many bytes are buffered in this process, still unread by the client that receives `subject`. */
+  /**
+   * Returns how many bytes are buffered in this process, still unread by the client that receives `subject`.
+   */
   unreadBytes?(subject: string): number;
   /**
-   * Sends one message. The caller may reuse `payload` afterwards, because the link copies it if necessary. With `lasting`, the caller promises not to change the payload, and no copy is made.
+   * Sends one message. The caller may reuse `payload` afterwards, because the link copies it if necessary.
+   * With `lasting`, the caller promises not to change the payload, and no copy is made.
    *
    * @returns False if the message was certainly dropped. A dropped message is never sent later.
    */
@@ -108,7 +120,10 @@ export interface LinkEndpoint extends Omit<ServiceEndpoint, "handler" | "instanc
 }
 
 export interface LinkServiceHandle extends ServiceHandle {
-  /** Runs `handle`, and counts it in the named endpoint's statistics. Used for requests that reach the endpoint without passing through the broker. */
+  /**
+   * Runs `handle`, and counts it in the named endpoint's statistics. Used for requests that reach the
+   * endpoint without passing through the broker.
+   */
   countRequest(endpoint: string, handle: () => void): void;
   /** Counts a failed request to the endpoint of this name. */
   countError(endpoint: string, reason: string): void;

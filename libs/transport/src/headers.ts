@@ -1,6 +1,9 @@
 import type { Headers, InboundMessage } from "./transport";
 
-/** Returns the value of a header. The name is matched case-insensitively, because clients capitalize names differently. */
+/**
+ * Returns the value of a header. The name is matched case-insensitively, because clients capitalize names
+ * differently.
+ */
 export function headerOf(headers: Headers | undefined, lowerCaseName: string): string | undefined {
   if (headers === undefined) return undefined;
   for (const name in headers) if (name.toLowerCase() === lowerCaseName) return headers[name];
@@ -9,14 +12,17 @@ export function headerOf(headers: Headers | undefined, lowerCaseName: string): s
 
 /** The fixed size of a NATS header block: its first line, and the empty line that ends it. */
 const HEADER_BLOCK_OVERHEAD_BYTES = "NATS/1.0\r\n\r\n".length;
-/** The fixed size of each header line: the colon and space after the name, and the line break after the value. */
+/**
+ * The fixed size of each header line: the colon and space after the name, and the line break after the value.
+ */
 const HEADER_LINE_OVERHEAD_BYTES = ": \r\n".length;
 
 /** Returns the size of the headers in a NATS message. The broker counts them as part of the message. */
 export function encodedHeaderSize(headers: Headers | undefined): number {
   if (headers === undefined) return 0;
   return Object.entries(headers).reduce(
-    (bytes, [name, value]) => bytes + Buffer.byteLength(name) + Buffer.byteLength(value) + HEADER_LINE_OVERHEAD_BYTES,
+    (bytes, [name, value]) =>
+      bytes + Buffer.byteLength(name) + Buffer.byteLength(value) + HEADER_LINE_OVERHEAD_BYTES,
     HEADER_BLOCK_OVERHEAD_BYTES,
   );
 }
@@ -26,10 +32,18 @@ const TAKES_PARTS_HEADER = "Quorate-Takes-Parts";
 /** The header of a request whose sender can reassemble a fragmented response. */
 export const TAKES_PARTS: Headers = { [TAKES_PARTS_HEADER]: "true" };
 
-/** Matches the reply subjects that {@link TransportCore} generates. They end with an inbox id of 22 characters, the token `r`, and the request's number. A service's inbox id has the prefix `service-`. Other NATS clients don't match, because their random ids are within the last two tokens. */
+/**
+ * Matches the reply subjects that {@link TransportCore} generates. They end with an inbox id of 22
+ * characters, the token `r`, and the request's number. A service's inbox id has the prefix `service-`. Other
+ * NATS clients don't match, because their random ids are within the last two tokens.
+ */
 const TRANSPORT_CORE_REPLY_SUBJECT = /\.(?:service-)?[0-9A-Z]{22}\.r\.[0-9a-z]{1,11}$/;
 
-/** True if the sender of a request can reassemble a fragmented response. To any other client, each part would look like a complete response. A sender declares this ability in a header. Version 0.4.0 of Quorate's client library opens watches without that header, so it is recognized by the form of its reply subject. */
+/**
+ * True if the sender of a request can reassemble a fragmented response. To any other client, each part would
+ * look like a complete response. A sender declares this ability in a header. Version 0.4.0 of Quorate's
+ * client library opens watches without that header, so it is recognized by the form of its reply subject.
+ */
 export function takesParts({ reply, headers }: Pick<InboundMessage, "reply" | "headers">): boolean {
   return (
     (reply !== undefined && TRANSPORT_CORE_REPLY_SUBJECT.test(reply)) ||
@@ -50,7 +64,10 @@ export interface ServiceError {
   readonly details?: string | undefined;
 }
 
-/** The error for a request that is refused for lack of memory. It has etcd's message, and gRPC's code RESOURCE_EXHAUSTED. */
+/**
+ * The error for a request that is refused for lack of memory. It has etcd's message, and gRPC's code
+ * RESOURCE_EXHAUSTED.
+ */
 export const NO_MEMORY_ERROR: ServiceError = {
   code: 8,
   message: "etcdserver: too many requests",

@@ -17,15 +17,21 @@ export interface ProcessExchangeOptions {
   readonly isOwn: (subject: string) => boolean;
 }
 
-/** A message receiver in this process. `receive` becomes `undefined` once the receiver is unsubscribed or replaced. */
+/**
+ * A message receiver in this process. `receive` becomes `undefined` once the receiver is unsubscribed or
+ * replaced.
+ */
 interface Registration {
   receive: LinkReceiver | undefined;
 }
 
 /**
- * Connects services that run in the same process. Messages to subjects that only this process subscribes to bypass the broker, and so do their responses. This saves both network hops and the copies. A parcel (a message passed as an object) is not even encoded.
+ * Connects services that run in the same process. Messages to subjects that only this process subscribes to
+ * bypass the broker, and so do their responses. This saves both network hops and the copies. A parcel (a
+ * message passed as an object) is not even encoded.
  *
- * A service that has lost its broker connection can't send through the exchange either. So a service is connected either to all other services or to none.
+ * A service that has lost its broker connection can't send through the exchange either. So a service is
+ * connected either to all other services or to none.
  */
 export class ProcessExchange implements DirectLinkProvider {
   readonly #localSubjects = new Map<string, Registration>();
@@ -60,7 +66,8 @@ export class ProcessExchange implements DirectLinkProvider {
   find(subject: string): Registration | undefined {
     const localReceiver = this.#localSubjects.get(subject);
     if (localReceiver !== undefined) return localReceiver;
-    // A process has few inboxes. So comparing the subject with each inbox is cheaper than slicing the inbox prefix out of the subject for a map lookup.
+    // A process has few inboxes. So comparing the subject with each inbox is cheaper than slicing the inbox
+    // prefix out of the subject for a map lookup.
     for (const inbox of this.#inboxes.keys())
       if (subject.startsWith(inbox) && inboxOf(subject).length === inbox.length)
         return this.#inboxes.get(inbox);
@@ -174,7 +181,11 @@ class ColocatedLink extends LinkLayer implements BrokerLink {
     return this.link.close();
   }
 
-  #registerLocally(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription | undefined {
+  #registerLocally(
+    subject: string,
+    queue: string | undefined,
+    receive: LinkReceiver,
+  ): Subscription | undefined {
     if (subject === `${this.inbox}.*.*`) return this.exchange.registerInbox(this.inbox, receive);
     return queue === undefined ? this.exchange.registerOwn(subject, receive) : undefined;
   }

@@ -1,8 +1,13 @@
-// A parcel is a message that is passed as an object within a process. An application may implement its own `Transport` that supports only bytes, so the parcel methods of `Transport` are optional. The functions below use a parcel method if they can, and otherwise send the encoded bytes.
+// A parcel is a message that is passed as an object within a process. An application may implement its own
+// `Transport` that supports only bytes, so the parcel methods of `Transport` are optional. The functions
+// below use a parcel method if they can, and otherwise send the encoded bytes.
 import { encodedPayload, isParcel, type Payload } from "@quorate/base";
 import type { PublishOptions, RequestOptions, RequestResult, Transport } from "./transport";
 
-/** Like {@link Transport.publish}, but also accepts a parcel (a message object), which is encoded only if it leaves this process. */
+/**
+ * Like {@link Transport.publish}, but also accepts a parcel (a message object), which is encoded only if it
+ * leaves this process.
+ */
 export function publishPayload(
   transport: Transport,
   subject: string,
@@ -13,7 +18,10 @@ export function publishPayload(
   return transport.publish(subject, encodedPayload(payload), options);
 }
 
-/** Like {@link Transport.request}, but also accepts a parcel (a message object), which is encoded only if it leaves this process. */
+/**
+ * Like {@link Transport.request}, but also accepts a parcel (a message object), which is encoded only if it
+ * leaves this process.
+ */
 export function requestPayload(
   transport: Transport,
   subject: string,

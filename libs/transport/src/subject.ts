@@ -20,7 +20,8 @@ const MALFORMED_SUBJECT_PATTERN = /[\s\0]|^\.|\.\.|\.$/;
  * @param reply The reply subject, which is in the same line.
  */
 export function isSendable(subject: string, reply = ""): boolean {
-  if (subject === "" || MALFORMED_SUBJECT_PATTERN.test(subject) || MALFORMED_SUBJECT_PATTERN.test(reply)) return false;
+  if (subject === "" || MALFORMED_SUBJECT_PATTERN.test(subject) || MALFORMED_SUBJECT_PATTERN.test(reply))
+    return false;
   const characterCount = subject.length + reply.length;
   if (characterCount * 3 <= SUBJECTS_BYTES_MAX) return true; // a character has at most 3 bytes in UTF-8
   return Buffer.byteLength(subject) + Buffer.byteLength(reply) <= SUBJECTS_BYTES_MAX;
@@ -49,7 +50,8 @@ export function subjectMatches(pattern: string, subject: string): boolean {
         subjectIndex += 1;
       }
     }
-    // The pattern and the subject are both at the end of a token. They can match only if both have another token, or neither has.
+    // The pattern and the subject are both at the end of a token. They can match only if both have another
+    // token, or neither has.
     const patternHasMoreTokens = patternIndex < pattern.length;
     if (patternHasMoreTokens && pattern.charCodeAt(patternIndex) !== DOT) return false;
     if (patternHasMoreTokens !== subjectIndex < subject.length) return false;
@@ -64,7 +66,10 @@ function findTokenEnd(text: string, from: number): number {
   return dotIndex === -1 ? text.length : dotIndex;
 }
 
-/** Returns the inbox prefix of an inbox subject, by removing the last two tokens. `TransportCore` appends these tokens to identify the request or subscription. */
+/**
+ * Returns the inbox prefix of an inbox subject, by removing the last two tokens. `TransportCore` appends
+ * these tokens to identify the request or subscription.
+ */
 export function inboxOf(subject: string): string {
   return subject.slice(0, subject.lastIndexOf(".", subject.lastIndexOf(".") - 1));
 }

@@ -1,9 +1,15 @@
 import type { Clock } from "@quorate/base";
 import type { RequestResult } from "./transport";
 
-/** The flow-control window of a multi-part transfer is sized so that all parts in flight cross the link within this time. Parts in flight delay all other messages on the link. */
+/**
+ * The flow-control window of a multi-part transfer is sized so that all parts in flight cross the link within
+ * this time. Parts in flight delay all other messages on the link.
+ */
 const WINDOW_TRANSIT_TARGET_MS = 500;
-/** The maximum timeout of a request for one part. The sender forgets a transfer if it gets no request for a part for this long. */
+/**
+ * The maximum timeout of a request for one part. The sender forgets a transfer if it gets no request for a
+ * part for this long.
+ */
 const TIMEOUT_MS_MAX = 30_000;
 
 export interface TransferWindowOptions {
@@ -31,15 +37,22 @@ export class TransferWindow {
     this.timeoutMs = options.timeoutMsMin;
   }
 
-  /** Wraps the callback of a request that is about to be sent. The wrapper measures the response time, and adapts the window and the timeout to it. */
+  /**
+   * Wraps the callback of a request that is about to be sent. The wrapper measures the response time, and
+   * adapts the window and the timeout to it.
+   */
   timed(callback: (result: RequestResult) => void): (result: RequestResult) => void {
     const { window, timeoutMs, options, clock } = this;
     const sentAt = clock.now();
     return (result) => {
       if (result.kind === "answer" || (result.kind === "no-answer" && result.why === "timeout")) {
         const tookMs = clock.now() - sentAt;
-        this.window = Math.min(options.windowMax, Math.max(1, Math.round((window * WINDOW_TRANSIT_TARGET_MS) / tookMs)));
-        // A timeout may mean an outage, and the end of an outage must be noticed soon, so a timeout alone raises the next timeout only a little. Only a late response proves that the link is slow.
+        this.window = Math.min(
+          options.windowMax,
+          Math.max(1, Math.round((window * WINDOW_TRANSIT_TARGET_MS) / tookMs)),
+        );
+        // A timeout may mean an outage, and the end of an outage must be noticed soon, so a timeout alone
+        // raises the next timeout only a little. Only a late response proves that the link is slow.
         const timeoutLimitMs =
           result.kind === "answer" ? TIMEOUT_MS_MAX : Math.max(timeoutMs, 2 * options.timeoutMsMin);
         this.timeoutMs = Math.min(timeoutLimitMs, Math.max(options.timeoutMsMin, 2 * tookMs));

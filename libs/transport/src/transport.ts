@@ -36,9 +36,12 @@ export interface Transport extends AsyncDisposable {
   publish(subject: string, payload: Uint8Array, options?: PublishOptions): boolean;
 
   /**
-   * Like `publish`, but for a large response, which is sent with backpressure: only as fast as the bytes leave this process. `payload` must not change meanwhile.
+   * Like `publish`, but for a large response, which is sent with backpressure: only as fast as the bytes
+   * leave this process. `payload` must not change meanwhile.
    *
-   * @param sent Called once, unless this method returns false, and possibly before this method returns. `isUnused` says whether `payload` may be reused. It is false if `payload` is larger than `MESSAGE_BYTES_MAX`, because the requester has yet to fetch such a payload.
+   * @param sent Called once, unless this method returns false, and possibly before this method returns.
+   *   `isUnused` says whether `payload` may be reused. It is false if `payload` is larger than
+   *   `MESSAGE_BYTES_MAX`, because the requester has yet to fetch such a payload.
    */
   publishPaced?(
     subject: string,
@@ -60,7 +63,10 @@ export interface Transport extends AsyncDisposable {
     options?: SubscribeOptions,
   ): Subscription;
 
-  /** Subscribes to a new subject that only this client receives. Other clients can send to the subject once they know it. */
+  /**
+   * Subscribes to a new subject that only this client receives. Other clients can send to the subject once
+   * they know it.
+   */
   openInbox(handler: (message: InboundMessage) => void): Inbox;
 
   /**
@@ -117,7 +123,8 @@ export interface AnswerStream {
   /**
    * Reads the next chunk of the response. The chunk's bytes must not change afterwards.
    *
-   * @param done Gets the chunk, possibly synchronously. `done` is never called if the rest of the response is lost.
+   * @param done Gets the chunk, possibly synchronously. `done` is never called if the rest of the response is
+   *   lost.
    */
   next(done: (piece: Uint8Array) => void): void;
   /** Closes the stream. Idempotent. */
@@ -147,7 +154,10 @@ export interface PublishOptions {
    * up to {@link Transport.wholeBytesMax} bytes, and a larger one is not sent. See `takesParts`.
    */
   readonly whole?: boolean;
-  /** If true, the caller promises that `payload` never changes, even after the call. A receiver in this process then gets the payload without a copy. */
+  /**
+   * If true, the caller promises that `payload` never changes, even after the call. A receiver in this
+   * process then gets the payload without a copy.
+   */
   readonly lasting?: boolean;
 }
 
@@ -172,7 +182,10 @@ export type InstanceState = "ready" | "spread" | "unready";
  * `InstanceSubjects`.
  */
 export interface InstanceOptions {
-  /** The queue group's subjects for which this instance can be addressed directly. The subjects contain no wildcards. */
+  /**
+   * The queue group's subjects for which this instance can be addressed directly. The subjects contain no
+   * wildcards.
+   */
   readonly subjects: readonly string[];
   readonly state: () => InstanceState;
   /** Called for each request that was sent to the queue group, rather than directly to this instance. */
@@ -188,7 +201,10 @@ export interface InboundMessage {
   readonly reply: string | undefined;
   /** True if the payload never changes, so that it needs no copy. */
   readonly isLasting?: boolean | undefined;
-  /** The message as an object that was never encoded. Set only if the sender is in this process; `payload` is then empty. */
+  /**
+   * The message as an object that was never encoded. Set only if the sender is in this process; `payload` is
+   * then empty.
+   */
   readonly parcel?: Parcel | undefined;
 }
 
@@ -217,7 +233,10 @@ export type RequestResult =
     }
   /** The subject has no subscribers, so nobody received the request. */
   | { readonly kind: "no-responders" }
-  /** The request was not sent, because there is no connection or too many requests are pending. `isHeld` is true if the request was queued while the client looked for a service instance. */
+  /**
+   * The request was not sent, because there is no connection or too many requests are pending. `isHeld` is
+   * true if the request was queued while the client looked for a service instance.
+   */
   | {
       readonly kind: "not-sent";
       readonly reason?: string;
@@ -226,7 +245,11 @@ export type RequestResult =
       readonly isHeld?: boolean;
       readonly brokerError?: string;
     }
-  /** The outcome is unknown: the request may have been received and executed. "disconnected" means that the connection broke meanwhile. "abandoned" means that `InstanceChoice` has failed over from the receiver to another instance. */
+  /**
+   * The outcome is unknown: the request may have been received and executed. "disconnected" means that the
+   * connection broke meanwhile. "abandoned" means that `InstanceChoice` has failed over from the receiver to
+   * another instance.
+   */
   | {
       readonly kind: "no-answer";
       readonly why: "timeout" | "disconnected" | "closed" | "abandoned";
@@ -258,7 +281,8 @@ export interface ServiceEndpoint {
   /**
    * Handles a request to the endpoint.
    *
-   * @param failed Counts a failed request in the service's statistics (`$SRV.STATS`), which show `why` as the last error.
+   * @param failed Counts a failed request in the service's statistics (`$SRV.STATS`), which show `why` as the
+   *   last error.
    */
   readonly handler: (message: InboundMessage, failed: (why: string) => void) => void;
 }
@@ -268,9 +292,11 @@ export interface ServiceHandle {
 }
 
 /**
- * Returns a payload that stays valid after the message handler has returned. The payload is copied only if its memory may change.
+ * Returns a payload that stays valid after the message handler has returned. The payload is copied only if
+ * its memory may change.
  *
- * @param arena The arena to copy into. Pass an arena if a cache will keep the copy. Otherwise the copy is allocated in Node's buffer pool, where it keeps a 64 KiB slab alive.
+ * @param arena The arena to copy into. Pass an arena if a cache will keep the copy. Otherwise the copy is
+ *   allocated in Node's buffer pool, where it keeps a 64 KiB slab alive.
  */
 export function retainPayload(
   { payload, isLasting = false }: Pick<InboundMessage, "payload" | "isLasting">,

@@ -1,9 +1,15 @@
 import { FairQueue, type FlowPath, type Ticket } from "@quorate/fair";
 import type { Watcher } from "./watcher";
 
-/** The fixed cost that the fair queue charges for each read of past events, in addition to one unit for each event read. */
+/**
+ * The fixed cost that the fair queue charges for each read of past events, in addition to one unit for each
+ * event read.
+ */
 const READ_COST = 100;
-/** The name of the fair-queue flow that is reserved for the watcher that is furthest behind. The other flows are named after connections, and no connection has an empty name. */
+/**
+ * The name of the fair-queue flow that is reserved for the watcher that is furthest behind. The other flows
+ * are named after connections, and no connection has an empty name.
+ */
 const FURTHEST_BEHIND_FLOW_NAME = "";
 const FURTHEST_BEHIND_FLOW_PATH: FlowPath = ["oldest", "", ""];
 
@@ -16,7 +22,10 @@ const FURTHEST_BEHIND_FLOW_PATH: FlowPath = ["oldest", "", ""];
  */
 export class CatchUpScheduler {
   readonly #queue = new FairQueue<string>();
-  readonly #ticketsByFlowName = new Map<string, { readonly ticket: Ticket<string>; readonly path: FlowPath }>();
+  readonly #ticketsByFlowName = new Map<
+    string,
+    { readonly ticket: Ticket<string>; readonly path: FlowPath }
+  >();
   #chosenFlow: string | undefined;
 
   /**
@@ -27,11 +36,15 @@ export class CatchUpScheduler {
     const furthestBehindByFlow = new Map<string, Watcher>();
     const keepIfFurthestBehind = (flowName: string, watcher: Watcher): void => {
       const furthestBehind = furthestBehindByFlow.get(flowName);
-      if (furthestBehind === undefined || (watcher.next - furthestBehind.next || watcher.sub - furthestBehind.sub) < 0)
+      if (
+        furthestBehind === undefined ||
+        (watcher.next - furthestBehind.next || watcher.sub - furthestBehind.sub) < 0
+      )
         furthestBehindByFlow.set(flowName, watcher);
     };
     for (const watcher of waitingWatchers) keepIfFurthestBehind(watcher.stream.connection, watcher);
-    for (const watcher of [...furthestBehindByFlow.values()]) keepIfFurthestBehind(FURTHEST_BEHIND_FLOW_NAME, watcher);
+    for (const watcher of [...furthestBehindByFlow.values()])
+      keepIfFurthestBehind(FURTHEST_BEHIND_FLOW_NAME, watcher);
     for (const [flowName, { ticket }] of this.#ticketsByFlowName) {
       if (furthestBehindByFlow.has(flowName)) continue;
       this.#queue.remove(ticket);
@@ -39,7 +52,8 @@ export class CatchUpScheduler {
     }
     for (const [flowName, { stream }] of furthestBehindByFlow) {
       if (this.#ticketsByFlowName.has(flowName)) continue;
-      const path = flowName === FURTHEST_BEHIND_FLOW_NAME ? FURTHEST_BEHIND_FLOW_PATH : ["clients", ...stream.flow];
+      const path =
+        flowName === FURTHEST_BEHIND_FLOW_NAME ? FURTHEST_BEHIND_FLOW_PATH : ["clients", ...stream.flow];
       this.#ticketsByFlowName.set(flowName, { ticket: this.#queue.push(path, flowName, READ_COST), path });
     }
     this.#chosenFlow = this.#queue.next?.item;

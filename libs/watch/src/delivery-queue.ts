@@ -1,7 +1,10 @@
 import { Deque } from "@quorate/base";
 import type { WatchItem } from "./types";
 
-/** The outgoing items (events and notifications) of one watch stream. The queue batches the items into numbered deliveries, and counts the unacknowledged bytes for flow control. */
+/**
+ * The outgoing items (events and notifications) of one watch stream. The queue batches the items into
+ * numbered deliveries, and counts the unacknowledged bytes for flow control.
+ */
 export class DeliveryQueue {
   #unsentItems: WatchItem[] = [];
   #unsentBytes = 0;
@@ -20,7 +23,10 @@ export class DeliveryQueue {
     return this.#unsentBytes;
   }
 
-  /** True if the flow-control window is full: no more events may be pushed until the subscriber acknowledges a delivery. A single item may be larger than the window. */
+  /**
+   * True if the flow-control window is full: no more events may be pushed until the subscriber acknowledges a
+   * delivery. A single item may be larger than the window.
+   */
   get isFull(): boolean {
     return (
       this.#unacknowledgedBytes + this.#unsentBytes >= this.options.windowBytes ||
@@ -46,7 +52,8 @@ export class DeliveryQueue {
   /** Takes all items pushed since the last call as one delivery. */
   take(): readonly WatchItem[] {
     const items = this.#unsentItems;
-    if (items.length === 0) return []; // later pushes go into `#unsentItems`, so that array must not be returned
+    // Later pushes go into `#unsentItems`, so that array must not be returned.
+    if (items.length === 0) return [];
     this.#sequence += 1;
     this.#unacknowledgedDeliveries.push({ sequence: this.#sequence, bytes: this.#unsentBytes });
     this.#unacknowledgedBytes += this.#unsentBytes;
@@ -58,7 +65,11 @@ export class DeliveryQueue {
   /** Marks deliveries up to `sequence` as consumed. Returns whether that has unblocked a full queue. */
   acknowledge(sequence: number): boolean {
     const wasFull = this.isFull;
-    for (let oldestDelivery = this.#unacknowledgedDeliveries.peek(); oldestDelivery !== undefined; oldestDelivery = this.#unacknowledgedDeliveries.peek()) {
+    for (
+      let oldestDelivery = this.#unacknowledgedDeliveries.peek();
+      oldestDelivery !== undefined;
+      oldestDelivery = this.#unacknowledgedDeliveries.peek()
+    ) {
       if (oldestDelivery.sequence > sequence) break;
       this.#unacknowledgedBytes -= oldestDelivery.bytes;
       this.#unacknowledgedDeliveries.shift();

@@ -1,7 +1,11 @@
 import { FairQueue, type Ticket } from "@quorate/fair";
 import type { HubStream } from "./watcher";
 
-/** Schedules the watch streams that have items to deliver. An event is shared by all streams until their deliveries are encoded, so one large value could turn into hundreds of copies at once. Therefore large deliveries wait in a queue that is fair among clients, and only small deliveries are sent at once. */
+/**
+ * Schedules the watch streams that have items to deliver. An event is shared by all streams until their
+ * deliveries are encoded, so one large value could turn into hundreds of copies at once. Therefore large
+ * deliveries wait in a queue that is fair among clients, and only small deliveries are sent at once.
+ */
 export class DeliveryScheduler {
   readonly #smallDeliveries = new Set<HubStream>();
   readonly #largeDeliveries = new FairQueue<HubStream>();
@@ -34,11 +38,17 @@ export class DeliveryScheduler {
     this.#tickets.delete(stream);
   }
 
-  /** Takes the watch streams to deliver now: all streams with small deliveries, and streams with large deliveries until these add up to `largeBytesBudget`. */
+  /**
+   * Takes the watch streams to deliver now: all streams with small deliveries, and streams with large
+   * deliveries until these add up to `largeBytesBudget`.
+   */
   take(largeBytesBudget: number): HubStream[] {
     const streams = [...this.#smallDeliveries];
     this.#smallDeliveries.clear();
-    for (const takenBytesLimit = this.takenBytes + largeBytesBudget; this.hasLargeDeliveries && this.takenBytes < takenBytesLimit;) {
+    for (
+      const takenBytesLimit = this.takenBytes + largeBytesBudget;
+      this.hasLargeDeliveries && this.takenBytes < takenBytesLimit;
+    ) {
       const { item: stream, cost } = this.#largeDeliveries.next!;
       this.#largeDeliveries.shift();
       // Charges the client for the items that were added while the stream waited in the fair queue.

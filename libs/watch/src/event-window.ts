@@ -3,7 +3,10 @@ import type { Revision } from "@quorate/mvcc";
 import { endOfRevision } from "./replay";
 import type { WatchEvent } from "./types";
 
-/** An in-memory cache of the newest watch events, without gaps from `start` to `revision`. Watchers that are slightly behind are served from this cache, without a request to a raft node. */
+/**
+ * An in-memory cache of the newest watch events, without gaps from `start` to `revision`. Watchers that are
+ * slightly behind are served from this cache, without a request to a raft node.
+ */
 export class EventWindow {
   #events: WatchEvent[] = [];
   /** The index of the first event in the window. Entries before it are removed in batches. */
@@ -35,7 +38,10 @@ export class EventWindow {
     return this.#bytes;
   }
 
-  /** Appends the events of all revisions up to `revision`. Then drops the oldest revisions until the window fits in `bytesMax`. */
+  /**
+   * Appends the events of all revisions up to `revision`. Then drops the oldest revisions until the window
+   * fits in `bytesMax`.
+   */
   append(events: readonly WatchEvent[], revision: Revision): void {
     for (const event of events) {
       this.#events.push(event);
@@ -49,7 +55,10 @@ export class EventWindow {
     while ((this.#events[this.#headIndex]?.main ?? revision) < revision) this.#dropOldestRevision();
   }
 
-  /** Empties the window, because the events up to `revision` were missed (a gap in the event feed from the raft nodes). */
+  /**
+   * Empties the window, because the events up to `revision` were missed (a gap in the event feed from the
+   * raft nodes).
+   */
   restart(revision: Revision): void {
     invariant(revision >= this.#lastRevision, "the feed never goes back", { revision });
     this.#events = [];
@@ -62,8 +71,10 @@ export class EventWindow {
   /**
    * Returns the events from `revision` on. `revision` must be in the window, or directly follow it.
    *
-   * @param compactRevision Events up to this revision are returned without their previous key-value, which has been compacted. A read of the store's history returns them in the same way.
-   * @param eventsMax A soft limit on the number of events: the revision that reaches the limit is still returned in full.
+   * @param compactRevision Events up to this revision are returned without their previous key-value, which
+   *   has been compacted. A read of the store's history returns them in the same way.
+   * @param eventsMax A soft limit on the number of events: the revision that reaches the limit is still
+   *   returned in full.
    */
   readFrom(
     revision: Revision,
@@ -79,7 +90,10 @@ export class EventWindow {
       else high = middle;
     }
     const windowEvents = this.#events;
-    const end = low + eventsMax >= windowEvents.length ? windowEvents.length : endOfRevision(windowEvents, low + eventsMax - 1);
+    const end =
+      low + eventsMax >= windowEvents.length
+        ? windowEvents.length
+        : endOfRevision(windowEvents, low + eventsMax - 1);
     const events = windowEvents.slice(low, end);
     for (let index = 0; index < events.length && events[index]!.main <= compactRevision; index += 1)
       events[index] = withoutPrevKv(events[index]!);
@@ -88,7 +102,11 @@ export class EventWindow {
 
   #dropOldestRevision(): void {
     const { main } = this.#events[this.#headIndex]!;
-    for (let event = this.#events[this.#headIndex]; event?.main === main; event = this.#events[this.#headIndex]) {
+    for (
+      let event = this.#events[this.#headIndex];
+      event?.main === main;
+      event = this.#events[this.#headIndex]
+    ) {
       this.#bytes -= memorySize(event);
       this.#droppedBytes += memorySize(event);
       this.#headIndex += 1;

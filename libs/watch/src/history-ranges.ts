@@ -2,7 +2,11 @@ import type { KeyRange } from "@quorate/mvcc";
 import { PackedRange, withoutOverlaps } from "./packed-range";
 import type { Watcher } from "./watcher";
 
-/** If the watchers' key ranges exceed these limits, a request for past events asks for all keys instead. The ranges are sent again for each chunk of history, and such a large set of ranges would filter out few events. */
+/**
+ * If the watchers' key ranges exceed these limits, a request for past events asks for all keys instead. The
+ * ranges are sent again for each chunk of history, and such a large set of ranges would filter out few
+ * events.
+ */
 const HISTORY_RANGE_LIMITS = { count: 256, keyBytes: 64 * 1024 };
 
 /** Returns the key ranges that a history request needs for these watchers, or `undefined` for all keys. */
@@ -15,7 +19,8 @@ export function rangesToRead(watchers: Iterable<Watcher>): readonly KeyRange[] |
       if (distinctRanges.has(text)) continue;
       distinctRanges.set(text, range);
       keyBytes += range.keyBytes;
-      if (distinctRanges.size > HISTORY_RANGE_LIMITS.count || keyBytes > HISTORY_RANGE_LIMITS.keyBytes) return undefined;
+      if (distinctRanges.size > HISTORY_RANGE_LIMITS.count || keyBytes > HISTORY_RANGE_LIMITS.keyBytes)
+        return undefined;
     }
   }
   return withoutOverlaps(distinctRanges.values()).map((range) => range.unpacked());

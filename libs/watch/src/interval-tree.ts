@@ -1,6 +1,9 @@
 import { addValue, has, removeValue, visitAll, type OneOrMore } from "./one-or-more";
 
-/** The keys from `from` (inclusive) to `to` (exclusive). Both bounds are binary strings (one character per byte), ordered by `<`. */
+/**
+ * The keys from `from` (inclusive) to `to` (exclusive). Both bounds are binary strings (one character per
+ * byte), ordered by `<`.
+ */
 export interface Interval {
   readonly from: string;
   readonly to: string;
@@ -112,7 +115,8 @@ function leftmost<T>(node: Node<T>): Node<T> {
 }
 
 /**
- * Updates the node's `height` and `greatestTo`, and does an AVL rotation if one subtree is two levels higher than the other.
+ * Updates the node's `height` and `greatestTo`, and does an AVL rotation if one subtree is two levels higher
+ * than the other.
  *
  * @returns The root of the subtree.
  */

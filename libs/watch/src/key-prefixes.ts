@@ -2,7 +2,10 @@ import { binaryString } from "@quorate/base";
 import type { KeyRange } from "@quorate/mvcc";
 import { PackedRange } from "./packed-range";
 
-/** A set of keys, defined by a list of prefixes: a key belongs to the set if it starts with any of the prefixes. */
+/**
+ * A set of keys, defined by a list of prefixes: a key belongs to the set if it starts with any of the
+ * prefixes.
+ */
 export class KeyPrefixes {
   /** The prefixes in ascending order. No prefix starts with another prefix. */
   readonly #prefixes: string[] = [];

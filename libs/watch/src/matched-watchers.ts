@@ -8,9 +8,15 @@ export interface WatcherGroup {
   readonly events: readonly Uint8Array[];
 }
 
-/** Collects the watchers that match an event, for the common case that the event is the only one in its revision. The watchers of one watch stream then share one delivery item. So if a key has thousands of watchers, each watcher adds only its number to the delivery, not a copy of the event. */
+/**
+ * Collects the watchers that match an event, for the common case that the event is the only one in its
+ * revision. The watchers of one watch stream then share one delivery item. So if a key has thousands of
+ * watchers, each watcher adds only its number to the delivery, not a copy of the event.
+ */
 export class MatchedWatchers {
-  /** The matching watchers that can't get the event, because the delivery queue of their watch stream is full. */
+  /**
+   * The matching watchers that can't get the event, because the delivery queue of their watch stream is full.
+   */
   readonly blocked: Watcher[] = [];
   readonly #groupsWithoutPrevKv = new Map<HubStream, WatcherGroup>();
   readonly #groupsWithPrevKv = new Map<HubStream, WatcherGroup>();
@@ -25,7 +31,8 @@ export class MatchedWatchers {
     if (group !== undefined) group.watchers.push(watcher.number);
     else if (stream.queue.isFull) this.blocked.push(watcher);
     else {
-      // All watch streams get the same `events` array, so that a gateway can encode the watch response once for all of them.
+      // All watch streams get the same `events` array, so that a gateway can encode the watch response once
+      // for all of them.
       const [firstGroup] = groups.values();
       const events = firstGroup?.events ?? [watcher.encodedEvent(this.event)];
       groups.set(stream, { stream, watchers: [watcher.number], events });

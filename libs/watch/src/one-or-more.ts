@@ -1,4 +1,7 @@
-/** A non-empty set, in which a single element is stored without a `Set` around it. Most keys have one watcher, and a `Set` would take more memory than that watcher. `T` must not be a `Set`. */
+/**
+ * A non-empty set, in which a single element is stored without a `Set` around it. Most keys have one watcher,
+ * and a `Set` would take more memory than that watcher. `T` must not be a `Set`.
+ */
 export type OneOrMore<T> = T | Set<T>;
 
 export function has<T>(values: OneOrMore<T> | undefined, value: T): boolean {
@@ -11,7 +14,10 @@ export function addValue<T>(values: OneOrMore<T> | undefined, value: T): OneOrMo
   return values instanceof Set ? values.add(value) : new Set([values, value]);
 }
 
-/** Returns the set without `value`, or `undefined` if the set becomes empty. The set must contain `value`. May modify `values`. */
+/**
+ * Returns the set without `value`, or `undefined` if the set becomes empty. The set must contain `value`. May
+ * modify `values`.
+ */
 export function removeValue<T>(values: OneOrMore<T>, value: T): OneOrMore<T> | undefined {
   if (!(values instanceof Set)) return undefined;
   values.delete(value);

@@ -1,7 +1,11 @@
 import { binaryString, binaryStringToBytes } from "@quorate/base";
 import { NO_END, type KeyRange } from "@quorate/mvcc";
 
-/** A watcher's key range, stored as binary strings to save memory. A short key takes 32 bytes as a string and about 200 as a `Uint8Array`, and the watcher index needs the string anyway. The getters `key` and `rangeEnd` allocate a new byte array on each call. */
+/**
+ * A watcher's key range, stored as binary strings to save memory. A short key takes 32 bytes as a string and
+ * about 200 as a `Uint8Array`, and the watcher index needs the string anyway. The getters `key` and
+ * `rangeEnd` allocate a new byte array on each call.
+ */
 export class PackedRange implements KeyRange {
   constructor(
     readonly from: string,
@@ -22,7 +26,10 @@ export class PackedRange implements KeyRange {
     return this.end === undefined ? undefined : binaryStringToBytes(this.end);
   }
 
-  /** The exclusive upper bound of the range. Unlike `end`, it is also defined for a single key and for an unbounded range. Use it only for comparisons. */
+  /**
+   * The exclusive upper bound of the range. Unlike `end`, it is also defined for a single key and for an
+   * unbounded range. Use it only for comparisons.
+   */
   get to(): string {
     const { from, end } = this;
     if (end === undefined) return `${from}\0`;
@@ -51,7 +58,8 @@ export function withoutOverlaps(ranges: Iterable<PackedRange>): readonly PackedR
   for (const range of [...ranges].sort((a, b) => Number(a.from > b.from) - Number(a.from < b.from))) {
     const lastRange = disjointRanges.at(-1);
     if (lastRange === undefined || range.from >= lastRange.to) disjointRanges.push(range);
-    else if (range.to > lastRange.to) disjointRanges[disjointRanges.length - 1] = new PackedRange(lastRange.from, range.end);
+    else if (range.to > lastRange.to)
+      disjointRanges[disjointRanges.length - 1] = new PackedRange(lastRange.from, range.end);
   }
   return disjointRanges;
 }

@@ -8,10 +8,15 @@ const REVISION_BYTES_MAX = 32 * 1024 * 1024;
 
 /** Joins the parts of a large revision for older client libraries, which accept only complete revisions. */
 export class PartJoiner {
-  readonly #bufferedPartsByWatcher = new Map<WatcherNumber, { readonly events: Uint8Array[]; bytes: number }>();
+  readonly #bufferedPartsByWatcher = new Map<
+    WatcherNumber,
+    { readonly events: Uint8Array[]; bytes: number }
+  >();
 
   /**
-   * Buffers one part of a large revision, and returns the items to send instead of that part. If the revision is too large to reassemble, the watcher is ended as if it were compacted. The subscriber then reads the keys, and resumes watching after that revision.
+   * Buffers one part of a large revision, and returns the items to send instead of that part. If the revision
+   * is too large to reassemble, the watcher is ended as if it were compacted. The subscriber then reads the
+   * keys, and resumes watching after that revision.
    *
    * @param item Events of a single revision.
    */
@@ -33,7 +38,10 @@ export class PartJoiner {
     this.#bufferedPartsByWatcher.delete(watcher);
   }
 
-  #bufferEvents(watcher: WatcherNumber, newEvents: readonly Uint8Array[]): { events: Uint8Array[]; bytes: number } {
+  #bufferEvents(
+    watcher: WatcherNumber,
+    newEvents: readonly Uint8Array[],
+  ): { events: Uint8Array[]; bytes: number } {
     const bufferedParts = this.#bufferedPartsByWatcher.getOrInsert(watcher, { events: [], bytes: 0 });
     for (const event of newEvents) {
       bufferedParts.events.push(event);

@@ -3,14 +3,20 @@ import type { Watcher } from "./watcher";
 import { WatcherIndex } from "./watcher-index";
 import type { WatchEvent } from "./types";
 
-/** The replay groups (watchers that get the same past events) of one watch stream, in the order in which they are served. */
+/**
+ * The replay groups (watchers that get the same past events) of one watch stream, in the order in which they
+ * are served.
+ */
 interface StreamGroups {
   readonly groups: Map<string, ReplayGroup>;
   /** The total size of the events that were collected for these groups but not sent yet. */
   bytes: number;
 }
 
-/** Watchers of one watch stream that have the same spec and the same next revision, and so get the same past events. */
+/**
+ * Watchers of one watch stream that have the same spec and the same next revision, and so get the same past
+ * events.
+ */
 export class ReplayGroup {
   /** Events found for the group but not sent yet. */
   part: ReplayPart | undefined;

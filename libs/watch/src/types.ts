@@ -1,13 +1,22 @@
 import type { Brand } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
 
-/** Identifies a watch stream, which carries the deliveries to one subscriber. The id is 64 random bits, and is never reused. */
+/**
+ * Identifies a watch stream, which carries the deliveries to one subscriber. The id is 64 random bits, and is
+ * never reused.
+ */
 export type StreamId = Brand<bigint, "StreamId">;
 
-/** The identity under which a watch stream is scheduled in a fair queue: its client, and the connection within that client. */
+/**
+ * The identity under which a watch stream is scheduled in a fair queue: its client, and the connection within
+ * that client.
+ */
 export type StreamFlow = readonly [client: string, connection: string];
 
-/** Identifies the fan-out process that serves a watch stream. The id is 64 random bits, chosen at each process start. */
+/**
+ * Identifies the fan-out process that serves a watch stream. The id is 64 random bits, chosen at each process
+ * start.
+ */
 export type SourceId = Brand<bigint, "SourceId">;
 
 /** Identifies a watcher within its stream. The subscriber counts from 1 and uses no number twice. */
@@ -22,7 +31,10 @@ export interface EventPosition {
   readonly sub: number;
 }
 
-/** An event on its way to watchers. The event stays encoded in `bytes`; only the fields needed to match it with watchers are decoded. */
+/**
+ * An event on its way to watchers. The event stays encoded in `bytes`; only the fields needed to match it
+ * with watchers are decoded.
+ */
 export interface WatchEvent {
   readonly kind: "put" | "delete";
   readonly main: Revision;
@@ -40,11 +52,18 @@ export interface WatcherSpec {
   readonly prevKv: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;
-  /** Asks the server to merge this watcher with the next watcher, so that the events of both ranges arrive in revision order. Both watchers must be created in the same message. Merged watchers are identified by the first watcher's number: only that watcher gets items, and ending it ends them all. */
+  /**
+   * Asks the server to merge this watcher with the next watcher, so that the events of both ranges arrive in
+   * revision order. Both watchers must be created in the same message. Merged watchers are identified by the
+   * first watcher's number: only that watcher gets items, and ending it ends them all.
+   */
   readonly mergeWithNext?: boolean;
 }
 
-/** A command from a subscriber to the server of its watch stream. Commands are numbered from 1, and are executed in order, exactly once. */
+/**
+ * A command from a subscriber to the server of its watch stream. Commands are numbered from 1, and are
+ * executed in order, exactly once.
+ */
 export type WatchCommand =
   | {
       readonly kind: "create";
@@ -52,13 +71,22 @@ export type WatchCommand =
       readonly spec: WatcherSpec;
       /** The first revision to send. 0 means only new events. */
       readonly next: Revision;
-      /** The sub revision at which to resume within the revision `next`. The subscriber already has the earlier events of that revision. Default: 0. */
+      /**
+       * The sub revision at which to resume within the revision `next`. The subscriber already has the
+       * earlier events of that revision. Default: 0.
+       */
       readonly nextSub?: number;
-      /** The newest revision that the subscriber has seen. A watcher that wants only new events starts after this revision. */
+      /**
+       * The newest revision that the subscriber has seen. A watcher that wants only new events starts after
+       * this revision.
+       */
       readonly seen: Revision;
     }
   | { readonly kind: "cancel"; readonly watcher: WatcherNumber }
-  /** Requests a progress notification. The notification is sent only if the listed watchers are synced. An empty list means all watchers. */
+  /**
+   * Requests a progress notification. The notification is sent only if the listed watchers are synced. An
+   * empty list means all watchers.
+   */
   | { readonly kind: "progress"; readonly watchers: readonly WatcherNumber[] };
 
 /** One item in a delivery to a watch subscriber: a batch of events, or a notification about watchers. */
@@ -77,13 +105,23 @@ export type WatchItem =
       readonly kind: "events";
       /** The watchers that this item is for: at least one. Each watcher gets all the events. */
       readonly watchers: readonly WatcherNumber[];
-      /** The revision for the watch response's header. etcd's clients resume after this revision, so the watchers must have been sent all events up to it. Therefore, while watchers catch up, only the last item carries the store's newest revision. */
+      /**
+       * The revision for the watch response's header. etcd's clients resume after this revision, so the
+       * watchers must have been sent all events up to it. Therefore, while watchers catch up, only the last
+       * item carries the store's newest revision.
+       */
       readonly revision: Revision;
       /** The watchers have been sent everything before this revision. */
       readonly next: Revision;
-      /** Set if the revision `next` is too large for one item, and this item carries only a part of it. The remaining events start at this sub revision. The last part lacks this field, and may be empty. */
+      /**
+       * Set if the revision `next` is too large for one item, and this item carries only a part of it. The
+       * remaining events start at this sub revision. The last part lacks this field, and may be empty.
+       */
       readonly nextSub?: number;
-      /** The encoded events, in order. They form complete revisions, unless a large revision is split into parts (see `nextSub`). */
+      /**
+       * The encoded events, in order. They form complete revisions, unless a large revision is split into
+       * parts (see `nextSub`).
+       */
       readonly events: readonly Uint8Array[];
     }
   /** The watcher ended because its next revision was compacted. */
@@ -97,7 +135,10 @@ export type WatchItem =
 /** A message from the process that serves a watch stream to the stream's subscriber. */
 export interface WatchDelivery {
   readonly stream: StreamId;
-  /** The sequence number of this delivery. A delivery without items repeats the number of the last delivery that had items. */
+  /**
+   * The sequence number of this delivery. A delivery without items repeats the number of the last delivery
+   * that had items.
+   */
   readonly sequence: number;
   /** The sequence number of the subscriber's last command that has been executed. */
   readonly commands: number;

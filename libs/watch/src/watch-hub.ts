@@ -54,33 +54,54 @@ import { estimateWatcherBytes, HubStream, Watcher } from "./watcher";
 import { WatcherIndex } from "./watcher-index";
 
 export interface WatchHubOptions {
-  /** The maximum size of the event window: the in-memory cache of recent events, which serves watchers that are slightly behind. */
+  /**
+   * The maximum size of the event window: the in-memory cache of recent events, which serves watchers that
+   * are slightly behind.
+   */
   readonly windowBytesMax: number;
   /** The maximum number of unacknowledged deliveries to one subscriber. */
   readonly deliveriesMax: number;
-  /** A soft limit on the size of a delivery item with past events. The revision that reaches the limit is still included in full. */
+  /**
+   * A soft limit on the size of a delivery item with past events. The revision that reaches the limit is
+   * still included in full.
+   */
   readonly itemBytesMax: number;
-  /** The maximum number of cached events that are replayed between two calls of `takeDeliveries`. Default: no limit. */
+  /**
+   * The maximum number of cached events that are replayed between two calls of `takeDeliveries`. Default: no
+   * limit.
+   */
   readonly replayEventsMax?: number;
   /** Deliveries above this size wait in a queue that is fair among clients. Default: no delivery waits. */
   readonly smallDeliveryBytesMax?: number;
 }
 
-/** If a watch stream has more watchers than this, its watchers are grouped before a multi-event revision is delivered. Watchers that get the same events then share one delivery item. */
+/**
+ * If a watch stream has more watchers than this, its watchers are grouped before a multi-event revision is
+ * delivered. Watchers that get the same events then share one delivery item.
+ */
 const WATCHER_GROUPING_THRESHOLD = 32;
 /** The estimated memory use of a watch stream that has no watchers. */
 const EMPTY_STREAM_BYTES = 3 * 1024;
-/** A grace period, in ticks of one second. During it, watchers that fell behind only because of a gap in the event feed may still read compacted history. Afterwards, the raft node no longer retains that history. */
+/**
+ * A grace period, in ticks of one second. During it, watchers that fell behind only because of a gap in the
+ * event feed may still read compacted history. Afterwards, the raft node no longer retains that history.
+ */
 export const GRACE_TICKS = 30;
 const DEFAULT_FLOW: StreamFlow = ["", ""];
 
-/** A batch in the event feed from a raft node: all events after `prevRevision`, up to and including `revision`. */
+/**
+ * A batch in the event feed from a raft node: all events after `prevRevision`, up to and including
+ * `revision`.
+ */
 export interface FeedBatch {
   readonly prevRevision: Revision;
   readonly revision: Revision;
   readonly compactRevision: Revision;
   readonly events: readonly WatchEvent[];
-  /** True if the events lack their previous key-values. Watchers that need `prevKv` must then read these revisions from the store's history. */
+  /**
+   * True if the events lack their previous key-values. Watchers that need `prevKv` must then read these
+   * revisions from the store's history.
+   */
   readonly withoutPrevious?: boolean;
 }
 
@@ -89,7 +110,10 @@ export interface HistoryQuery {
   readonly from: EventPosition;
   /** Whether a watcher needs previous key-values. */
   readonly withPrevious: boolean;
-  /** Set if the query is for a watcher that fell behind only because of a gap in the event feed. The raft node may then respond with history that it has retained despite a compaction. */
+  /**
+   * Set if the query is for a watcher that fell behind only because of a gap in the event feed. The raft node
+   * may then respond with history that it has retained despite a compaction.
+   */
   readonly wasSynced?: true;
   /** The sorted key ranges whose events are needed. Default: all keys. */
   readonly ranges?: readonly KeyRange[];
@@ -97,7 +121,11 @@ export interface HistoryQuery {
   readonly roomBytes?: number;
 }
 
-/** A raft node's response to a `HistoryQuery`: every event of the queried keys, from the position `from` up to the position `next`. A chunk that begins or ends in the middle of a revision contains only events of that revision. */
+/**
+ * A raft node's response to a `HistoryQuery`: every event of the queried keys, from the position `from` up to
+ * the position `next`. A chunk that begins or ends in the middle of a revision contains only events of that
+ * revision.
+ */
 export interface HistoryChunk extends HistoryQuery {
   readonly next: EventPosition;
   readonly events: readonly WatchEvent[];
@@ -116,14 +144,23 @@ export class WatchHub {
   readonly #laggingStreams = new Set<HubStream>();
   readonly #deliveryScheduler: DeliveryScheduler;
   readonly #eventWindow: EventWindow;
-  /** The watchers that need previous key-values (`prevKv`). The cached events include these values from the revision `#prevKvAvailableFrom` on. */
+  /**
+   * The watchers that need previous key-values (`prevKv`). The cached events include these values from the
+   * revision `#prevKvAvailableFrom` on.
+   */
   readonly #prevKvWatchers = new Set<Watcher>();
   #prevKvAvailableFrom = 0 as Revision;
   #compactRevision: Revision;
-  /** The newest compaction revision whose compacted history the hub no longer needs: the event feed has passed this revision, and so have all watchers with `wasSynced`. `#graceTicks` counts the ticks since the hub learned of a later compaction. */
+  /**
+   * The newest compaction revision whose compacted history the hub no longer needs: the event feed has passed
+   * this revision, and so have all watchers with `wasSynced`. `#graceTicks` counts the ticks since the hub
+   * learned of a later compaction.
+   */
   #passedCompactRevision: Revision;
   #graceTicks = 0;
-  /** The watch streams whose unsynced watchers should be checked, because these may be able to catch up now. */
+  /**
+   * The watch streams whose unsynced watchers should be checked, because these may be able to catch up now.
+   */
   readonly #streamsToCatchUp = new Set<HubStream>();
   /** The watch streams that may have watchers which can be served from the cache of recent events. */
   readonly #streamsToReplay = new Set<HubStream>();
@@ -131,7 +168,10 @@ export class WatchHub {
   #replayedEvents = 0;
   readonly #windowScheduler = new CatchUpScheduler();
   readonly #historyScheduler = new CatchUpScheduler();
-  /** The newest revision that any subscriber has reported as seen. A watcher may have to wait until the event feed reaches this revision. */
+  /**
+   * The newest revision that any subscriber has reported as seen. A watcher may have to wait until the event
+   * feed reaches this revision.
+   */
   #highestSeenRevision = 0 as Revision;
 
   constructor(
@@ -164,7 +204,10 @@ export class WatchHub {
     return this.#prevKvWatchers.size > 0;
   }
 
-  /** True if the hub's owner should call `takeDeliveries` again soon, because more cached events are waiting to be replayed. */
+  /**
+   * True if the hub's owner should call `takeDeliveries` again soon, because more cached events are waiting
+   * to be replayed.
+   */
   get isReplaying(): boolean {
     return this.#streamsToReplay.size > 0;
   }
@@ -175,7 +218,8 @@ export class WatchHub {
 
   get unsyncedCount(): number {
     let count = 0;
-    for (const { unsynced } of this.#laggingStreams) for (const { ranges } of unsynced) count += ranges.length;
+    for (const { unsynced } of this.#laggingStreams)
+      for (const { ranges } of unsynced) count += ranges.length;
     return count;
   }
 
@@ -199,7 +243,10 @@ export class WatchHub {
     );
   }
 
-  /** Returns how many of the subscriber's commands (create, cancel, progress) have been executed on the watch stream. */
+  /**
+   * Returns how many of the subscriber's commands (create, cancel, progress) have been executed on the watch
+   * stream.
+   */
   commandCountOf(id: StreamId): number {
     return this.#streams.get(id)?.commands ?? 0;
   }
@@ -238,7 +285,10 @@ export class WatchHub {
     for (const stream of this.#streams.values()) this.#trackMemory(stream, -stream.bytes);
   }
 
-  /** Executes a subscriber's commands, whose sequence numbers start at `firstCommandNumber`. Skips duplicates. If an earlier command was lost, skips all commands after the gap. */
+  /**
+   * Executes a subscriber's commands, whose sequence numbers start at `firstCommandNumber`. Skips duplicates.
+   * If an earlier command was lost, skips all commands after the gap.
+   */
   command(id: StreamId, firstCommandNumber: number, commands: readonly WatchCommand[]): void {
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
@@ -248,7 +298,8 @@ export class WatchHub {
       stream.commands += 1;
       if (command.kind !== "create") return this.#execute(stream, command);
       createCommandsToMerge.push(command);
-      if (!mergesWith(command, commands[index + 1])) this.#createWatcher(stream, createCommandsToMerge.splice(0));
+      if (!mergesWith(command, commands[index + 1]))
+        this.#createWatcher(stream, createCommandsToMerge.splice(0));
     });
   }
 
@@ -259,7 +310,10 @@ export class WatchHub {
       this.#streamsToCatchUp.add(stream);
   }
 
-  /** Adds a batch of events that a raft node has applied. Revisions that the hub already has are ignored. If there is a gap before the batch, watchers get the missing events from the store's history. */
+  /**
+   * Adds a batch of events that a raft node has applied. Revisions that the hub already has are ignored. If
+   * there is a gap before the batch, watchers get the missing events from the store's history.
+   */
   feed(batch: FeedBatch): void {
     this.#onCompacted(batch.compactRevision);
     if (batch.revision <= this.revision) return;
@@ -283,11 +337,13 @@ export class WatchHub {
   #onBatchWithoutPrevious(revision: Revision): void {
     this.#prevKvAvailableFrom = (revision + 1) as Revision;
     for (const watcher of this.#prevKvWatchers)
-      if (watcher.synced && watcher.next <= revision) this.#markUnsynced(watcher, (this.revision + 1) as Revision);
+      if (watcher.synced && watcher.next <= revision)
+        this.#markUnsynced(watcher, (this.revision + 1) as Revision);
   }
 
   /**
-   * Handles an applied batch that was too large for the event feed, and so arrived without its events. Watchers of unaffected keys stay synced.
+   * Handles an applied batch that was too large for the event feed, and so arrived without its events.
+   * Watchers of unaffected keys stay synced.
    *
    * @param changedPrefixes Every key that the batch changed starts with one of these prefixes.
    */
@@ -297,7 +353,11 @@ export class WatchHub {
     this.#onCompacted(batch.compactRevision);
   }
 
-  /** Handles an applied batch that arrived without events because the fan-out had no watchers at that time. Watchers created since then may be newer than the batch, so they are not marked `wasSynced`. Otherwise a watcher that starts at a compacted revision would not be rejected. */
+  /**
+   * Handles an applied batch that arrived without events because the fan-out had no watchers at that time.
+   * Watchers created since then may be newer than the batch, so they are not marked `wasSynced`. Otherwise a
+   * watcher that starts at a compacted revision would not be rejected.
+   */
   skipUnwatched(batch: Omit<FeedBatch, "events">): void {
     this.skipTo(batch.prevRevision);
     this.#advanceWithoutEvents(batch.revision, undefined, false);
@@ -310,18 +370,24 @@ export class WatchHub {
   }
 
   /**
-   * Advances the hub to `revision` without the events in between. Watchers that may have missed events become unsynced.
+   * Advances the hub to `revision` without the events in between. Watchers that may have missed events become
+   * unsynced.
    *
    * @param changedPrefixes The prefixes of the changed keys, or `undefined` if any key may have changed.
    */
-  #advanceWithoutEvents(revision: Revision, changedPrefixes: KeyPrefixes | undefined, wasSynced = true): void {
+  #advanceWithoutEvents(
+    revision: Revision,
+    changedPrefixes: KeyPrefixes | undefined,
+    wasSynced = true,
+  ): void {
     if (revision <= this.revision) return;
     const firstMissingRevision = (this.revision + 1) as Revision;
     for (const stream of this.#streams.values()) {
       for (const watcher of stream.watchers.values()) {
         // A watcher that starts after the gap misses nothing.
         if (!watcher.synced || watcher.next > revision) continue;
-        if (changedPrefixes !== undefined && !watcher.ranges.some((range) => changedPrefixes.overlaps(range))) continue;
+        if (changedPrefixes !== undefined && !watcher.ranges.some((range) => changedPrefixes.overlaps(range)))
+          continue;
         watcher.wasSynced = wasSynced;
         this.#markUnsynced(watcher, firstMissingRevision);
       }
@@ -336,7 +402,10 @@ export class WatchHub {
     this.#onCompacted(revision);
   }
 
-  /** Returns the revision from which the raft node should retain history for this hub, despite any compaction. The result changes only after a compaction, so the hub's owner rarely has to notify the raft node. */
+  /**
+   * Returns the revision from which the raft node should retain history for this hub, despite any compaction.
+   * The result changes only after a compaction, so the hub's owner rarely has to notify the raft node.
+   */
   retainFromRevision(): Revision {
     const compactRevision = this.#compactRevision;
     if (this.#passedCompactRevision === compactRevision) return compactRevision;
@@ -348,16 +417,24 @@ export class WatchHub {
     return (this.#passedCompactRevision = compactRevision);
   }
 
-  /** Counts down the grace period during which compacted history is retained for lagging watchers. Call this method once a second. Without the time limit, one subscriber that doesn't read would delay every later physical compaction. */
+  /**
+   * Counts down the grace period during which compacted history is retained for lagging watchers. Call this
+   * method once a second. Without the time limit, one subscriber that doesn't read would delay every later
+   * physical compaction.
+   */
   tick(): void {
     if (this.retainFromRevision() === this.#compactRevision) return;
     this.#graceTicks += 1;
     if (this.#graceTicks < GRACE_TICKS) return;
-    for (const { unsynced } of this.#laggingStreams) for (const watcher of unsynced) watcher.wasSynced = false;
+    for (const { unsynced } of this.#laggingStreams)
+      for (const watcher of unsynced) watcher.wasSynced = false;
     this.#catchUpAll();
   }
 
-  /** Returns the query for past events that the hub's owner should send to a raft node next, or `undefined` if no watcher needs any. */
+  /**
+   * Returns the query for past events that the hub's owner should send to a raft node next, or `undefined` if
+   * no watcher needs any.
+   */
   nextHistoryQuery(): HistoryQuery | undefined {
     this.#catchUp();
     if (this.#laggingStreams.size === 0) return undefined;
@@ -370,14 +447,18 @@ export class WatchHub {
     const watchersAtStart = waitingWatchers.filter(({ next, sub }) => next === from.main && sub === from.sub);
     const withPrevious = watchersAtStart.some(({ spec }) => spec.prevKv);
     const wasSynced = watchersAtStart.some((watcher) => watcher.wasSynced);
-    // It isn't known yet where the history chunk will end. So the query includes the keys of every watcher at or after the chunk's start.
+    // It isn't known yet where the history chunk will end. So the query includes the keys of every watcher at
+    // or after the chunk's start.
     const widestChunk = { from, next: { main: Infinity as Revision, sub: 0 }, withPrevious };
     const ranges = rangesToRead(waitingWatchers.filter((watcher) => isServedBy(widestChunk, watcher)));
     const roomBytes = chosenWatcher.stream.queue.freeBytes;
     return { from, withPrevious, roomBytes, ...(wasSynced && { wasSynced }), ...(ranges && { ranges }) };
   }
 
-  /** Accepts the response to {@link nextHistoryQuery}, and serves every unsynced watcher whose position and keys the chunk covers. */
+  /**
+   * Accepts the response to {@link nextHistoryQuery}, and serves every unsynced watcher whose position and
+   * keys the chunk covers.
+   */
   history(chunk: HistoryChunk): void {
     const { events, next, skipped = 0 } = chunk;
     this.#historyScheduler.served(events.length + skipped);
@@ -395,26 +476,34 @@ export class WatchHub {
   /** Called when history can't be read because everything before `compactRevision` was compacted. */
   historyCompacted(compactRevision: Revision, query: HistoryQuery): void {
     this.#historyScheduler.served(0);
-    // The raft node has not retained the compacted events that these watchers need, so their grace period ends.
+    // The raft node has not retained the compacted events that these watchers need, so their grace period
+    // ends.
     for (const { unsynced } of query.wasSynced ? this.#laggingStreams : [])
       for (const watcher of unsynced) if (watcher.next <= query.from.main) watcher.wasSynced = false;
     this.#onCompacted(compactRevision);
     this.#catchUpAll();
   }
 
-  /** Takes everything that can be delivered now, as one delivery for each watch stream. Large deliveries are taken only until they add up to `largeBytesBudget`. */
+  /**
+   * Takes everything that can be delivered now, as one delivery for each watch stream. Large deliveries are
+   * taken only until they add up to `largeBytesBudget`.
+   */
   takeDeliveries(largeBytesBudget = Infinity): WatchDelivery[] {
     this.#catchUp();
     this.#replayedEvents = 0;
     return this.#deliveryScheduler.take(largeBytesBudget).map((stream) => this.#takeDelivery(stream));
   }
 
-  /** Returns a delivery that reports the watch stream's position. The delivery includes the queued items, unless they are large. Returns `undefined` if the stream doesn't exist. */
+  /**
+   * Returns a delivery that reports the watch stream's position. The delivery includes the queued items,
+   * unless they are large. Returns `undefined` if the stream doesn't exist.
+   */
   position(id: StreamId): WatchDelivery | undefined {
     const stream = this.#streams.get(id);
     if (stream === undefined) return undefined;
     this.#catchUp();
-    // Repeats the position that was last reported. With a newer position, the subscriber could skip the items that are still queued.
+    // Repeats the position that was last reported. With a newer position, the subscriber could skip the items
+    // that are still queued.
     if (this.#deliveryScheduler.isLarge(stream))
       return { stream: id, sequence: stream.queue.sequence, items: [], ...stream.reportedPosition };
     this.#deliveryScheduler.delete(stream);
@@ -427,7 +516,14 @@ export class WatchHub {
     const { revision } = this;
     const unsyncedWatcherNumbers = Array.from(stream.unsynced, (watcher) => watcher.number);
     stream.reportedPosition = { commands, revision, behind: unsyncedWatcherNumbers };
-    return { stream: stream.id, sequence: stream.queue.sequence, commands, items, revision, behind: unsyncedWatcherNumbers };
+    return {
+      stream: stream.id,
+      sequence: stream.queue.sequence,
+      commands,
+      items,
+      revision,
+      behind: unsyncedWatcherNumbers,
+    };
   }
 
   #execute(stream: HubStream, command: Exclude<WatchCommand, CreateCommand>): void {
@@ -477,9 +573,11 @@ export class WatchHub {
         : requestedWatcherNumbers.flatMap((number) => stream.watchers.get(number) ?? []);
     const { revision } = this;
     const upToDateWatchers = watchers.filter((watcher) => watcher.synced && watcher.next <= revision + 1);
-    const mayReportProgress = requestedWatcherNumbers.length > 0 || upToDateWatchers.length === watchers.length;
+    const mayReportProgress =
+      requestedWatcherNumbers.length > 0 || upToDateWatchers.length === watchers.length;
     if (upToDateWatchers.length === 0 || !mayReportProgress) return;
-    const watcherNumbers = requestedWatcherNumbers.length === 0 ? [] : upToDateWatchers.map((watcher) => watcher.number);
+    const watcherNumbers =
+      requestedWatcherNumbers.length === 0 ? [] : upToDateWatchers.map((watcher) => watcher.number);
     this.#queueItem(stream, { kind: "progress", revision, watchers: watcherNumbers });
   }
 
@@ -489,7 +587,8 @@ export class WatchHub {
     if (to - from === 1) return this.#deliverEvent(firstEvent);
     const matchedEventsByWatcher = new Map<Watcher, Uint8Array[]>();
     const watchersToGroup: Watcher[] = [];
-    for (let index = from; index < to; index += 1) this.#match(events[index]!, matchedEventsByWatcher, watchersToGroup);
+    for (let index = from; index < to; index += 1)
+      this.#match(events[index]!, matchedEventsByWatcher, watchersToGroup);
     if (watchersToGroup.length > 0) this.#deliverShared(watchersToGroup, events.slice(from, to));
     for (const [watcher, matchedEvents] of matchedEventsByWatcher) {
       if (watcher.stream.queue.isFull) this.#markUnsynced(watcher, firstEvent.main);
@@ -516,7 +615,8 @@ export class WatchHub {
         );
       return true;
     };
-    // `replay` groups watchers by position. Advancing all watchers to this revision lets them share a group, regardless of their start revisions.
+    // `replay` groups watchers by position. Advancing all watchers to this revision lets them share a group,
+    // regardless of their start revisions.
     for (const watcher of watchers) watcher.advance(main);
     replay(watchers, events, Number.POSITIVE_INFINITY, send, markGroupUnsynced);
   }
@@ -529,7 +629,11 @@ export class WatchHub {
     for (const watcher of matchedWatchers.blocked) this.#markUnsynced(watcher, event.main);
   }
 
-  #match(event: WatchEvent, matchedEventsByWatcher: Map<Watcher, Uint8Array[]>, watchersToGroup: Watcher[]): void {
+  #match(
+    event: WatchEvent,
+    matchedEventsByWatcher: Map<Watcher, Uint8Array[]>,
+    watchersToGroup: Watcher[],
+  ): void {
     this.#syncedWatchers.visit(event.key, (watcher) => {
       if (watcher.lastMatchedRevision === event.main || !watcher.wants(event)) return;
       if (watcher.stream.watchers.size > WATCHER_GROUPING_THRESHOLD) {
@@ -551,7 +655,10 @@ export class WatchHub {
     this.#queueItem(stream, { kind: "events", watchers, revision, next: (revision + 1) as Revision, events });
   }
 
-  /** Ends the watchers whose next revision was compacted, and serves other unsynced watchers from the cache of recent events. */
+  /**
+   * Ends the watchers whose next revision was compacted, and serves other unsynced watchers from the cache of
+   * recent events.
+   */
   #catchUp(): void {
     if (this.#streamsToCatchUp.size === 0 && this.#streamsToReplay.size === 0) return;
     for (const stream of this.#streamsToCatchUp) {
@@ -564,7 +671,10 @@ export class WatchHub {
       this.#replayWindow(replayEventsMax);
   }
 
-  /** Replays a stretch of the cached events. The stretch starts at the position of the watcher that the scheduler picks, and also serves all other watchers whose position lies within the stretch. */
+  /**
+   * Replays a stretch of the cached events. The stretch starts at the position of the watcher that the
+   * scheduler picks, and also serves all other watchers whose position lies within the stretch.
+   */
   #replayWindow(eventsMax: number): void {
     const waitingWatchers = [...this.#servableWatchers(this.#streamsToReplay)].filter((watcher) =>
       this.#isInWindow(watcher),
@@ -606,14 +716,18 @@ export class WatchHub {
     }
   }
 
-  /** Like `#replay`, but for one part of a large revision. More events of that revision may follow from the position `next` on. */
+  /**
+   * Like `#replay`, but for one part of a large revision. More events of that revision may follow from the
+   * position `next` on.
+   */
   #replayPart(watchers: Iterable<Watcher>, events: readonly WatchEvent[], next: EventPosition): void {
     const { itemBytesMax } = this.options;
     const servedGroups = replay(watchers, events, itemBytesMax, (group, part) =>
       this.#sendRevisionPart(group, part.events, next),
     );
     for (const group of servedGroups) {
-      // The revision's last part may have no event for this watcher. If the watcher got earlier parts, it is sent an empty part, so that it learns that the revision is complete.
+      // The revision's last part may have no event for this watcher. If the watcher got earlier parts, it is
+      // sent an empty part, so that it learns that the revision is complete.
       const hasIncompleteRevision = group.first.stream.partialWatcher === group.first;
       if (hasIncompleteRevision && next.sub === 0 && !this.#sendRevisionPart(group, [], next)) continue;
       for (const watcher of group.watchers) {
@@ -653,7 +767,8 @@ export class WatchHub {
   }
 
   /**
-   * Queues a batch of past events for a group of watchers. If the watch stream's queue is full, postpones the batch and returns false.
+   * Queues a batch of past events for a group of watchers. If the watch stream's queue is full, postpones the
+   * batch and returns false.
    *
    * @param revision After this batch, the group has been sent all its events up to this revision.
    */
@@ -690,7 +805,8 @@ export class WatchHub {
   }
 
   /**
-   * Schedules a catch-up if watchers may be waiting for the event feed to reach a revision that their subscriber had already seen.
+   * Schedules a catch-up if watchers may be waiting for the event feed to reach a revision that their
+   * subscriber had already seen.
    *
    * @param oldRevision The hub's revision before the feed advanced.
    */
@@ -698,7 +814,10 @@ export class WatchHub {
     if (this.#highestSeenRevision > oldRevision) this.#catchUpAll();
   }
 
-  /** Yields the unsynced watchers that can be served now: their stream's queue has space, and the event feed has reached the revision that their subscriber had seen. */
+  /**
+   * Yields the unsynced watchers that can be served now: their stream's queue has space, and the event feed
+   * has reached the revision that their subscriber had seen.
+   */
   *#servableWatchers(streams: Iterable<HubStream>): Iterable<Watcher> {
     const { revision } = this;
     for (const { queue, unsynced } of streams) {
@@ -707,9 +826,14 @@ export class WatchHub {
     }
   }
 
-  /** True if the watcher can be served from the cache of recent events. The cache is read in complete revisions, so it can't serve a watcher that is in the middle of a revision. */
+  /**
+   * True if the watcher can be served from the cache of recent events. The cache is read in complete
+   * revisions, so it can't serve a watcher that is in the middle of a revision.
+   */
   #isInWindow({ next, sub, spec }: Watcher): boolean {
-    return next >= this.#eventWindow.start && sub === 0 && (!spec.prevKv || next >= this.#prevKvAvailableFrom);
+    return (
+      next >= this.#eventWindow.start && sub === 0 && (!spec.prevKv || next >= this.#prevKvAvailableFrom)
+    );
   }
 
   #isCompacted(watcher: Watcher): boolean {
@@ -779,12 +903,18 @@ export class WatchHub {
   }
 }
 
-/** Postpones a batch of past events: the group's watchers are served again later, starting at the batch's first revision. */
+/**
+ * Postpones a batch of past events: the group's watchers are served again later, starting at the batch's
+ * first revision.
+ */
 function postpone({ watchers }: ReplayGroup, part: ReplayPart): void {
   for (const watcher of watchers) watcher.advance(part.first);
 }
 
-/** True if the history chunk contains the watcher's position, and includes previous key-values if the watcher needs them. */
+/**
+ * True if the history chunk contains the watcher's position, and includes previous key-values if the watcher
+ * needs them.
+ */
 function isServedBy(
   { from, next, withPrevious }: Pick<HistoryChunk, "from" | "next" | "withPrevious">,
   watcher: Watcher,

@@ -25,7 +25,10 @@ export type ReceiveResult =
   /** An earlier delivery was lost. The subscriber's owner must open a new watch stream. */
   | { readonly kind: "broken" };
 
-/** A message from the subscriber to the fan-out. The message acknowledges deliveries, and repeats the commands that the fan-out has not confirmed yet. */
+/**
+ * A message from the subscriber to the fan-out. The message acknowledges deliveries, and repeats the commands
+ * that the fan-out has not confirmed yet.
+ */
 export interface SubscriberControl {
   readonly ack: number;
   readonly firstCommand: number;
@@ -163,9 +166,15 @@ export class WatchSubscriber {
     return this.#position.behind.has(watcher);
   }
 
-  /** Returns the next control message for the fan-out. Each command is repeated until a delivery confirms it. */
+  /**
+   * Returns the next control message for the fan-out. Each command is repeated until a delivery confirms it.
+   */
   control(): SubscriberControl {
-    return { ack: this.#consumedSequence, firstCommand: this.#firstUnconfirmedCommandNumber, commands: [...this.#unconfirmedCommands] };
+    return {
+      ack: this.#consumedSequence,
+      firstCommand: this.#firstUnconfirmedCommandNumber,
+      commands: [...this.#unconfirmedCommands],
+    };
   }
 
   /**
@@ -201,7 +210,8 @@ export class WatchSubscriber {
 
     this.#receivedSequence = sequence;
     this.#confirmCommands(delivery.commands);
-    // The previous delivery's position must be written into the watchers before the items are processed, because that position doesn't hold for the watchers that this delivery creates.
+    // The previous delivery's position must be written into the watchers before the items are processed,
+    // because that position doesn't hold for the watchers that this delivery creates.
     if (delivery.behind.length > 0) this.#applyPosition();
     const itemsForConsumer = items.flatMap((item) => this.#processItem(item));
     this.#updatePosition(delivery);
@@ -225,7 +235,8 @@ export class WatchSubscriber {
         state.announced = true;
         const { compactRevision } = state.clientSeen;
         if (state.next >= compactRevision) return [item];
-        // The client knows that the start revision is compacted. The fan-out doesn't know of that compaction yet and would still send the events, so the watcher is ended here.
+        // The client knows that the start revision is compacted. The fan-out doesn't know of that compaction
+        // yet and would still send the events, so the watcher is ended here.
         this.cancel(item.watcher);
         return [item, { kind: "compacted", watcher: item.watcher, compactRevision }];
       }
@@ -256,7 +267,10 @@ export class WatchSubscriber {
     this.#position = { revision, behind: new Set(behind) };
   }
 
-  /** Advances the `next` revision of each synced watcher past the stream's last reported position. This is done lazily, because doing it for every delivery would be slow with many watchers. */
+  /**
+   * Advances the `next` revision of each synced watcher past the stream's last reported position. This is
+   * done lazily, because doing it for every delivery would be slow with many watchers.
+   */
   #applyPosition(): void {
     const { revision, behind } = this.#position;
     for (const [number, state] of this.#watchers) {
@@ -266,7 +280,11 @@ export class WatchSubscriber {
     }
   }
 
-  /** Copies the position of the first watcher in each merged group to the other watchers of the group, because the next fan-out merges only watchers with equal positions. A fan-out confirms all watchers of a group in one delivery, so a watcher that got no "created" item of its own was merged. */
+  /**
+   * Copies the position of the first watcher in each merged group to the other watchers of the group, because
+   * the next fan-out merges only watchers with equal positions. A fan-out confirms all watchers of a group in
+   * one delivery, so a watcher that got no "created" item of its own was merged.
+   */
   #alignMergedWatchers(): void {
     let firstOfMergedGroup: WatcherState | undefined;
     for (const state of this.#watchers.values()) {

@@ -33,7 +33,9 @@ export class HubStream {
    * parts meanwhile.
    */
   partialWatcher: Watcher | undefined;
-  /** Reassembles large revisions from their parts. Set only if the subscriber accepts only complete revisions. */
+  /**
+   * Reassembles large revisions from their parts. Set only if the subscriber accepts only complete revisions.
+   */
   readonly joiner: PartJoiner | undefined;
   /** The sequence number of the subscriber's last command that has been executed. */
   commands = 0;
@@ -45,7 +47,10 @@ export class HubStream {
     revision: 0 as Revision,
     behind: [],
   };
-  /** `flow` (the client and its connection) serialized as a string, for use as a map key. The string is never empty. */
+  /**
+   * `flow` (the client and its connection) serialized as a string, for use as a map key. The string is never
+   * empty.
+   */
   readonly connection: string;
 
   constructor(
@@ -62,21 +67,31 @@ export class HubStream {
 /**
  * One watcher of a watch stream.
  *
- * A synced watcher has been sent everything up to the hub's revision, and its `next` is only a lower bound. For an unsynced watcher, `next` is exactly the revision that must be sent next. `next` never decreases.
+ * A synced watcher has been sent everything up to the hub's revision, and its `next` is only a lower bound.
+ * For an unsynced watcher, `next` is exactly the revision that must be sent next. `next` never decreases.
  */
 export class Watcher {
   #next: Revision;
-  /** Within the revision `next`, the events before this sub revision have been sent. The value is above 0 only while a large revision is being sent in parts. */
+  /**
+   * Within the revision `next`, the events before this sub revision have been sent. The value is above 0 only
+   * while a large revision is being sent in parts.
+   */
   #sub: number;
   synced = true;
-  /** True if the watcher is unsynced only because the event feed had a gap, or a batch that was too large. A compaction ends such a watcher only if no raft node has retained the watcher's events. */
+  /**
+   * True if the watcher is unsynced only because the event feed had a gap, or a batch that was too large. A
+   * compaction ends such a watcher only if no raft node has retained the watcher's events.
+   */
   wasSynced = false;
   /** The last revision with several events that this watcher has matched. */
   lastMatchedRevision = 0;
   #specText: string | undefined;
   /** The spec of the first range. A gateway in the same process shares this object. */
   readonly spec: WatcherSpec & { readonly range: PackedRange };
-  /** The key ranges of a merged watcher. `undefined` for a watcher with a single range, which saves the memory of the two arrays. */
+  /**
+   * The key ranges of a merged watcher. `undefined` for a watcher with a single range, which saves the memory
+   * of the two arrays.
+   */
   readonly #mergedRanges: Pick<Watcher, "requestedRanges" | "ranges"> | undefined;
   /** The newest revision that the subscriber had seen when it created the watcher. */
   readonly seen: Revision;
@@ -93,7 +108,8 @@ export class Watcher {
     const spec = specs[0]!;
     const range = PackedRange.of(spec.range);
     this.spec = range === spec.range ? (spec as Watcher["spec"]) : { ...spec, range };
-    const requestedRanges = specs.length > 1 ? specs.map((mergedSpec) => PackedRange.of(mergedSpec.range)) : undefined;
+    const requestedRanges =
+      specs.length > 1 ? specs.map((mergedSpec) => PackedRange.of(mergedSpec.range)) : undefined;
     this.#mergedRanges = requestedRanges && { requestedRanges, ranges: withoutOverlaps(requestedRanges) };
     this.seen = seen;
     this.#next = next;
@@ -105,7 +121,10 @@ export class Watcher {
     return this.#mergedRanges?.requestedRanges ?? [this.spec.range];
   }
 
-  /** The watched keys as disjoint ranges. Overlapping ranges would repeat events within one delivery item, and flow control doesn't limit the size of a single item. */
+  /**
+   * The watched keys as disjoint ranges. Overlapping ranges would repeat events within one delivery item, and
+   * flow control doesn't limit the size of a single item.
+   */
   get ranges(): readonly PackedRange[] {
     return this.#mergedRanges?.ranges ?? [this.spec.range];
   }
@@ -135,12 +154,16 @@ export class Watcher {
   }
 
   #describeSpec(): string {
-    if (this.ranges.length > 1) return `merged ${this.number}`; // a merged watcher shares no items with other watchers
+    // A merged watcher shares no items with other watchers.
+    if (this.ranges.length > 1) return `merged ${this.number}`;
     const { prevKv, noPut, noDelete } = this.spec;
     return `${Number(prevKv)}${Number(noPut)}${Number(noDelete)} ${this.ranges[0]!.text}`;
   }
 
-  /** True if `event` passes the watcher's filters and is not before the watcher's position. The caller has checked the key range. */
+  /**
+   * True if `event` passes the watcher's filters and is not before the watcher's position. The caller has
+   * checked the key range.
+   */
   wants(event: WatchEvent): boolean {
     return event.main >= this.#next && !(event.kind === "put" ? this.spec.noPut : this.spec.noDelete);
   }

@@ -20,7 +20,10 @@ export function describeCondition({ value, error }: Live<Overview>): Condition {
   return { tone, title: worstProblem ? "Needs attention" : "Healthy" };
 }
 
-/** Returns what the cluster overview shows to be unavailable (the gateway, a leader or watches), or `undefined` if there is no outage. */
+/**
+ * Returns what the cluster overview shows to be unavailable (the gateway, a leader or watches), or
+ * `undefined` if there is no outage.
+ */
 export function detectOutage({ value, error }: Live<Overview>): Omit<Outage, "since"> | undefined {
   if (error !== undefined) return { lacks: "gateway", error };
   if (value === undefined) return undefined;

@@ -25,7 +25,10 @@ export interface Live<T> {
   readonly currentAt?: number | undefined;
 }
 
-/** A part of the cluster that the overview shows to be unavailable: the gateway, a leader, or watches. Data sources that need this part count as stale. All data sources restart when an outage begins or ends. */
+/**
+ * A part of the cluster that the overview shows to be unavailable: the gateway, a leader, or watches. Data
+ * sources that need this part count as stale. All data sources restart when an outage begins or ends.
+ */
 export interface Outage {
   readonly lacks: Requirement;
   readonly error: Error;
@@ -48,7 +51,8 @@ export function reloadAll(): void {
 }
 
 /**
- * A hook that runs a data source while the component is mounted, and returns the source's latest value and error.
+ * A hook that runs a data source while the component is mounted, and returns the source's latest value and
+ * error.
  *
  * @param inputs Everything that the source depends on. A change of an input discards the value.
  */
@@ -94,7 +98,8 @@ export function isPermanentError(error: Error | undefined): boolean {
 /**
  * Runs a data source, and restarts it with backoff after each failure.
  *
- * @param isHealthy True if no outage affects the source. If a watch then fails, its value counts as up to date until the moment of the failure.
+ * @param isHealthy True if no outage affects the source. If a watch then fails, its value counts as up to
+ *   date until the moment of the failure.
  */
 async function runWithRetries<T>(
   source: Source<T>,
@@ -157,7 +162,10 @@ export function polled<T>(
   };
 }
 
-/** Waits for `ms`. If the browser tab is hidden after that, waits further until the tab is visible again or `hiddenMs` have passed. */
+/**
+ * Waits for `ms`. If the browser tab is hidden after that, waits further until the tab is visible again or
+ * `hiddenMs` have passed.
+ */
 async function pause(ms: number, hiddenMs: number, signal: AbortSignal): Promise<void> {
   await waitFor(ms, signal);
   if (document.hidden) await waitFor(hiddenMs, signal, "visibilitychange");

@@ -1,4 +1,6 @@
-// The web UI's router. The URL's hash is the only place that stores what a view shows. Two settings are deliberately kept out of the URL, so that a link can't turn them on: whether editing is allowed, and whether a Kubernetes Secret's data are shown.
+// The web UI's router. The URL's hash is the only place that stores what a view shows. Two settings are
+// deliberately kept out of the URL, so that a link can't turn them on: whether editing is allowed, and
+// whether a Kubernetes Secret's data are shown.
 import { ObservableValue, useObservable } from "./observable-value";
 import { linkTo, parseRoute, type ViewRoute } from "./values/view-route";
 

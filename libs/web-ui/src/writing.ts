@@ -1,9 +1,15 @@
 import { useRef, useState } from "preact/hooks";
 import { reloadAll } from "./loading";
 
-/** The state of a write that the user has started. The web UI makes all its changes through this interface. `WriteFailure` shows the error of a failed write. */
+/**
+ * The state of a write that the user has started. The web UI makes all its changes through this interface.
+ * `WriteFailure` shows the error of a failed write.
+ */
 export interface Write {
-  /** Runs `work`, unless an earlier write is still running. A failed write is never retried, because its outcome may be unknown. */
+  /**
+   * Runs `work`, unless an earlier write is still running. A failed write is never retried, because its
+   * outcome may be unknown.
+   */
   readonly submit: (work: () => Promise<unknown>) => void;
   readonly isRunning: boolean;
   readonly error: Error | undefined;
@@ -12,7 +18,8 @@ export interface Write {
 }
 
 export function useWrite(): Write {
-  // `isRunning` is a ref rather than state, because a second click may arrive before the component renders again.
+  // `isRunning` is a ref rather than state, because a second click may arrive before the component renders
+  // again.
   const isRunning = useRef(false);
   const [state, setState] = useState<Pick<Write, "isRunning" | "error">>({
     isRunning: false,

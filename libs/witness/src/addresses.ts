@@ -1,14 +1,21 @@
-/** The maximum length of a witness store's address. The limit exists because each membership change stores the address several times. */
+/**
+ * The maximum length of a witness store's address. The limit exists because each membership change stores the
+ * address several times.
+ */
 const ADDRESS_CHARACTERS_MAX = 512;
 
-/** Returns why `address` is not a valid address of a witness store, or `undefined` if it is valid. Doesn't contact the store. */
+/**
+ * Returns why `address` is not a valid address of a witness store, or `undefined` if it is valid. Doesn't
+ * contact the store.
+ */
 export function addressProblem(address: string): string | undefined {
   const url = URL.parse(address);
   const isDirectory = address.startsWith("file:///") && url?.search === "";
   const isBucket = address.startsWith("s3://") && url !== null && url.host !== "";
   if ((!isDirectory && !isBucket) || /[#\p{Cc}]/u.test(address))
     return "a witness is s3://BUCKET/PREFIX or file:///DIRECTORY";
-  // The address must not contain credentials, because all members store it, and show it to anyone who may query their health.
+  // The address must not contain credentials, because all members store it, and show it to anyone who may
+  // query their health.
   const endpoint = URL.parse(url.searchParams.get("endpoint") ?? "");
   if ([url, endpoint].some((parsed) => parsed !== null && parsed.username + parsed.password !== ""))
     return "the credentials of a witness belong into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
@@ -19,7 +26,10 @@ export function addressProblem(address: string): string | undefined {
     : undefined;
 }
 
-/** Returns the address of an object in a witness store. The address includes the store, because the voters use two stores while the witness is being moved. */
+/**
+ * Returns the address of an object in a witness store. The address includes the store, because the voters use
+ * two stores while the witness is being moved.
+ */
 export function objectAddress(store: string, name: string): string {
   return `${store}#${name}`;
 }

@@ -1,7 +1,11 @@
 /**
  * Keeps the objects of a witness in a directory that all voters share.
  *
- * An object is a subdirectory with one empty file, whose name is the object's state. To claim the object, a voter renames the file `1.open` to `1.claimed-ID-ID`. The file server renames atomically, so only one rename finds the file. A lock file would be simpler, but deleting the lock file would reopen the object. With this scheme, deleting anything in any order only makes the object missing. The voters' progress notes are further files in the subdirectory.
+ * An object is a subdirectory with one empty file, whose name is the object's state. To claim the object, a
+ * voter renames the file `1.open` to `1.claimed-ID-ID`. The file server renames atomically, so only one
+ * rename finds the file. A lock file would be simpler, but deleting the lock file would reopen the object.
+ * With this scheme, deleting anything in any order only makes the object missing. The voters' progress notes
+ * are further files in the subdirectory.
  */
 import { chmod, chown, mkdir, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -17,7 +21,10 @@ export class DirectoryStore implements WitnessStore {
   readonly #waitingRequests = new Set<() => void>();
   #isBusy = false;
 
-  /** @param directory The witness directory. This class never creates it, because that would hide a mistyped path or a network share that isn't mounted. */
+  /**
+   * @param directory The witness directory. This class never creates it, because that would hide a mistyped
+   *   path or a network share that isn't mounted.
+   */
   constructor(private readonly directory: string) {}
 
   create(name: string, signal: AbortSignal): Promise<boolean> {
@@ -42,9 +49,11 @@ export class DirectoryStore implements WitnessStore {
       if (await failsWith("ENOENT", listing)) return { kind: "missing" };
       const files = await listing;
       const claimFiles = files.filter((file) => CLAIMED_FILE_PATTERN.test(file));
-      if (claimFiles.length === 0 && files.includes(OPEN_FILE_NAME)) return { kind: "open", version: OPEN_FILE_NAME };
+      if (claimFiles.length === 0 && files.includes(OPEN_FILE_NAME))
+        return { kind: "open", version: OPEN_FILE_NAME };
       if (claimFiles.length !== 1) return { kind: "missing" };
-      // The member that renamed the file may have crashed before its fsync, so the claim is synced here before it is reported.
+      // The member that renamed the file may have crashed before its fsync, so the claim is synced here
+      // before it is reported.
       await syncFileAndDirectory(directory, claimFiles[0]!);
       const claimingVoterIds = claimFiles[0]!.split("-").slice(1).map(parseHexId);
       return {
@@ -55,18 +64,25 @@ export class DirectoryStore implements WitnessStore {
     });
   }
 
-  swap(name: string, version: string, claimingVoterIds: readonly bigint[], signal: AbortSignal): Promise<boolean> {
+  swap(
+    name: string,
+    version: string,
+    claimingVoterIds: readonly bigint[],
+    signal: AbortSignal,
+  ): Promise<boolean> {
     const directory = join(this.directory, name);
     const claimedFileName = [`${WITNESS_FORMAT}.claimed`, ...claimingVoterIds.map(hexId)].join("-");
     return this.#runExclusively(signal, async () => {
-      if (await failsWith("ENOENT", rename(join(directory, version), join(directory, claimedFileName)))) return false;
+      if (await failsWith("ENOENT", rename(join(directory, version), join(directory, claimedFileName))))
+        return false;
       await syncFileAndDirectory(directory, claimedFileName);
       return true;
     });
   }
 
   delete(name: string, signal: AbortSignal): Promise<void> {
-    // The removal is retried, because another voter may write its progress note just before the emptied directory is removed.
+    // The removal is retried, because another voter may write its progress note just before the emptied
+    // directory is removed.
     const options = { recursive: true, force: true, maxRetries: 3 };
     return this.#runExclusively(signal, () => rm(join(this.directory, name), options));
   }
@@ -98,7 +114,12 @@ export class DirectoryStore implements WitnessStore {
 
   async [Symbol.asyncDispose](): Promise<void> {}
 
-  /** Gives a new file or subdirectory the group and the permissions of the witness directory, regardless of the umask, because the voters may run under different user ids. Errors are ignored, because many network shares have no owners and refuse these changes. If the changes were needed, the witness store's test fails later. */
+  /**
+   * Gives a new file or subdirectory the group and the permissions of the witness directory, regardless of
+   * the umask, because the voters may run under different user ids. Errors are ignored, because many network
+   * shares have no owners and refuse these changes. If the changes were needed, the witness store's test
+   * fails later.
+   */
   async #inheritPermissions(path: string, modeMax: number): Promise<void> {
     const { mode, gid } = await stat(this.directory);
     const currentStats = await stat(path);
@@ -106,13 +127,17 @@ export class DirectoryStore implements WitnessStore {
       () => true,
       () => false,
     );
-    // If the group could not be inherited, the file's own group gets only the permissions of "others". Permission bits are added but never removed, because the group bits also act as the mask of an ACL.
+    // If the group could not be inherited, the file's own group gets only the permissions of "others".
+    // Permission bits are added but never removed, because the group bits also act as the mask of an ACL.
     const wantedMode = (wasGroupInherited ? mode : (mode & 0o707) | ((mode & 0o007) << 3)) & modeMax;
     if ((currentStats.mode & wantedMode) !== wantedMode)
       await chmod(path, (currentStats.mode & 0o777) | wantedMode).catch(() => undefined);
   }
 
-  /** Runs one request at a time. If a network share hangs, it then blocks only one thread of the small libuv pool that Node uses for all file I/O. */
+  /**
+   * Runs one request at a time. If a network share hangs, it then blocks only one thread of the small libuv
+   * pool that Node uses for all file I/O.
+   */
   async #runExclusively<T>(signal: AbortSignal, request: () => Promise<T>): Promise<T> {
     signal.throwIfAborted();
     if (this.#isBusy) await this.#waitInQueue(signal);

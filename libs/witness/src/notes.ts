@@ -15,7 +15,10 @@ import * as z from "zod";
 import type { StoredObject, WitnessStore } from "./witness-store";
 
 export const NOTE_FORMAT = 1;
-/** How often a voter rewrites its progress note in the witness store while its commit index is changing. A leader that has lost contact with a voter also writes its note at this interval, to show that it is alive. */
+/**
+ * How often a voter rewrites its progress note in the witness store while its commit index is changing. A
+ * leader that has lost contact with a voter also writes its note at this interval, to show that it is alive.
+ */
 export const NOTE_INTERVAL_MS = 10_000;
 
 const NOTE_SCHEMA = z.object({
@@ -30,7 +33,10 @@ const NOTE_SCHEMA = z.object({
 
 export interface ProgressNote {
   readonly member: bigint;
-  /** The cluster id of the voter's data. Together with the random number `mark`, it identifies which cluster the data belong to. */
+  /**
+   * The cluster id of the voter's data. Together with the random number `mark`, it identifies which cluster
+   * the data belong to.
+   */
   readonly clusterId: bigint;
   readonly mark?: number | undefined;
   readonly committed: { readonly term: number; readonly index: number };
@@ -53,7 +59,8 @@ export function writeNote(
 }
 
 /**
- * Reads these voters' progress notes from the witness store. Skips notes that are missing, corrupt or in another format.
+ * Reads these voters' progress notes from the witness store. Skips notes that are missing, corrupt or in
+ * another format.
  *
  * @throws The store has failed, so a note may exist that wasn't read.
  */
@@ -74,13 +81,17 @@ export async function readNotes(
   });
 }
 
-/** Returns a log entry that a voter's progress note records as committed, but that the member lacks. Such an entry forbids the member to claim this witness object, or to use an existing claim. */
+/**
+ * Returns a log entry that a voter's progress note records as committed, but that the member lacks. Such an
+ * entry forbids the member to claim this witness object, or to use an existing claim.
+ */
 export function forbiddingEntry<Entry>(
   object: { readonly kind: StoredObject["kind"] | "unknown"; readonly half?: readonly bigint[] },
   notedEntries: readonly Entry[],
   member: { readonly id: bigint; readonly lacks: (entry: Entry) => boolean },
 ): Entry | undefined {
-  // If the other half of the voters has claimed the object, this member can't use the claim anyway, so nothing is forbidden. The member must learn of that claim, or it would keep trying to claim the object.
+  // If the other half of the voters has claimed the object, this member can't use the claim anyway, so
+  // nothing is forbidden. The member must learn of that claim, or it would keep trying to claim the object.
   const couldUseClaim = object.kind === "open" || object.half?.includes(member.id) === true;
   return couldUseClaim ? notedEntries.find(member.lacks) : undefined;
 }

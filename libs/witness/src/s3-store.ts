@@ -19,7 +19,10 @@ import { hexId, parseHexId, pause } from "@quorate/base";
 import * as z from "zod";
 import { CONTENT_BYTES_MAX, WITNESS_FORMAT, type StoredObject, type WitnessStore } from "./witness-store";
 
-/** The schema of a witness object in S3. The object's name is part of the content, so no two objects have the same ETag, and a copy of another object can't be mistaken for this object. */
+/**
+ * The schema of a witness object in S3. The object's name is part of the content, so no two objects have the
+ * same ETag, and a copy of another object can't be mistaken for this object.
+ */
 const OBJECT_SCHEMA = z.object({
   format: z.literal(WITNESS_FORMAT),
   name: z.string(),
@@ -29,14 +32,26 @@ const OBJECT_SCHEMA = z.object({
 type WitnessObjectContent = z.infer<typeof OBJECT_SCHEMA>;
 type WritePrecondition = { readonly IfMatch?: string; readonly IfNoneMatch?: "*" };
 
-/** The idle timeout and the first retry delay of S3 requests. The delay is short, because the cluster's writes are stalled until the witness is claimed. */
+/**
+ * The idle timeout and the first retry delay of S3 requests. The delay is short, because the cluster's writes
+ * are stalled until the witness is claimed.
+ */
 const S3_REQUEST_TIMING = { idleMs: 10_000, firstPauseMs: 20 };
-/** The number of attempts for each S3 request. The second attempt covers an idle connection that the server has closed. If that attempt fails too, the Raft layer repeats the request. */
+/**
+ * The number of attempts for each S3 request. The second attempt covers an idle connection that the server
+ * has closed. If that attempt fails too, the Raft layer repeats the request.
+ */
 const REQUEST_ATTEMPTS = 2;
-/** The HTTP status codes of a failed conditional write: the object is missing (404), another write is in progress (409), or the object has changed (412). */
+/**
+ * The HTTP status codes of a failed conditional write: the object is missing (404), another write is in
+ * progress (409), or the object has changed (412).
+ */
 const CONDITION_FAILED_STATUSES: readonly unknown[] = [404, 409, 412];
 
-/** The retry delay after a throttled request. Cloudflare R2 accepts one write per second to each key, and rejects further writes with 429. Amazon S3 throttles with the error "SlowDown". */
+/**
+ * The retry delay after a throttled request. Cloudflare R2 accepts one write per second to each key, and
+ * rejects further writes with 429. Amazon S3 throttles with the error "SlowDown".
+ */
 const THROTTLE_DELAY_MS = 1000;
 
 /** @throws The bucket can't be used now. */
@@ -46,7 +61,10 @@ export async function openS3Store(address: URL, warn?: (text: string) => void): 
 }
 
 class S3Store implements WitnessStore {
-  /** True if the server needs unquoted ETags in If-Match. Ceph and some other servers return an ETag in quotes, but never match it in that form. */
+  /**
+   * True if the server needs unquoted ETags in If-Match. Ceph and some other servers return an ETag in
+   * quotes, but never match it in that form.
+   */
   #needsUnquotedEtag = false;
   /** The names of the witness objects for which a compare-and-swap is in progress. */
   readonly #objectsBeingSwapped = new Set<string>();
@@ -77,18 +95,27 @@ class S3Store implements WitnessStore {
     // An ETag is required, because a write with an empty If-Match would be unconditional.
     if (!ETag || unquoted(ETag) === "") throw new Error(`${this.bucket.location} sends no ETag`);
     if (content.half === undefined) return { kind: "open", version: ETag };
-    // The object's marker key is checked again, because the first check may have run before the claim was written. A claim counts only if the marker exists afterwards.
+    // The object's marker key is checked again, because the first check may have run before the claim was
+    // written. A claim counts only if the marker exists afterwards.
     if (!(await this.#hasMarker(name, signal))) return { kind: "missing" };
     return { kind: "claimed", half: content.half.map(parseHexId), claimedAt: LastModified?.getTime() };
   }
 
-  async swap(name: string, version: string, claimingVoterIds: readonly bigint[], signal: AbortSignal): Promise<boolean> {
+  async swap(
+    name: string,
+    version: string,
+    claimingVoterIds: readonly bigint[],
+    signal: AbortSignal,
+  ): Promise<boolean> {
     const isFirstConcurrentSwap = !this.#objectsBeingSwapped.has(name);
     const isUnchanged = async (): Promise<boolean> =>
       (await this.#get(objectKey(name), signal))?.ETag === version;
     const putIfMatch = (IfMatch: string): Promise<unknown> => {
       let attempts = 0;
-      // If the server throttles concurrent swaps, each retry takes a second. So a swap stops retrying once the object has changed. The first of the concurrent swaps is exempt, and always lets the server decide. Otherwise the witness store's test could not detect a server that both throttles and ignores the condition.
+      // If the server throttles concurrent swaps, each retry takes a second. So a swap stops retrying once
+      // the object has changed. The first of the concurrent swaps is exempt, and always lets the server
+      // decide. Otherwise the witness store's test could not detect a server that both throttles and ignores
+      // the condition.
       const attempt = async (): Promise<unknown> => {
         attempts += 1;
         const shouldTry = isFirstConcurrentSwap || attempts === 1 || (await isUnchanged());
@@ -106,7 +133,8 @@ class S3Store implements WitnessStore {
     try {
       const etag = this.#needsUnquotedEtag ? unquoted(version) : version;
       let outcome = await putIfMatch(etag);
-      // Some servers might ignore an If-Match with an unquoted ETag. So the unquoted form is tried only after the server has wrongly rejected the quoted form.
+      // Some servers might ignore an If-Match with an unquoted ETag. So the unquoted form is tried only after
+      // the server has wrongly rejected the quoted form.
       if (outcome === 412 && etag !== unquoted(version) && (await isUnchanged())) {
         outcome = await putIfMatch(unquoted(version));
         this.#needsUnquotedEtag ||= outcome === "written";
@@ -173,7 +201,8 @@ class S3Store implements WitnessStore {
   /**
    * Reads a key.
    *
-   * @returns `undefined` if the key is missing. The result lacks `text` if the content is too long to have been written by a voter.
+   * @returns `undefined` if the key is missing. The result lacks `text` if the content is too long to have
+   *   been written by a voter.
    */
   async #get(
     key: string,
@@ -223,7 +252,10 @@ async function retryWhileThrottled<T>(request: () => Promise<T>, signal: AbortSi
   }
 }
 
-/** Returns the S3 key of the marker that proves a witness object has not been deleted. The marker's key sorts before the object's key, so even a tool that empties the bucket deletes the marker first. */
+/**
+ * Returns the S3 key of the marker that proves a witness object has not been deleted. The marker's key sorts
+ * before the object's key, so even a tool that empties the bucket deletes the marker first.
+ */
 function markerKey(name: string): string {
   return `${name}.exists`;
 }

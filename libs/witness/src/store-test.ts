@@ -1,14 +1,24 @@
 /**
- * Tests a witness store before a cluster relies on it. Some S3 servers accept a write condition but ignore it. Other servers check the condition, and then write without a lock. And a directory path may lead to a different directory on each machine. With any of these faults, both halves of a cluster could claim the same object.
+ * Tests a witness store before a cluster relies on it. Some S3 servers accept a write condition but ignore
+ * it. Other servers check the condition, and then write without a lock. And a directory path may lead to a
+ * different directory on each machine. With any of these faults, both halves of a cluster could claim the
+ * same object.
  *
- * So the test first tries each condition alone, and then lets all voters race to claim some objects. The test can't prove that a store is correct, but these faults show up in most races.
+ * So the test first tries each condition alone, and then lets all voters race to claim some objects. The test
+ * can't prove that a store is correct, but these faults show up in most races.
  */
 import type { StoredObject, WitnessStore } from "./witness-store";
 
-/** What one voter has observed in a test race to claim a witness object. A real claim names a half of the voters; in the test, each claim names a made-up claimant number instead. */
+/**
+ * What one voter has observed in a test race to claim a witness object. A real claim names a half of the
+ * voters; in the test, each claim names a made-up claimant number instead.
+ */
 export interface RaceResult {
   readonly isMissing: boolean;
-  /** The claimant numbers whose compare-and-swap the store accepted, plus the claimant that the voter read back afterwards. */
+  /**
+   * The claimant numbers whose compare-and-swap the store accepted, plus the claimant that the voter read
+   * back afterwards.
+   */
   readonly winners: readonly bigint[];
 }
 
@@ -18,11 +28,17 @@ export interface Contender {
   contend(object: string, halves: readonly bigint[]): Promise<RaceResult>;
 }
 
-/** The number of witness objects that the voters race for at once, and the number of such rounds. With these values, the test takes about 25 round trips to the store. */
+/**
+ * The number of witness objects that the voters race for at once, and the number of such rounds. With these
+ * values, the test takes about 25 round trips to the store.
+ */
 const RACES = { atOnce: 8, rounds: 3 };
 const SWAPS_PER_VOTER = 3;
 
-/** Runs one voter's part of a test race: concurrently tries to claim the witness object for each of the made-up `claimants`. */
+/**
+ * Runs one voter's part of a test race: concurrently tries to claim the witness object for each of the
+ * made-up `claimants`.
+ */
 export async function contend(
   store: WitnessStore,
   name: string,
@@ -30,10 +46,16 @@ export async function contend(
   signal: AbortSignal,
 ): Promise<RaceResult> {
   const objectBeforeRace = await store.read(name, signal);
-  if (objectBeforeRace.kind !== "open") return { isMissing: objectBeforeRace.kind === "missing", winners: getClaimingVoterIds(objectBeforeRace) };
-  const wasSwapAccepted = await Promise.all(claimants.map((claimant) => store.swap(name, objectBeforeRace.version, [claimant], signal)));
+  if (objectBeforeRace.kind !== "open")
+    return { isMissing: objectBeforeRace.kind === "missing", winners: getClaimingVoterIds(objectBeforeRace) };
+  const wasSwapAccepted = await Promise.all(
+    claimants.map((claimant) => store.swap(name, objectBeforeRace.version, [claimant], signal)),
+  );
   const objectAfterRace = await store.read(name, signal);
-  const winningClaimants = [...claimants.filter((_, index) => wasSwapAccepted[index]), ...getClaimingVoterIds(objectAfterRace)];
+  const winningClaimants = [
+    ...claimants.filter((_, index) => wasSwapAccepted[index]),
+    ...getClaimingVoterIds(objectAfterRace),
+  ];
   return { isMissing: objectAfterRace.kind === "missing", winners: winningClaimants };
 }
 
@@ -50,7 +72,10 @@ export async function testStore(
   contenders: readonly Contender[],
   signal: AbortSignal,
 ): Promise<void> {
-  const withTemporaryObject = async (suffix: string, test: (name: string) => Promise<void>): Promise<void> => {
+  const withTemporaryObject = async (
+    suffix: string,
+    test: (name: string) => Promise<void>,
+  ): Promise<void> => {
     const name = `${prefix}-${suffix}`;
     try {
       await store.create(name, signal);
@@ -59,7 +84,9 @@ export async function testStore(
       await store.delete(name, signal).catch(() => undefined);
     }
   };
-  // If somebody empties the store during the test, the store seems to ignore conditions. So a control object is created and left untouched. If the control object disappears too, a failure doesn't count against the store.
+  // If somebody empties the store during the test, the store seems to ignore conditions. So a control object
+  // is created and left untouched. If the control object disappears too, a failure doesn't count against the
+  // store.
   await withTemporaryObject("untouched", async (controlObjectName) => {
     try {
       await settleAll([
@@ -82,7 +109,11 @@ export async function testStore(
     );
 }
 
-async function testSecondClaimIsRejected(store: WitnessStore, name: string, signal: AbortSignal): Promise<void> {
+async function testSecondClaimIsRejected(
+  store: WitnessStore,
+  name: string,
+  signal: AbortSignal,
+): Promise<void> {
   const version = await readOpenVersion(store, name, signal);
   const isClaimed = await store.swap(name, version, [1n], signal);
   const isClaimedAgain = await store.swap(name, version, [2n], signal);
@@ -96,7 +127,11 @@ async function testSecondClaimIsRejected(store: WitnessStore, name: string, sign
   );
 }
 
-async function testDeletedObjectCannotBeClaimed(store: WitnessStore, name: string, signal: AbortSignal): Promise<void> {
+async function testDeletedObjectCannotBeClaimed(
+  store: WitnessStore,
+  name: string,
+  signal: AbortSignal,
+): Promise<void> {
   const version = await readOpenVersion(store, name, signal);
   await store.delete(name, signal);
   expect(
@@ -136,7 +171,9 @@ function getClaimingVoterIds(object: StoredObject): readonly bigint[] {
   return object.kind === "claimed" ? object.half : [];
 }
 
-/** Like `Promise.all`, but waits for all tests even if one fails, so that each test has deleted its object. */
+/**
+ * Like `Promise.all`, but waits for all tests even if one fails, so that each test has deleted its object.
+ */
 async function settleAll(tests: readonly Promise<void>[]): Promise<void> {
   await Promise.allSettled(tests);
   await Promise.all(tests);
@@ -156,5 +193,8 @@ class UnfitStoreError extends Error {
   }
 }
 
-/** The witness store has accepted two claims of the same object. A store may do this only occasionally, so the store stays unfit even if a later test passes. */
+/**
+ * The witness store has accepted two claims of the same object. A store may do this only occasionally, so the
+ * store stays unfit even if a later test passes.
+ */
 export class TwoWinnersError extends UnfitStoreError {}

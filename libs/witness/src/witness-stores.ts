@@ -7,9 +7,15 @@ export interface WitnessStoresDependencies {
   readonly open: (address: string) => Promise<WitnessStore>;
 }
 
-/** The timeout of a request to a witness store. The Raft layer doesn't wait this long; it sends new requests meanwhile. */
+/**
+ * The timeout of a request to a witness store. The Raft layer doesn't wait this long; it sends new requests
+ * meanwhile.
+ */
 export const WITNESS_REQUEST_MS = 10_000;
-/** The maximum number of witness stores that are kept open. At most two are in use, while the witness is being moved. Any other store has a mistyped address, or contains only old objects. */
+/**
+ * The maximum number of witness stores that are kept open. At most two are in use, while the witness is being
+ * moved. Any other store has a mistyped address, or contains only old objects.
+ */
 const OPEN_STORES_MAX = 4;
 
 /** A cache of open witness stores, which applies a timeout to each use of a store. */
@@ -28,7 +34,8 @@ export class WitnessStores implements Disposable {
   ): Promise<T> {
     if (this.#isClosed) return Promise.reject(new Error("this member stops"));
     const deadline = new AbortController();
-    // A system call on a hanging network share can't be interrupted. So on a timeout, the promise rejects without waiting for the call.
+    // A system call on a hanging network share can't be interrupted. So on a timeout, the promise rejects
+    // without waiting for the call.
     return new Promise((resolve, reject) => {
       const timer = this.dependencies.clock.setTimer(timeoutMs, () => {
         deadline.abort(new Error(`the store has not answered within ${timeoutMs / 1000} s`));
@@ -41,7 +48,10 @@ export class WitnessStores implements Disposable {
     });
   }
 
-  /** Like {@link use}, but takes the address of a witness object, and passes the object's store and name to `work`. */
+  /**
+   * Like {@link use}, but takes the address of a witness object, and passes the object's store and name to
+   * `work`.
+   */
   useObject<T>(
     object: string,
     work: (store: WitnessStore, name: string, signal: AbortSignal) => Promise<T>,

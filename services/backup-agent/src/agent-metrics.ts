@@ -10,7 +10,10 @@ export interface AgentGauges {
   readonly isActive: boolean;
   readonly isLate: boolean;
   readonly targetFault: string | undefined;
-  /** The time of the last successful backup run, in milliseconds since 1970. `undefined` if no backup is known. */
+  /**
+   * The time of the last successful backup run, in milliseconds since 1970. `undefined` if no backup is
+   * known.
+   */
   readonly lastSuccessAt: number | undefined;
   readonly lastRevision: number | undefined;
   readonly lastBytes: number | undefined;
@@ -32,12 +35,19 @@ export class AgentMetrics {
   constructor(registry: MetricRegistry, readGauges: () => AgentGauges) {
     const createRunCounter = (outcome: string): Counter =>
       registry.counter("quorate_backup_runs_total", "Backup runs, by outcome.", { outcome });
-    this.runs = { made: createRunCounter("made"), "nothing-new": createRunCounter("nothing-new"), failed: createRunCounter("failed") };
+    this.runs = {
+      made: createRunCounter("made"),
+      "nothing-new": createRunCounter("nothing-new"),
+      failed: createRunCounter("failed"),
+    };
     const createVerificationCounter = (outcome: string): Counter =>
       registry.counter("quorate_backup_verifications_total", "Scheduled verifications, by outcome.", {
         outcome,
       });
-    this.verifications = { passed: createVerificationCounter("passed"), failed: createVerificationCounter("failed") };
+    this.verifications = {
+      passed: createVerificationCounter("passed"),
+      failed: createVerificationCounter("failed"),
+    };
     this.bytes = registry.counter(
       "quorate_backup_stored_bytes_total",
       "Total size of the backups that were stored.",
@@ -53,9 +63,15 @@ export class AgentMetrics {
         DURATION_BUCKETS_SECONDS,
         { kind },
       );
-    this.durations = { full: createDurationHistogram("full"), incremental: createDurationHistogram("incremental") };
-    const registerGauge = (name: string, help: string, value: (gauges: AgentGauges) => number | undefined): void =>
-      registry.observe("gauge", name, help, () => value(readGauges()));
+    this.durations = {
+      full: createDurationHistogram("full"),
+      incremental: createDurationHistogram("incremental"),
+    };
+    const registerGauge = (
+      name: string,
+      help: string,
+      value: (gauges: AgentGauges) => number | undefined,
+    ): void => registry.observe("gauge", name, help, () => value(readGauges()));
     registerGauge(
       "quorate_backup_active",
       "1 on the active agent, which makes the backups; 0 on the others.",
@@ -76,7 +92,11 @@ export class AgentMetrics {
       "Time of the last successful run, also one that found no changes, in seconds since 1970.",
       (gauges) => (gauges.lastSuccessAt === undefined ? undefined : gauges.lastSuccessAt / 1000),
     );
-    registerGauge("quorate_backup_last_revision", "Revision of the last backup.", (gauges) => gauges.lastRevision);
+    registerGauge(
+      "quorate_backup_last_revision",
+      "Revision of the last backup.",
+      (gauges) => gauges.lastRevision,
+    );
     registerGauge(
       "quorate_backup_last_size_bytes",
       "Size of the last backup in the store.",

@@ -38,7 +38,10 @@ const requestSchema = z.strictObject({
   bytesPerSecond: z.union([z.literal(0), z.number().min(1024)]).optional(),
 });
 
-/** Serves the NATS subjects `quorate.<cluster>.backup.now` and `.status`, with JSON payloads. Only the active agent serves them, because a standby agent has no list of the backups. */
+/**
+ * Serves the NATS subjects `quorate.<cluster>.backup.now` and `.status`, with JSON payloads. Only the active
+ * agent serves them, because a standby agent has no list of the backups.
+ */
 export class AgentServer {
   #service: Promise<ServiceHandle> | undefined;
 
@@ -85,7 +88,8 @@ export class AgentServer {
     if (reply === undefined) return;
     // Plain NATS clients can't reassemble a reply that is split into several messages.
     const replyTarget: ReplyTarget = { reply, whole: !takesParts(message) };
-    // NATS service discovery shows the last error text to every client. So details that come from the request are sent only to the caller.
+    // NATS service discovery shows the last error text to every client. So details that come from the request
+    // are sent only to the caller.
     const refuse = (code: number, text: string, privateDetail = ""): void => {
       reportError(text);
       this.#refuse(replyTarget, code, text + privateDetail);
@@ -122,7 +126,10 @@ export class AgentServer {
   }
 }
 
-/** Parses a request for a backup. An empty payload requests an incremental backup. Returns `undefined` if the request is invalid. */
+/**
+ * Parses a request for a backup. An empty payload requests an incremental backup. Returns `undefined` if the
+ * request is invalid.
+ */
 function parseRequest(payload: Uint8Array): z.infer<typeof requestSchema> | undefined {
   if (payload.length > REQUEST_BYTES_MAX) return undefined;
   if (payload.length === 0) return requestSchema.parse({});

@@ -38,7 +38,10 @@ export interface AgentStatus extends Pick<
   readonly target: string;
   /** The address of the backup store, in the form that the `--from` flag accepts. */
   readonly targetAddress: string;
-  /** The paths, on this agent's machine, of the encryption key file and the S3 files with which the agent opens the backup store. */
+  /**
+   * The paths, on this agent's machine, of the encryption key file and the S3 files with which the agent
+   * opens the backup store.
+   */
   readonly encryptionKeyFile?: string | undefined;
   readonly s3Files?: S3Files | undefined;
   /** The agent's `--bytes-per-second`, if that flag was given. */
@@ -46,7 +49,10 @@ export interface AgentStatus extends Pick<
   readonly running: string | undefined;
   readonly late: boolean;
   readonly continuous: boolean;
-  /** The age of the oldest write that is not in a restorable backup, in milliseconds, or 0 if every write is backed up. Missing until a member has responded. */
+  /**
+   * The age of the oldest write that is not in a restorable backup, in milliseconds, or 0 if every write is
+   * backed up. Missing until a member has responded.
+   */
   readonly lagMs?: number | undefined;
   readonly lastSuccessAt: number | undefined;
   readonly lastFailure: { readonly at: number; readonly reason: string } | undefined;
@@ -54,7 +60,10 @@ export interface AgentStatus extends Pick<
   readonly next: Readonly<Record<BackupKind | "verify", number | undefined>>;
 }
 
-/** The replies to `quorate.<cluster>.backup.now`: any number of `progress` messages, and then one final message of another kind. */
+/**
+ * The replies to `quorate.<cluster>.backup.now`: any number of `progress` messages, and then one final
+ * message of another kind.
+ */
 export type BackupNotice =
   /** A progress report. `share` is the completed fraction of the current phase, from 0 to 1, if known. */
   | {

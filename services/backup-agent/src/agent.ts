@@ -45,9 +45,15 @@ export interface AgentOptions {
   readonly targetAddress: string;
   /** True if `--unencrypted` was given, so backups to a new S3 target need no encryption key. */
   readonly isUnencrypted?: boolean;
-  /** The key and credential files that are needed to open the backup store. The members remember these paths for `quorate recover`. */
+  /**
+   * The key and credential files that are needed to open the backup store. The members remember these paths
+   * for `quorate recover`.
+   */
   readonly files?: Pick<AgentStatus, "encryptionKeyFile" | "s3Files">;
-  /** True if this process has backed up a different cluster before, and the current cluster wasn't restored or recovered from that cluster. */
+  /**
+   * True if this process has backed up a different cluster before, and the current cluster wasn't restored or
+   * recovered from that cluster.
+   */
   readonly isUnrelated?: boolean;
   readonly isContinuous?: boolean;
   readonly schedules: Pick<DueRunsOptions, "full" | "incremental" | "verify">;
@@ -75,16 +81,28 @@ export interface AgentDependencies extends Pick<VerificationDependencies, "resto
 
 const ELECTION_ANNOUNCE_INTERVAL_MS = 1000;
 const TICK_MS = 250;
-/** How often the agent polls the cluster's revision and records it with a timestamp. This is the precision of a point-in-time restore. */
+/**
+ * How often the agent polls the cluster's revision and records it with a timestamp. This is the precision of
+ * a point-in-time restore.
+ */
 const POLL_INTERVAL_MS = 1000;
-/** A backup run without progress for this long counts as stuck. The limit is generous, because hashing a large store alone takes minutes. */
+/**
+ * A backup run without progress for this long counts as stuck. The limit is generous, because hashing a large
+ * store alone takes minutes.
+ */
 const RUN_STUCK_MS = 60 * 60 * 1000;
 const FAILED_RUN_RETRY_MS = 60_000;
 const STORE_RETRY_MS = 10_000;
-/** If writing a segment of a continuous backup makes no progress for this long, the backup store is considered stuck. An unresponsive member can't be the cause, because that would have failed the write earlier. */
+/**
+ * If writing a segment of a continuous backup makes no progress for this long, the backup store is considered
+ * stuck. An unresponsive member can't be the cause, because that would have failed the write earlier.
+ */
 const SEGMENT_STUCK_MS = 20_000;
 
-/** A backup agent. Several agents elect one active agent, which backs up the cluster while the others stand by. */
+/**
+ * A backup agent. Several agents elect one active agent, which backs up the cluster while the others stand
+ * by.
+ */
 export class BackupAgent {
   readonly #election: AgentElection;
   readonly #scheduler: BackupScheduler;
@@ -112,17 +130,7 @@ export class BackupAgent {
     private readonly options: AgentOptions,
     private readonly dependencies: AgentDependencies,
   ) {
-    const {
-      transport,
-      subjects,
-      clock,
-      wall,
-      logger,
-      tracer,
-      registry,
-      store,
-      randomHex,
-    } = dependencies;
+    const { transport, subjects, clock, wall, logger, tracer, registry, store, randomHex } = dependencies;
     const { cluster, key, schedules, retention, lateAfterMs, bytesPerSecondMax, scratchDirectory } = options;
     this.#startedAt = wall.wallNow();
     this.#clockJumps = new ClockJumpDetector(dependencies);
@@ -142,8 +150,18 @@ export class BackupAgent {
         subjects.backupEvent(event),
         utf8(JSON.stringify({ event, cluster, agent: options.name, time: wall.wallNow(), ...details })),
       );
-    const baseDependencies = { repository, catalog, clock, wall, logger, tracer, publish, signal: abortController.signal };
-    const addFailureToTimeline = (text: string): void => void this.#source.addToTimeline(events.failedEvent(text));
+    const baseDependencies = {
+      repository,
+      catalog,
+      clock,
+      wall,
+      logger,
+      tracer,
+      publish,
+      signal: abortController.signal,
+    };
+    const addFailureToTimeline = (text: string): void =>
+      void this.#source.addToTimeline(events.failedEvent(text));
     this.#health = new BackupHealth(lateAfterMs, { ...baseDependencies, failed: addFailureToTimeline });
     const guard = new TargetGuard(
       { target: options.targetAddress, agent: options.name, host: options.host },
@@ -218,14 +236,22 @@ export class BackupAgent {
     });
   }
 
-  /** A message that says why backups are late, or `undefined` if they are on time. Always `undefined` on a standby agent, because only the active agent reports lateness. */
+  /**
+   * A message that says why backups are late, or `undefined` if they are on time. Always `undefined` on a
+   * standby agent, because only the active agent reports lateness.
+   */
   get fault(): string | undefined {
     return this.#election.role === "standby" ? undefined : this.#health.lateness;
   }
 
-  /** Why the backup store can't be used. `undefined` if the last run could use the store, and on a standby agent. */
+  /**
+   * Why the backup store can't be used. `undefined` if the last run could use the store, and on a standby
+   * agent.
+   */
   get targetFault(): string | undefined {
-    return (this.#election.role === "standby" ? undefined : this.#targetGuard.loss) ?? this.#health.targetProblem;
+    return (
+      (this.#election.role === "standby" ? undefined : this.#targetGuard.loss) ?? this.#health.targetProblem
+    );
   }
 
   /** Why this process is stalled and should be restarted, or `undefined` if the process works. */
@@ -241,7 +267,10 @@ export class BackupAgent {
     return `no progress for ${Math.floor(msSinceProgress / 1000)} s (${running})`;
   }
 
-  /** What the agent is doing now: the kind of the current scheduled run, or "piece" (writing a segment of a continuous backup), "merge" or "check" (listing the target). */
+  /**
+   * What the agent is doing now: the kind of the current scheduled run, or "piece" (writing a segment of a
+   * continuous backup), "merge" or "check" (listing the target).
+   */
   get running(): string | undefined {
     return (
       this.#scheduler.running ??
@@ -331,7 +360,10 @@ export class BackupAgent {
     this.#server.close().catch((error: unknown) => logger.warn("cannot stop serving requests", { error }));
   }
 
-  /** Polls the cluster, and records its newest revision with the current time, for point-in-time restores. If continuous backup is on, the new changes are then stored. */
+  /**
+   * Polls the cluster, and records its newest revision with the current time, for point-in-time restores. If
+   * continuous backup is on, the new changes are then stored.
+   */
   async #poll(): Promise<void> {
     if (this.#election.role !== "active" || this.#isPolling) return;
     this.#isPolling = true;
@@ -339,11 +371,14 @@ export class BackupAgent {
       const lastBackup = this.#catalog.ownHistory?.ownBackups.at(-1);
       const view = await this.#source.survey();
       const time = this.dependencies.wall.wallNow();
-      // A timestamp is recorded only if there is a leader and the status is up to date. Otherwise the revision may be stale, but a point-in-time restore would treat the revision as exact.
+      // A timestamp is recorded only if there is a leader and the status is up to date. Otherwise the
+      // revision may be stale, but a point-in-time restore would treat the revision as exact.
       const addTimestamp = (): void => {
         if (view.hasLeader && view.isCurrent) this.#timestamps.add(time, view);
       };
-      // If the revision hasn't changed since the last segment of the continuous backup, a timestamp would also imply that users, roles and quotas are unchanged. Only a comparison can show that, so in this case `step` compares and then adds the timestamp.
+      // If the revision hasn't changed since the last segment of the continuous backup, a timestamp would
+      // also imply that users, roles and quotas are unchanged. Only a comparison can show that, so in this
+      // case `step` compares and then adds the timestamp.
       if (view.revision > (this.#continuous?.revision ?? 0)) addTimestamp();
       this.#evidence.observe(view, lastBackup);
       if (this.#scheduler.isOpen) this.#continuous?.step(view, addTimestamp);
@@ -393,7 +428,8 @@ export class BackupAgent {
     const { last, running } = this.#scheduler;
     const { lateness, successAt, failure, verification } = this.#health;
     const { ownHistory, runningCluster, problems } = this.#catalog;
-    // Backups that are encrypted with a former key don't count as unusable, because they are intact and are meant to be kept.
+    // Backups that are encrypted with a former key don't count as unusable, because they are intact and are
+    // meant to be kept.
     const unusable = problems.filter(({ error }) => error.code !== "backup-key");
     return {
       active: this.#ownIdentity,
@@ -411,7 +447,8 @@ export class BackupAgent {
       unconfirmed: this.#unconfirmedReason?.text,
       loss: this.#targetGuard.loss,
       lastVerification: verification,
-      histories: runningCluster && ownHistory && { own: ownHistory.id, foreign: this.#targetMonitor.foreign.map(({ id }) => id) },
+      histories: runningCluster &&
+        ownHistory && { own: ownHistory.id, foreign: this.#targetMonitor.foreign.map(({ id }) => id) },
       unusable: unusable.at(-1) && { count: unusable.length, newest: unusable.at(-1)!.id },
       last: last && summarizeBackup(last),
       next: this.#dueRuns.next(),

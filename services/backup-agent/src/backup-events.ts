@@ -12,7 +12,10 @@ export interface MadeBackup {
 export class BackupEvents {
   #currentFailureAggregate = { id: "", count: 0 };
 
-  /** @param processId The key under which this process counts its failures in an aggregated event. Each process needs a different key. */
+  /**
+   * @param processId The key under which this process counts its failures in an aggregated event. Each
+   *   process needs a different key.
+   */
   constructor(
     private readonly processId: string,
     private readonly location: string,
@@ -24,11 +27,17 @@ export class BackupEvents {
     return { id: `backup/${id}`, time: this.wallClock(), kind: "backup", text };
   }
 
-  /** Returns the timeline event for a failed backup. Failed backups are retried often, so all failures in one period are aggregated into one event with a count. */
+  /**
+   * Returns the timeline event for a failed backup. Failed backups are retried often, so all failures in one
+   * period are aggregated into one event with a count.
+   */
   failedEvent(text: string): EventRecord {
     const time = this.wallClock();
     const id = aggregatedEventId("backup-failed", time);
-    this.#currentFailureAggregate = { id, count: id === this.#currentFailureAggregate.id ? this.#currentFailureAggregate.count + 1 : 1 };
+    this.#currentFailureAggregate = {
+      id,
+      count: id === this.#currentFailureAggregate.id ? this.#currentFailureAggregate.count + 1 : 1,
+    };
     return {
       id,
       time,

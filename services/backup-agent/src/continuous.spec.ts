@@ -1,5 +1,11 @@
 import { pause, utf8 } from "@quorate/base";
-import { BackupKey, BackupRepository, BlobStoreError, findChainToTarget, type BlobStore } from "@quorate/backup";
+import {
+  BackupKey,
+  BackupRepository,
+  BlobStoreError,
+  findChainToTarget,
+  type BlobStore,
+} from "@quorate/backup";
 import type { TimelineQuery } from "@quorate/inspection";
 import type { MemberId } from "@quorate/raft";
 import { decodeNodeQuery } from "@quorate/wire";
@@ -143,7 +149,9 @@ describe("a continuous backup", () => {
       expect([compact(), await bed.restorable()][1]).toBeGreaterThanOrEqual(bed.cluster.revision - 1),
     );
     const manifests = await bed.manifests();
-    expect(findChainToTarget(manifests, "newest").chain[0]).toBe(manifests.filter(({ kind }) => kind === "full")[1]);
+    expect(findChainToTarget(manifests, "newest").chain[0]).toBe(
+      manifests.filter(({ kind }) => kind === "full")[1],
+    );
     expect(bed.metric('runs_total{outcome="failed"}')).toBe(0);
   });
 
@@ -348,7 +356,10 @@ describe("a continuous backup", () => {
       deletions += 1;
       const manifests = await bed.manifests();
       for (const [revision, time] of storedAt)
-        if (time > bed.wall.wallNow() - 59 * MINUTE && findChainToTarget(manifests, { time }).revision !== revision)
+        if (
+          time > bed.wall.wallNow() - 59 * MINUTE &&
+          findChainToTarget(manifests, { time }).revision !== revision
+        )
           lost.push(name);
     };
     await bed.begin({ retention, schedules: schedules("*/20 * * * *") });

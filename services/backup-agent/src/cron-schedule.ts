@@ -2,7 +2,10 @@ import { Cron } from "croner";
 
 /** The schedule of a recurring backup or verification run. */
 export interface RunSchedule {
-  /** Returns the first scheduled time after `time`, or `undefined` if there is no further run. Times are milliseconds since 1970. */
+  /**
+   * Returns the first scheduled time after `time`, or `undefined` if there is no further run. Times are
+   * milliseconds since 1970.
+   */
   after(time: number): number | undefined;
 }
 
@@ -14,7 +17,9 @@ const UNIT_MS: Readonly<Record<string, number>> = { d: 86_400_000, h: 3_600_000,
 const INTERVAL_MS_MIN = 1000;
 
 /**
- * Returns the schedule for a cron pattern with five fields, or with six fields of which the first is the seconds. Steps such as `0/5`, shortcuts such as `@daily`, and intervals such as `@every 1h30m` are supported too.
+ * Returns the schedule for a cron pattern with five fields, or with six fields of which the first is the
+ * seconds. Steps such as `0/5`, shortcuts such as `@daily`, and intervals such as `@every 1h30m` are
+ * supported too.
  *
  * @throws {TypeError} The pattern or the time zone is invalid; see {@link cronFault}.
  */
@@ -41,7 +46,10 @@ export function cronFault(pattern: string, timeZone: string, now = Date.now()): 
   }
 }
 
-/** Returns the schedule for an `@every` pattern. Runs are aligned to multiples of the interval since 1970, so that a restart or a change of the active agent doesn't shift the runs. */
+/**
+ * Returns the schedule for an `@every` pattern. Runs are aligned to multiples of the interval since 1970, so
+ * that a restart or a change of the active agent doesn't shift the runs.
+ */
 function intervalSchedule(pattern: string): RunSchedule {
   const duration = EVERY_PATTERN.exec(pattern.trim())?.groups?.["duration"]?.toLowerCase() ?? "";
   let intervalMs = 0;

@@ -19,7 +19,8 @@ export interface FirstConnectionDependencies {
 const RETRY_DELAY_MS = 1000;
 
 /**
- * Retries until a NATS broker accepts the agent's connection. A member that starts at the same time as the agent may need minutes to start its broker, and writes a new secret for that broker.
+ * Retries until a NATS broker accepts the agent's connection. A member that starts at the same time as the
+ * agent may need minutes to start its broker, and writes a new secret for that broker.
  *
  * @returns The connection, or `undefined` if `signal` was aborted.
  * @throws The error of `connect`, if retrying can't help or `brokerWaitMs` has passed.
@@ -39,7 +40,8 @@ export async function waitForBroker(
       const mayBeTransient =
         code === "broker-unreachable" ||
         (code === "broker-refused" && brokerCredentials !== undefined) ||
-        // The secret file is briefly empty while a member writes it. So an invalid secret is fatal only if the same error occurs twice in a row.
+        // The secret file is briefly empty while a member writes it. So an invalid secret is fatal only if
+        // the same error occurs twice in a row.
         (code === "broker-access" && (cause?.code === "ENOENT" || reason !== lastReason));
       if (!mayBeTransient || clock.now() >= deadline) throw error;
       if (reason !== lastReason) onWaiting(reason);

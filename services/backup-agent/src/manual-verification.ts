@@ -8,12 +8,17 @@ import { randomTransferId } from "./wiring";
 
 export interface ManualVerification {
   readonly hasPassed: boolean;
-  /** The backups that the verification may have covered, oldest first. Empty if all backups are too corrupt to identify their cluster. */
+  /**
+   * The backups that the verification may have covered, oldest first. Empty if all backups are too corrupt to
+   * identify their cluster.
+   */
   readonly backups: readonly Pick<Manifest, "id" | "clusterId" | "revision">[];
 }
 
 /**
- * Adds the outcome of `quorate backup verify` to the cluster's timeline, unless the backups belong to another cluster with the same name. The event doesn't name the backup target, because a gateway of version 0.4.0 shows events of unknown kinds to all users.
+ * Adds the outcome of `quorate backup verify` to the cluster's timeline, unless the backups belong to another
+ * cluster with the same name. The event doesn't name the backup target, because a gateway of version 0.4.0
+ * shows events of unknown kinds to all users.
  *
  * @throws {SourceError} No member answered.
  */
@@ -23,7 +28,9 @@ export async function recordVerification(
 ): Promise<void> {
   const source = new MemberSource(undefined, { transport, subjects, clock: systemClock, randomTransferId });
   const { statuses } = await source.survey();
-  const newestOwnBackup = backups.findLast(({ clusterId }) => statuses.some((status) => status.clusterId === clusterId));
+  const newestOwnBackup = backups.findLast(({ clusterId }) =>
+    statuses.some((status) => status.clusterId === clusterId),
+  );
   if (newestOwnBackup === undefined && backups.length > 0) return;
   await source.addToTimeline({
     id: `verification/${randomBytes(8).toString("hex")}`,

@@ -62,7 +62,15 @@ export async function makeBackup(
   const catalog = new BackupCatalog({ repository });
   const guard = new TargetGuard({ target, host: hostname() }, { store, repository, catalog, source });
   using _lossPermit = acceptsLoss ? guard.permitLoss() : undefined;
-  const sharedDependencies = { repository, catalog, source, guard, logger, clock: systemClock, tracer: NO_TRACER };
+  const sharedDependencies = {
+    repository,
+    catalog,
+    source,
+    guard,
+    logger,
+    clock: systemClock,
+    tracer: NO_TRACER,
+  };
   const randomIdSuffix = (): string => randomBytes(4).toString("hex");
   const writer = new BackupWriter(cluster, {
     ...sharedDependencies,

@@ -3,10 +3,16 @@ import type { Clock } from "@quorate/base";
 import { SecretFiles } from "@quorate/credentials";
 import type { Logger } from "@quorate/telemetry";
 
-/** Matches a half-written hexadecimal key. Its 32 digits would otherwise be mistaken for a complete raw key of 32 bytes. */
+/**
+ * Matches a half-written hexadecimal key. Its 32 digits would otherwise be mistaken for a complete raw key of
+ * 32 bytes.
+ */
 const HALF_WRITTEN_HEX_KEY = /^[0-9a-f]{32}$/i;
 
-/** Watches the encryption key file, and passes on the new key when the file is replaced. Otherwise backups would still be encrypted with the old key, which may then exist only in this process's memory. */
+/**
+ * Watches the encryption key file, and passes on the new key when the file is replaced. Otherwise backups
+ * would still be encrypted with the old key, which may then exist only in this process's memory.
+ */
 export function followKeyFile(
   path: string,
   initialKey: BackupKey,

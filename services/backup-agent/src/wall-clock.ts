@@ -1,6 +1,9 @@
 import type { Clock } from "@quorate/base";
 
-/** The system time, for schedules and backup names. The system time may jump, so it must not be used to measure delays. */
+/**
+ * The system time, for schedules and backup names. The system time may jump, so it must not be used to
+ * measure delays.
+ */
 export interface WallClock {
   /** Milliseconds since 1970. */
   wallNow(): number;
@@ -8,7 +11,10 @@ export interface WallClock {
 
 export const systemWallClock: WallClock = { wallNow: () => Date.now() };
 
-/** The smallest change of the system time that counts as a jump, in milliseconds. A smaller change is a normal clock correction. */
+/**
+ * The smallest change of the system time that counts as a jump, in milliseconds. A smaller change is a normal
+ * clock correction.
+ */
 const CLOCK_JUMP_MS_MIN = 10_000;
 
 /** Detects jumps of the system time by comparing it with the monotonic clock. */
@@ -19,7 +25,10 @@ export class ClockJumpDetector {
     this.#wallClockOffsetMs = this.#measureOffsetMs();
   }
 
-  /** Returns how far the system time has jumped since the last call, in milliseconds. The result is negative for a jump backwards, and 0 if there was no jump. */
+  /**
+   * Returns how far the system time has jumped since the last call, in milliseconds. The result is negative
+   * for a jump backwards, and 0 if there was no jump.
+   */
   measure(): number {
     const previousOffsetMs = this.#wallClockOffsetMs;
     this.#wallClockOffsetMs = this.#measureOffsetMs();

@@ -46,7 +46,10 @@ import { followKeyFile } from "./renewed-key";
 import { systemWallClock } from "./wall-clock";
 
 const TRANSFER_ID_LIMIT = 2 ** 47;
-/** The time between attempts to reconnect to a broker, in milliseconds. A backup is not urgent, and frequent attempts would load the broker. */
+/**
+ * The time between attempts to reconnect to a broker, in milliseconds. A backup is not urgent, and frequent
+ * attempts would load the broker.
+ */
 const RECONNECT_MS = 1000;
 
 /**
@@ -62,18 +65,24 @@ export async function startAgent(
   environment: ProcessEnvironment,
 ): Promise<RunningService> {
   try {
-    loadEngine(); // loads RocksDB now, because an upgrade may replace the installed files before the first verification
+    // Loads RocksDB now, because an upgrade may replace the installed files before the first verification.
+    loadEngine();
   } catch (error) {
     environment.logger.warn("backups can be made, but not verified", { error });
   }
   const stopController = new AbortController();
-  // The agent also switches to an unrelated cluster with the same name, because `--force-new-cluster` creates such a cluster and the agents are not restarted for it. `BackupRun` checks the new cluster's data.
-  const runningService = await serveOneCluster({ followsUnrelated: true }, environment, (binding, isUnrelated) =>
-    startForCluster(options, environment, binding, isUnrelated, stopController.signal),
+  // The agent also switches to an unrelated cluster with the same name, because `--force-new-cluster` creates
+  // such a cluster and the agents are not restarted for it. `BackupRun` checks the new cluster's data.
+  const runningService = await serveOneCluster(
+    { followsUnrelated: true },
+    environment,
+    (binding, isUnrelated) =>
+      startForCluster(options, environment, binding, isUnrelated, stopController.signal),
   );
   return {
     stop: () => {
-      stopController.abort(); // ends any wait for a broker, in case the agent is just switching to another cluster
+      // Ends any wait for a broker, in case the agent is just switching to another cluster.
+      stopController.abort();
       return runningService.stop();
     },
   };
@@ -110,11 +119,13 @@ async function startForCluster(
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
   const warn = (reason: string): void => logger.warn("a setting of the target is ignored", { reason });
   const target = await locateBlobStore(options.target, { create: true, warn });
-  // The backup store is opened lazily, so that its failures don't end the agent. If the agent exited, Kubernetes would remove the whole pod, including the member, from its Service.
+  // The backup store is opened lazily, so that its failures don't end the agent. If the agent exited,
+  // Kubernetes would remove the whole pod, including the member, from its Service.
   const store = stack.use(new DeferredBlobStore(target));
   const cluster = parseClusterName(options.cluster);
   const encryption = { targetAddress: target.address, key, isUnencrypted: options.unencrypted };
-  // Tries the backup store once at startup. A standby agent doesn't use the store otherwise, so a broken store or a missing key would go unnoticed until the agent becomes active.
+  // Tries the backup store once at startup. A standby agent doesn't use the store otherwise, so a broken
+  // store or a missing key would go unnoticed until the agent becomes active.
   tryTarget(store, cluster, encryption).catch((error: unknown) => {
     if (error instanceof EncryptionNeededError) environment.failed(error);
     else logger.warn("the target cannot be used yet", { reason: messageOf(error) });

@@ -61,7 +61,10 @@ import { StreamPacer } from "./middleware/limits/stream-pacer";
 export interface GatewayOptions extends Omit<GatewayProcessOptions, keyof RoutingOptions>, RoutingOptions {
   readonly largeAnswerBytesMax: number;
   readonly watchStreamWindowBytes: number;
-  /** A multi-part response up to this size is joined into one buffer even if it exceeds the memory budget. See `MemoryBudget`. */
+  /**
+   * A multi-part response up to this size is joined into one buffer even if it exceeds the memory budget. See
+   * `MemoryBudget`.
+   */
   readonly wholeResponseBytes: number;
   readonly watchWindowsBytes?: number | undefined;
   /** The id of the fan-out in the same process, if there is one. */
@@ -96,7 +99,10 @@ export interface GatewayDependencies {
   readonly clientMemory?: ClientMemory | undefined;
   /** Set if there is an audit log. */
   readonly audit?: RequestAudit | undefined;
-  /** Called with an unexpected exception that occurs while a request is decoded. Default: the exception is rethrown. See `FirstChecks`. */
+  /**
+   * Called with an unexpected exception that occurs while a request is decoded. Default: the exception is
+   * rethrown. See `FirstChecks`.
+   */
   readonly onBug?: (error: unknown) => void;
 }
 
@@ -106,7 +112,10 @@ export interface GatewayDependencies {
  */
 const RECIPE_CALLS_MAX = 10_000;
 
-/** The core of a gateway: all API services and their actors. Network servers and process setup are not included. */
+/**
+ * The core of a gateway: all API services and their actors. Network servers and process setup are not
+ * included.
+ */
 export class Gateway {
   readonly auth: AuthApi;
   readonly login: Authenticator;
@@ -273,7 +282,16 @@ export class Gateway {
     };
     this.kv = new KvApi(
       { txnOpsMax: options.maxTxnOps },
-      { calls, proposer, history: historyGuard, readers, responseBudget, maintenance, clock, rates: quotaGuard.rates },
+      {
+        calls,
+        proposer,
+        history: historyGuard,
+        readers,
+        responseBudget,
+        maintenance,
+        clock,
+        rates: quotaGuard.rates,
+      },
     );
     this.lease = new LeaseApi(electionTimeoutMs, {
       calls,
@@ -352,7 +370,10 @@ export class Gateway {
     };
   }
 
-  /** True if clients should rather use another member's gateway, because this gateway may refuse or delay calls that the other would accept. */
+  /**
+   * True if clients should rather use another member's gateway, because this gateway may refuse or delay
+   * calls that the other would accept.
+   */
   get shouldOffload(): boolean {
     const { directory, tracker } = this.#routing;
     return (this.#mayLimitCalls || tracker.leader === undefined) && directory.all.length > 1;
@@ -368,7 +389,10 @@ export class Gateway {
     return this.#routing.isFilling || this.rates.isOn || this.#audit?.isRefusing === true;
   }
 
-  /** True if this gateway knows a leader. If not, the other members may be unreachable. Their gateways then stay in the NATS queue group for a while, but don't respond. */
+  /**
+   * True if this gateway knows a leader. If not, the other members may be unreachable. Their gateways then
+   * stay in the NATS queue group for a while, but don't respond.
+   */
   get knowsLeader(): boolean {
     return this.#routing.tracker.leader !== undefined;
   }
@@ -412,7 +436,10 @@ function createCallListener(
   };
 }
 
-/** Returns the KV and Lease methods that locks and elections use. The writing methods are audited, because they change keys on behalf of a client. */
+/**
+ * Returns the KV and Lease methods that locks and elections use. The writing methods are audited, because
+ * they change keys on behalf of a client.
+ */
 function recipeServices(
   { kv, lease }: Pick<Gateway, "kv" | "lease">,
   audit: RequestAudit | undefined,

@@ -365,7 +365,11 @@ async function startServers(
 
   // In a member, the raft-node reports the presence and credentials of the whole process.
   if (dependencies.setStatusReportSource === undefined) {
-    const gatewayPresence = { kind: "gateway", name: options.name, clientUrls: options.listenClientUrls } as const;
+    const gatewayPresence = {
+      kind: "gateway",
+      name: options.name,
+      clientUrls: options.listenClientUrls,
+    } as const;
     startupStack.use(await watchCredentials(options));
     startupStack.use(reportPresence(gatewayPresence, { transport, subjects, clock: systemClock }));
   }
@@ -401,7 +405,9 @@ async function startServers(
 
 function otherClusterFault({ binding, otherCluster }: ServerDependencies): string | undefined {
   const detectedCluster = otherCluster?.();
-  return detectedCluster === undefined || detectedCluster.mayBeIdle === true ? binding.fault : otherClusterText(detectedCluster);
+  return detectedCluster === undefined || detectedCluster.mayBeIdle === true
+    ? binding.fault
+    : otherClusterText(detectedCluster);
 }
 
 /**

@@ -63,7 +63,10 @@ export interface ScriptedNodeOptions {
   readonly members?: readonly MemberId[];
 }
 
-const NO_USERS = quorate.internal.v1.AuthState.encode({ header: {}, state: encodeAuth(INITIAL_AUTH_STATE) }).finish();
+const NO_USERS = quorate.internal.v1.AuthState.encode({
+  header: {},
+  state: encodeAuth(INITIAL_AUTH_STATE),
+}).finish();
 
 /**
  * A raft-node for specs of gateways. It responds on a node's subjects as its scripts say, and records the

@@ -64,7 +64,10 @@ export class MemberProcess {
     // A direct connection (one that bypasses the brokers) is authenticated by a secret that came through the
     // brokers, and not by a certificate. So when any certificate is revoked, all direct connections are
     // closed.
-    this.#host = new MemberHost(options, { ...dependencies, revoked: () => this.#directConnections?.renew() });
+    this.#host = new MemberHost(options, {
+      ...dependencies,
+      revoked: () => this.#directConnections?.renew(),
+    });
   }
 
   /**
@@ -124,9 +127,13 @@ export class MemberProcess {
       respondingMember(subject) === memberId || isWatchStream(subject);
     // Delivers in a microtask. Waiting for the next event loop turn would add two turns to every put.
     const exchange = new ProcessExchange({ isOwn: isLocalSubject }, { scheduler: nextTickScheduler });
-    const directConnections = createMemberDirectLink(this.options.directConnections, directHosts(this.options), {
-      logger,
-    });
+    const directConnections = createMemberDirectLink(
+      this.options.directConnections,
+      directHosts(this.options),
+      {
+        logger,
+      },
+    );
     this.#directConnections = directConnections;
     const directLink = combineDirectLinks(exchange, directConnections);
     const onBrokerDenied = (error: BrokerDeniedError): void => member.denied(error);

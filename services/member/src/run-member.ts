@@ -30,7 +30,11 @@ export async function runMember(argv: readonly string[], env: Environment): Prom
   const removeErrorHandler = onUnexpectedError(refuse);
   try {
     const serviceManagerNotifier = await ServiceManagerNotifier.fromEnvironment(process.env, { logger });
-    const node = await new MemberProcess(parsed.options, { logger, notices: serviceManagerNotifier, parse }).start();
+    const node = await new MemberProcess(parsed.options, {
+      logger,
+      notices: serviceManagerNotifier,
+      parse,
+    }).start();
     // The node handles signals and errors from now on.
     process.off("SIGTERM", stopEarly).off("SIGINT", stopEarly);
     removeErrorHandler();

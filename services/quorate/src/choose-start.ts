@@ -10,14 +10,20 @@ export const ETCDCTL_COMMANDS = [
 
 export type EtcdctlCommand = (typeof ETCDCTL_COMMANDS)[number];
 
-/** Which part of the program must be loaded for a command line. The kind `any` can run every command, but loads the most code. */
+/**
+ * Which part of the program must be loaded for a command line. The kind `any` can run every command, but
+ * loads the most code.
+ */
 export type StartMode =
   | { readonly kind: "member"; readonly flags: readonly string[] }
   | { readonly kind: "service"; readonly service: Service; readonly flags: readonly string[] }
   | { readonly kind: "etcd-tool"; readonly name: EtcdTool }
   | { readonly kind: "etcdctl" | "any" | "etcd-version" };
 
-/** The commands that `etcdctl-commands.part.ts` handles. The last four exist only in etcdctl. For these four, Quorate prints the name of its own equivalent command. */
+/**
+ * The commands that `etcdctl-commands.part.ts` handles. The last four exist only in etcdctl. For these four,
+ * Quorate prints the name of its own equivalent command.
+ */
 const ETCDCTL_PART_COMMANDS = [
   ...[...ETCDCTL_COMMANDS, "version", "--version", "-V"],
   ...["endpoint", "snapshot", "defrag", "make-mirror"],

@@ -5,7 +5,9 @@ import { chooseStart } from "./choose-start";
 import { runService } from "./run-service";
 import { limitYoungGeneration } from "./young-generation";
 
-// The build makes a separate bundle from each `*.part.ts` file, with everything that the file imports. A process loads one such bundle completely at startup, so that it needs no installed file later. Each bundle has its own copy of every class, so pass only plain values to a bundle.
+// The build makes a separate bundle from each `*.part.ts` file, with everything that the file imports. A
+// process loads one such bundle completely at startup, so that it needs no installed file later. Each bundle
+// has its own copy of every class, so pass only plain values to a bundle.
 
 async function main(): Promise<void> {
   nameProcess();
@@ -24,7 +26,11 @@ async function main(): Promise<void> {
   else commands.runCommandLine();
 }
 
-/** Enables Node's compile cache in the user's cache directory. Node's default location is in /tmp, where another user could plant code. If the home directory isn't writable, commands still work, but start more slowly. */
+/**
+ * Enables Node's compile cache in the user's cache directory. Node's default location is in /tmp, where
+ * another user could plant code. If the home directory isn't writable, commands still work, but start more
+ * slowly.
+ */
 function cacheCompiledCode(): void {
   const { XDG_CACHE_HOME, HOME } = process.env;
   const cacheDirectory = XDG_CACHE_HOME || (HOME && join(HOME, ".cache"));

@@ -64,7 +64,10 @@ export function quorateProgram({
   return program;
 }
 
-/** Adds shell completion. The `completion` command prints a shell script, and that script runs the `complete` command each time the user presses Tab. */
+/**
+ * Adds shell completion. The `completion` command prints a shell script, and that script runs the `complete`
+ * command each time the user presses Tab.
+ */
 export function addCompletion(program: Command): void {
   complete(program, { completionCommandName: "completion" });
   program.commands

@@ -18,7 +18,10 @@ let runningCommand: Command | undefined;
 
 type ProgramMaker = () => Command;
 
-/** The behaviour that differs between `quorate`, `etcdctl` and `etcdutl`, depending on the name under which the program was invoked. */
+/**
+ * The behaviour that differs between `quorate`, `etcdctl` and `etcdutl`, depending on the name under which
+ * the program was invoked.
+ */
 interface CliConventions {
   /** Rearranges the arguments into the order that the commands need. */
   readonly normalizeArgs: (args: readonly string[]) => readonly string[];
@@ -33,19 +36,26 @@ const QUORATE_CONVENTIONS: CliConventions = {
   normalizeArgs: (args) => normalizeEtcdctlArgs(toQuorateArgs(args, invokedName())),
   exitCodeForError: (error) => (error instanceof CommandError ? error.exitCode : 1),
   printsStatusCode: true,
-  // `quorate version` prints the build, while `--version` prints the bare version number, which scripts compare.
+  // `quorate version` prints the build, while `--version` prints the bare version number, which scripts
+  // compare.
   versionText: QUORATE_BUILD,
 };
 
 /** Runs the command line of this process, and reports its failure. */
-export function runProgram(makeProgram: ProgramMaker, conventions: CliConventions = QUORATE_CONVENTIONS): void {
+export function runProgram(
+  makeProgram: ProgramMaker,
+  conventions: CliConventions = QUORATE_CONVENTIONS,
+): void {
   process.stdout.on("error", exitOnOutputError);
   void parseAndRun(makeProgram, conventions)
     .catch((error: unknown) => reportFailure(error, conventions))
     .then(scheduleForcedExit);
 }
 
-/** If the command has set an exit code, forces the process to exit after a short delay. Otherwise an open connection to a hanging member could keep the process alive. */
+/**
+ * If the command has set an exit code, forces the process to exit after a short delay. Otherwise an open
+ * connection to a hanging member could keep the process alive.
+ */
 function scheduleForcedExit(): void {
   if (process.exitCode === undefined) return;
   const flushAndExit = (): void =>
@@ -76,7 +86,10 @@ function mayHoldPassword(arg: string): boolean {
   return arg === "user" || /^--(?:dest-)?(?:user|password|new-user-password)\b/.test(arg);
 }
 
-/** Exits when a write to standard output fails. When a reader such as `| head` has exited, other programs die quietly from SIGPIPE, but Node would print a stack trace. */
+/**
+ * Exits when a write to standard output fails. When a reader such as `| head` has exited, other programs die
+ * quietly from SIGPIPE, but Node would print a stack trace.
+ */
 function exitOnOutputError(error: NodeJS.ErrnoException): void {
   const isHandledByCommand = process.stdout.listenerCount("error") > 1;
   if (isHandledByCommand) return;

@@ -25,9 +25,11 @@ const SERVICE_HELP: Readonly<Record<Service, ServiceHelp>> = {
 };
 
 /**
- * Returns a subcommand for each service. The services parse their flags themselves, and `chooseStart` usually starts a service without using these subcommands.
+ * Returns a subcommand for each service. The services parse their flags themselves, and `chooseStart` usually
+ * starts a service without using these subcommands.
  *
- * @param listsFlags Whether to register each service's flags, for completion and manual pages. Registering them would slow the start of every other command.
+ * @param listsFlags Whether to register each service's flags, for completion and manual pages. Registering
+ *   them would slow the start of every other command.
  */
 export function serviceCommands(listsFlags: boolean): Command[] {
   return SERVICES.map((service) => {

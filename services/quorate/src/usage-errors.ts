@@ -39,7 +39,8 @@ export function explainUsageErrors(
  * command.
  */
 export function usageErrorText(text: string): string {
-  const [, firstLetter = "", restOfMessage = "", suggestion = ""] = /^error: (.)([^\n]*)\n?\(?([^)]*)/.exec(text) ?? [];
+  const [, firstLetter = "", restOfMessage = "", suggestion = ""] =
+    /^error: (.)([^\n]*)\n?\(?([^)]*)/.exec(text) ?? [];
   const sentence = `Error: ${firstLetter.toUpperCase()}${restOfMessage.replace(/\.$/, "")}.`;
   const unknownCommand = /^nknown command '([^']+)'/.exec(restOfMessage)?.[1] ?? "";
   const replacementHint = REPLACEMENT_HINTS[unknownCommand]?.replaceAll("`quorate", `\`${commandName()}`);

@@ -16,7 +16,11 @@ export function limitYoungGeneration(argv0: string): void {
   const isLimited = [...execArgv, env["NODE_OPTIONS"] ?? ""].some((arg) => arg.includes(SEMI_SPACE_FLAG));
   // A process with an IPC channel to its parent doesn't re-execute itself, because the channel would be lost.
   if (!isLimited && process.send === undefined)
-    process.execve?.(execPath, [argv0, `${SEMI_SPACE_FLAG}=${SEMI_SPACE_MIB}`, ...execArgv, ...argv.slice(1)], env);
+    process.execve?.(
+      execPath,
+      [argv0, `${SEMI_SPACE_FLAG}=${SEMI_SPACE_MIB}`, ...execArgv, ...argv.slice(1)],
+      env,
+    );
   // Reset the V8 flag, because it would override the young generation sizes of the worker threads.
   setFlagsFromString(`${SEMI_SPACE_FLAG}=0`);
 }

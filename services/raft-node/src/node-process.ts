@@ -120,7 +120,8 @@ export class NodeProcess {
         live: [
           {
             name: "threads",
-            run: (reportVerdict) => (this.#runningNode ? this.#runningNode.threadCheck.run(reportVerdict) : reportVerdict(undefined)),
+            run: (reportVerdict) =>
+              this.#runningNode ? this.#runningNode.threadCheck.run(reportVerdict) : reportVerdict(undefined),
           },
         ],
         registry: createEndpointMetrics(() => this.#runningNode),
@@ -367,7 +368,8 @@ export class NodeProcess {
       member: this.#displayId,
       part,
     });
-    const peersNotified = this.#runningNode?.leaveAfterCorruption(why) ?? this.#announceCorruption?.(why) ?? Promise.resolve();
+    const peersNotified =
+      this.#runningNode?.leaveAfterCorruption(why) ?? this.#announceCorruption?.(why) ?? Promise.resolve();
     const healOrExit = (): Promise<never> => this.#healOrExit(EXIT.fenced);
     Promise.race([peersNotified, pause(ANNOUNCE_TIMEOUT_MS)]).then(healOrExit, healOrExit);
   }
@@ -397,7 +399,14 @@ export class NodeProcess {
   #writeFenceMarker({ part, why }: DetectedCorruption, isOnlyCopy: boolean): FenceMarker {
     const { dataDir, name } = this.options;
     const fencedAt = new Date().toISOString();
-    const marker: FenceMarker = { part, why, at: fencedAt, memberName: name, memberId: this.#displayId, isOnlyCopy };
+    const marker: FenceMarker = {
+      part,
+      why,
+      at: fencedAt,
+      memberName: name,
+      memberId: this.#displayId,
+      isOnlyCopy,
+    };
     try {
       writeFence(dataDir, marker);
     } catch (error) {
@@ -432,7 +441,8 @@ export class NodeProcess {
 
   /** Ends a running process after an error. */
   #die(cause: string, error: Error): void {
-    if (this.#isFencingOrRestarting) return; // the process is already ending, and must first notify the other members
+    // The process is already ending, and must first notify the other members.
+    if (this.#isFencingOrRestarting) return;
     if (error instanceof DivergedError)
       return void this.#retireDataAndRestart({ state: "diverged", fromIndex: error.fromIndex });
     if (isCorruption(error)) return this.#onCorruption({ part: "state", why: error.message });

@@ -371,7 +371,9 @@ const parseFlags = defineOptions({
     ...checkLogOutputs(options.logOutputs),
     ...checkNodeSettings(options),
     ...checkStartSettings(options),
-    ...(options.memberId === undefined ? checkInitialClusterByNames(options) : checkInitialClusterByIds(options.memberId, options)),
+    ...(options.memberId === undefined
+      ? checkInitialClusterByNames(options)
+      : checkInitialClusterByIds(options.memberId, options)),
   ],
 });
 
@@ -401,12 +403,15 @@ function checkInitialClusterByNames(options: OptionsOf<typeof NODE_OPTIONS>): st
 
 function checkInitialClusterByIds(memberId: string, options: OptionsOf<typeof NODE_OPTIONS>): string[] {
   const problems: string[] = [];
-  const initialMemberIds = parseInitialMembers(options.initialCluster ?? [], options.cluster).map(({ id }) => id);
+  const initialMemberIds = parseInitialMembers(options.initialCluster ?? [], options.cluster).map(
+    ({ id }) => id,
+  );
   if (parseHexId(memberId) === 0n) problems.push("--member-id must not be 0");
   if (options.clusterId === undefined) problems.push("--cluster-id is required with --member-id");
   if (options.initialClusterWithout !== undefined)
     problems.push("--initial-cluster-without needs initial members without --member-id");
-  if (new Set(initialMemberIds).size < initialMemberIds.length) problems.push("--initial-cluster names one id twice");
+  if (new Set(initialMemberIds).size < initialMemberIds.length)
+    problems.push("--initial-cluster names one id twice");
   const isInitialMember = initialMemberIds.includes(parseHexId(memberId) as MemberId);
   if (options.initialClusterState === "join") {
     if (isInitialMember)

@@ -256,7 +256,15 @@ export class RaftNode {
         checkpointEveryMs: options.leaseCheckpointMs,
         lossIndex: options.lineage && lossIndexOf(options.lineage),
       },
-      { raft, applier, clock, tracer, position, limit: leaseLimit, isAuthEnabled: () => view().condition.isAuthEnabled },
+      {
+        raft,
+        applier,
+        clock,
+        tracer,
+        position,
+        limit: leaseLimit,
+        isAuthEnabled: () => view().condition.isAuthEnabled,
+      },
     );
     this.#spaceAlarm = new SpaceAlarm({ ...options.quota, memberId }, { raft, condition });
     this.#spaceMonitor = this.#createSpaceMonitor(raft, view);
@@ -477,7 +485,9 @@ export class RaftNode {
 
   /** Whether this member serves clients, and is not about to stop. */
   get isServing(): boolean {
-    return this.#hasStartedServing && !this.#isLeaving && this.#consensus.view().raft.repairUntil === undefined;
+    return (
+      this.#hasStartedServing && !this.#isLeaving && this.#consensus.view().raft.repairUntil === undefined
+    );
   }
 
   /**
@@ -586,7 +596,9 @@ export class RaftNode {
       // Keep the spreads last: V8 adds each property that follows a spread with a slow call, and the
       // simulation tests request the status at every step.
       ...(raft.configuration.outgoing.length > 0 && { joint: raft.configuration }),
-      ...(condition.alarms.length > 0 && { removedWithAlarm: this.#corruptionMonitor.removedMembersWithAlarm() }),
+      ...(condition.alarms.length > 0 && {
+        removedWithAlarm: this.#corruptionMonitor.removedMembersWithAlarm(),
+      }),
       ...(witness !== undefined && { witness: witness.state }),
       ...(witnessObjects.length > 0 && { witnessObjects }),
       ...(this.#healer.status !== undefined && { healing: this.#healer.status }),
@@ -626,8 +638,10 @@ export class RaftNode {
         // member without a leader accepts logins too, for `quorate doctor`.
         tick: () => {
           const isRecoveryPending = this.#awaitsRecovery || hasPendingRevisionJump(this.#membership);
-          this.#ticksWaitingForRecoverySource = isRecoveryPending && !view().raft.leader ? this.#ticksWaitingForRecoverySource + 1 : 0;
-          if (this.#ticksWaitingForRecoverySource === SOURCE_WAIT_TICKS && !this.#isLeaving) this.#server.open();
+          this.#ticksWaitingForRecoverySource =
+            isRecoveryPending && !view().raft.leader ? this.#ticksWaitingForRecoverySource + 1 : 0;
+          if (this.#ticksWaitingForRecoverySource === SOURCE_WAIT_TICKS && !this.#isLeaving)
+            this.#server.open();
         },
       },
       {
@@ -802,7 +816,9 @@ export class RaftNode {
         this.#serve();
       },
       repaired: (lastEntry) => {
-        this.dependencies.logger.info("repaired: the log is as complete again as it was", { last: lastEntry });
+        this.dependencies.logger.info("repaired: the log is as complete again as it was", {
+          last: lastEntry,
+        });
         if (this.#consensus.view().raft.isStateIntact) this.#serve();
       },
       membershipApplied: (membership) => {
@@ -906,7 +922,11 @@ export class RaftNode {
     if (this.#isLeaving) return;
     if (!this.#isStatusEndpointOpen) this.#server.openStatus();
     this.#isStatusEndpointOpen = true;
-    if (this.#hasStartedServing || !this.#hasClusterState || this.#consensus.view().raft.repairUntil !== undefined)
+    if (
+      this.#hasStartedServing ||
+      !this.#hasClusterState ||
+      this.#consensus.view().raft.repairUntil !== undefined
+    )
       return;
     this.#hasStartedServing = true;
     this.#parts.serve();

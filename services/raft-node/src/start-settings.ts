@@ -133,10 +133,15 @@ export function parseInitialMembers(parts: readonly string[], cluster: string): 
     .filter((part) => !partsWithUrls.includes(part))
     .map((part) => {
       const [name = "", id] = part.split("=");
-      return { name, id: id === undefined ? initialMemberId([`${name}=${sortedMemberList}=`], cluster) : parseHexId(id) };
+      return {
+        name,
+        id: id === undefined ? initialMemberId([`${name}=${sortedMemberList}=`], cluster) : parseHexId(id),
+      };
     });
   const membersWithUrls =
-    partsWithUrls.length === 0 ? [] : withInitialMemberIds(parseInitialCluster(partsWithUrls.join()), cluster);
+    partsWithUrls.length === 0
+      ? []
+      : withInitialMemberIds(parseInitialCluster(partsWithUrls.join()), cluster);
   return [...membersWithoutUrls, ...membersWithUrls].map((initialMember) => ({
     ...initialMember,
     id: initialMember.id as MemberId,

@@ -210,7 +210,11 @@ export async function startNode(
   const startHistory = await recordStart(
     options.dataDir,
     openedData.start.identity.directoryId,
-    { ...lastLogPosition(openedData.start).at, incarnation: openedData.start.incarnation, nonce: openedData.bootNonce },
+    {
+      ...lastLogPosition(openedData.start).at,
+      incarnation: openedData.start.incarnation,
+      nonce: openedData.bootNonce,
+    },
     anchorFileChangedAt,
   );
   const diskSpace = stack.use(new DiskSpace(options.dataDir, systemClock));
@@ -263,8 +267,10 @@ export async function startNode(
   // outage.
   const isFirstStartAfterRecovery = precedesRecovery(lineage, openedData.membership);
   if (!isNewMember && !isFirstStartAfterRecovery) await rivalMonitor.checkVoters();
-  const isRecentRecovery = isFirstStartAfterRecovery && Date.now() - recoveryConfirmedAt(lineage) < RECENT_RECOVERY_MS;
-  if (!isNewMember && !isRecentRecovery && openedData.repairUntil === undefined) await rivalMonitor.fenceWhileOldClusterRuns();
+  const isRecentRecovery =
+    isFirstStartAfterRecovery && Date.now() - recoveryConfirmedAt(lineage) < RECENT_RECOVERY_MS;
+  if (!isNewMember && !isRecentRecovery && openedData.repairUntil === undefined)
+    await rivalMonitor.fenceWhileOldClusterRuns();
   await openedData.begin();
 
   const peerProber = stack.use(
@@ -300,7 +306,9 @@ export async function startNode(
       command: rivalMonitor.quorumLoss && recoveryCommand(rivalMonitor.quorumLoss),
       split: rivalMonitor.otherCluster?.split,
       missingVoters:
-        expectedVoters.unmetVoterCount === undefined ? 0 : expectedVoters.unmetVoterCount - (countVoters() ?? 1),
+        expectedVoters.unmetVoterCount === undefined
+          ? 0
+          : expectedVoters.unmetVoterCount - (countVoters() ?? 1),
     }),
     peerProber,
     waits: waitTimeHistograms,
@@ -347,7 +355,10 @@ export async function startNode(
     }),
     backupsReported: (json) => backupSourcesFile.recordAgentReport(json),
     backupMemory: (query) =>
-      JSON.stringify({ starts: startHistory, targets: backupSourcesFile.recordAndListTargets(query) } satisfies MemberBackupMemory),
+      JSON.stringify({
+        starts: startHistory,
+        targets: backupSourcesFile.recordAndListTargets(query),
+      } satisfies MemberBackupMemory),
     timeline,
     historyAges,
     liveBytes: () => Math.max(0, meters.count("liveBytes")),
@@ -405,7 +416,10 @@ async function surveyMembers(
     members.flatMap(({ id }) => (id === memberId ? [] : queryNodeStatus(id, connections))),
   );
   return {
-    statuses: [node.status(), ...otherStatuses.flatMap((status) => (status?.clusterId === clusterId ? status : []))],
+    statuses: [
+      node.status(),
+      ...otherStatuses.flatMap((status) => (status?.clusterId === clusterId ? status : [])),
+    ],
     writtenAt: timeline.newestWrite.latest,
   };
 }
@@ -464,7 +478,16 @@ function createRunningNode(
     readonly owned: AsyncDisposableStack;
   },
 ): RunningNode {
-  const { transport, subjects, metrics, logger, owned: ownedResources, threads, rivalMonitor, timeline } = dependencies;
+  const {
+    transport,
+    subjects,
+    metrics,
+    logger,
+    owned: ownedResources,
+    threads,
+    rivalMonitor,
+    timeline,
+  } = dependencies;
   const diskProbe = new DiskProbe(join(options.dataDir, LOG_DIRECTORY), systemClock);
   const { memberId, clusterId, lineage, dataDir } = options;
   const clusterIdentity = { clusterId, mark: lineage?.mark };
@@ -493,7 +516,8 @@ function createRunningNode(
     ),
     diskCheck: {
       name: "disk",
-      run: (reportVerdict) => (threads.stalled === undefined ? diskProbe.check(reportVerdict) : reportVerdict(threads.stalled)),
+      run: (reportVerdict) =>
+        threads.stalled === undefined ? diskProbe.check(reportVerdict) : reportVerdict(threads.stalled),
     },
     threadCheck: synchronousCheck("threads", () => threads.stuck),
     isLeaderAtOtherSite: () => node.isLeaderAtOtherSite,

@@ -65,10 +65,18 @@ import type { SubscriberStreamsOptions } from "./streams/subscriber-streams";
 import { RevisionReader } from "./feed/revision-reader";
 import { withoutPauses } from "./without-pauses";
 
-/** The member that runs in the same process as the fan-out. The fan-out gets its feed of applied events from the leader, which has them sooner. But the leader doesn't keep compacted events for a fan-out that was paused. The member in this process applies the same entries, and retains their events until this fan-out's watchers have received them. */
+/**
+ * The member that runs in the same process as the fan-out. The fan-out gets its feed of applied events from
+ * the leader, which has them sooner. But the leader doesn't keep compacted events for a fan-out that was
+ * paused. The member in this process applies the same entries, and retains their events until this fan-out's
+ * watchers have received them.
+ */
 export interface HomeMember {
   readonly id: MemberId;
-  /** Makes the member's physical compaction keep the history from `revision` on. Pass `undefined` if no history is needed. */
+  /**
+   * Makes the member's physical compaction keep the history from `revision` on. Pass `undefined` if no
+   * history is needed.
+   */
   keepHistoryFrom(revision: Revision | undefined): void;
 }
 
@@ -80,13 +88,25 @@ export interface FanoutOptions extends Pick<SubscriberStreamsOptions, "lineageMa
   /** The maximum size of the recent events that are kept in memory. */
   readonly windowBytesMax: number;
   readonly streamsMax: number;
-  /** How many bytes of events one history read requests from a node. A read requests up to twice as much if the watch stream's queue has room. */
+  /**
+   * How many bytes of events one history read requests from a node. A read requests up to twice as much if
+   * the watch stream's queue has room.
+   */
   readonly historyChunkBytes: number;
-  /** The maximum bytes of large deliveries to subscribers that the fan-out sends in one run through its mailbox. Default: {@link DELIVERY_TURN_BYTES}. */
+  /**
+   * The maximum bytes of large deliveries to subscribers that the fan-out sends in one run through its
+   * mailbox. Default: {@link DELIVERY_TURN_BYTES}.
+   */
   readonly deliveryTurnBytes?: number;
-  /** Whether this fan-out is a candidate in the election of the one fan-out that publishes each change as a plain NATS message (`--event-subjects`). */
+  /**
+   * Whether this fan-out is a candidate in the election of the one fan-out that publishes each change as a
+   * plain NATS message (`--event-subjects`).
+   */
   readonly eventSubjects: boolean;
-  /** If set, only changes of keys with these prefixes are published as plain NATS messages, whether authentication is on or off. */
+  /**
+   * If set, only changes of keys with these prefixes are published as plain NATS messages, whether
+   * authentication is on or off.
+   */
   readonly eventPrefixes?: readonly Uint8Array[] | undefined;
 }
 
@@ -95,7 +115,10 @@ export interface FanoutDependencies extends Pick<FeedFollowerDependencies, "pref
   readonly home?: HomeMember | undefined;
   /** The NATS connection to the subscribers of watches: gateways and applications. */
   readonly transport: Transport;
-  /** A separate NATS connection to the raft-nodes, so that slow subscribers don't delay the feed of applied events. */
+  /**
+   * A separate NATS connection to the raft-nodes, so that slow subscribers don't delay the feed of applied
+   * events.
+   */
   readonly feedTransport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
@@ -104,45 +127,78 @@ export interface FanoutDependencies extends Pick<FeedFollowerDependencies, "pref
   readonly tracer: Tracer;
   /** Checks the tokens of applications, as gateways do. */
   readonly tokens: TokenProvider;
-  /** Reports whether the process is short of memory. If absent, the fan-out assumes that memory is never short. */
+  /**
+   * Reports whether the process is short of memory. If absent, the fan-out assumes that memory is never
+   * short.
+   */
   readonly memory?: MemoryPressure | undefined;
   /** Limits the memory of watchers. Default: no limit. */
   readonly clientMemory?: ClientMemory | undefined;
-  /** Builds this fan-out's status report as JSON. The fan-out sends the report to a member, which includes it in the cluster overview. */
+  /**
+   * Builds this fan-out's status report as JSON. The fan-out sends the report to a member, which includes it
+   * in the cluster overview.
+   */
   readonly buildStatusReport?: (streams: number, natsWatchers: readonly NamedWatchers[]) => string;
 }
 
 const QUEUE_GROUP = SERVICE_QUEUE.fanout;
-/** The maximum number of watch commands in one request. The limit is high, because a subscriber that reopens a stream sends one command for each of its watchers. */
+/**
+ * The maximum number of watch commands in one request. The limit is high, because a subscriber that reopens a
+ * stream sends one command for each of its watchers.
+ */
 const COMMANDS_PER_REQUEST_MAX = BATCH_ENTRIES_FACTOR * LIST_ENTRIES_MAX;
-/** The approximate memory of one decoded watch command, in bytes. On the wire, a command may take as little as four bytes. */
+/**
+ * The approximate memory of one decoded watch command, in bytes. On the wire, a command may take as little as
+ * four bytes.
+ */
 const DECODED_COMMAND_BYTES = 48;
 const DELIVERIES_MAX = 256;
 const ITEM_BYTES_MAX = 256 * 1024;
-/** The maximum number of in-memory events that are replayed to watchers in one step. A step takes a few milliseconds, after which new events and other clients are served. */
+/**
+ * The maximum number of in-memory events that are replayed to watchers in one step. A step takes a few
+ * milliseconds, after which new events and other clients are served.
+ */
 const REPLAY_EVENTS_MAX = 4096;
 const DELIVERY_TURN_BYTES = 1024 * 1024;
-/** A delivery counts as large if it exceeds the byte budget of one actor turn divided by this number (4 KiB by default). */
+/**
+ * A delivery counts as large if it exceeds the byte budget of one actor turn divided by this number (4 KiB by
+ * default).
+ */
 const LARGE_DELIVERIES_PER_TURN_MAX = 256;
 const STREAM_IDLE_TIMEOUT_MS = 6000;
 const TICK_MS = 1000;
-/** The flow-control window for changes that are published as plain NATS messages: the maximum bytes that the broker hasn't confirmed yet. */
+/**
+ * The flow-control window for changes that are published as plain NATS messages: the maximum bytes that the
+ * broker hasn't confirmed yet.
+ */
 const EVENT_WINDOW_BYTES = 4 * 1024 * 1024;
-/** How long the fan-out that was elected to publish changes as NATS messages keeps publishing without a renewal. The Raft leader waits for the same time before it elects another fan-out. */
+/**
+ * How long the fan-out that was elected to publish changes as NATS messages keeps publishing without a
+ * renewal. The Raft leader waits for the same time before it elects another fan-out.
+ */
 const PUBLISHER_LEASE_MS = 3000;
-/** The fixed cost that the fair scheduler charges for an application's request, in addition to the request's size. It is roughly the bytes of memory that a waiting request takes. */
+/**
+ * The fixed cost that the fair scheduler charges for an application's request, in addition to the request's
+ * size. It is roughly the bytes of memory that a waiting request takes.
+ */
 const REQUEST_OVERHEAD_BYTES = 1024;
 const APPLICATION_SCHEDULER_OPTIONS = {
   costPerTurn: 256 * REQUEST_OVERHEAD_BYTES,
   waitingCostMax: 16 * 1024 * REQUEST_OVERHEAD_BYTES,
 };
-/** The capacity of the actor's mailbox. It is far more than the messages that arrive during one turn, because requests from applications first wait in the fair scheduler. */
+/**
+ * The capacity of the actor's mailbox. It is far more than the messages that arrive during one turn, because
+ * requests from applications first wait in the fair scheduler.
+ */
 const MAILBOX_CAPACITY = 1_000_000;
 const MESSAGES_PER_TURN_MAX = 1024;
 /** How long the broker may take to report that a subject has no subscribers. */
 const NO_RESPONDERS_TIMEOUT_MS = 1000;
 
-/** A watch fan-out, which receives applied events from a raft-node and delivers them to the watch streams of gateways and applications. The caller provides the broker connections and the clock. */
+/**
+ * A watch fan-out, which receives applied events from a raft-node and delivers them to the watch streams of
+ * gateways and applications. The caller provides the broker connections and the clock.
+ */
 export class Fanout {
   readonly #actor: FanoutActor;
   readonly #mailbox: Mailbox<FanoutMessage>;
@@ -276,12 +332,18 @@ export class Fanout {
     return this.#feedFollower.isReceivingFeed;
   }
 
-  /** Whether the raft-nodes that this fan-out can reach have known no leader for some seconds. The cluster may then have newer events that this fan-out doesn't receive. */
+  /**
+   * Whether the raft-nodes that this fan-out can reach have known no leader for some seconds. The cluster may
+   * then have newer events that this fan-out doesn't receive.
+   */
   get isCutOff(): boolean {
     return this.#actor.isCutOffWithoutLeader;
   }
 
-  /** Starts serving. Gateways are served immediately. The promise resolves once applications can find the fan-out through NATS service discovery. */
+  /**
+   * Starts serving. Gateways are served immediately. The promise resolves once applications can find the
+   * fan-out through NATS service discovery.
+   */
   async start(): Promise<void> {
     const { transport, subjects, clock } = this.dependencies;
     const { source } = this.options;
@@ -291,13 +353,16 @@ export class Fanout {
         instance: this.#instanceOptions(subjects.watchOpen),
       }),
       transport.subscribe(subjects.watchOpenAt(source), (message) => this.#handleOpenRequest(message, false)),
-      transport.subscribe(subjects.watchControl(source), (message) => this.#handleControlRequest(message, false)),
+      transport.subscribe(subjects.watchControl(source), (message) =>
+        this.#handleControlRequest(message, false),
+      ),
       transport.subscribe(
         subjects.watchStream(source),
         this.#catchingErrors((message) => this.#handleControlRequest(message, true)),
       ),
     ];
-    // Only a fan-out that may publish changes as NATS messages answers status requests about them. The status subject is covered by the broker permissions for watches.
+    // Only a fan-out that may publish changes as NATS messages answers status requests about them. The status
+    // subject is covered by the broker permissions for watches.
     if (this.options.eventSubjects)
       this.#subscriptions.push(
         transport.subscribe(subjects.api("watch", "stream.events"), this.#jsonRequests.respondWithStatus),
@@ -336,7 +401,10 @@ export class Fanout {
     await this.#service?.stop();
   }
 
-  /** Returns what this fan-out announces in service discovery for a subject. A watch stream stays with the fan-out that opened it, so the state "spread" tells clients to open their next stream at another fan-out. */
+  /**
+   * Returns what this fan-out announces in service discovery for a subject. A watch stream stays with the
+   * fan-out that opened it, so the state "spread" tells clients to open their next stream at another fan-out.
+   */
   #instanceOptions(subject: string): InstanceOptions {
     return {
       subjects: [subject],
@@ -379,16 +447,21 @@ export class Fanout {
   }
 
   /**
-   * Publishes a payload as one NATS message, for a client that can't reassemble a message that was split into parts.
+   * Publishes a payload as one NATS message, for a client that can't reassemble a message that was split into
+   * parts.
    *
-   * @returns False if the payload is larger than the broker allows. A message that is lost for another reason counts as sent.
+   * @returns False if the payload is larger than the broker allows. A message that is lost for another reason
+   *   counts as sent.
    */
   #publishUnsplit(subject: string, payload: Uint8Array, headers: Headers = {}): boolean {
     const { transport } = this.dependencies;
     return transport.publish(subject, payload, { whole: true, headers }) || transport.status !== "connected";
   }
 
-  /** Sends a heartbeat to a JSON watch's inbox as a NATS request, so that the broker reports if nobody subscribes to the inbox or if publishing to it is denied. Subscribers need not respond. */
+  /**
+   * Sends a heartbeat to a JSON watch's inbox as a NATS request, so that the broker reports if nobody
+   * subscribes to the inbox or if publishing to it is denied. Subscribers need not respond.
+   */
   #sendHeartbeat({ inbox, payload, stream, encoding }: JsonHeartbeat): void {
     const options = { timeoutMs: NO_RESPONDERS_TIMEOUT_MS, headers: { "Content-Type": encoding } };
     const { transport } = this.dependencies;
@@ -449,12 +522,19 @@ export class Fanout {
     else this.#mailbox.tell(request);
   }
 
-  /** Returns true if the subject that a watch should deliver to is an inbox of the request's sender. This keeps a stream from delivering to the subject of a service. A connection may use its own inbox prefix, outside Quorate's subjects. */
+  /**
+   * Returns true if the subject that a watch should deliver to is an inbox of the request's sender. This
+   * keeps a stream from delivering to the subject of a service. A connection may use its own inbox prefix,
+   * outside Quorate's subjects.
+   */
   #isInboxOf(reply: string, deliverSubject: string): boolean {
     const [replyPrefix] = reply.split(".", 1);
     const allowedInboxPrefixes = [`${ANONYMOUS_INBOX}.`, this.dependencies.subjects.inbox("")];
     if (replyPrefix !== "q" && replyPrefix !== "quorate") allowedInboxPrefixes.push(`${replyPrefix}.`);
-    return !isServiceInbox(deliverSubject) && allowedInboxPrefixes.some((prefix) => deliverSubject.startsWith(prefix));
+    return (
+      !isServiceInbox(deliverSubject) &&
+      allowedInboxPrefixes.some((prefix) => deliverSubject.startsWith(prefix))
+    );
   }
 
   #handleControlRequest(message: InboundMessage, isFromApplication: boolean): void {
@@ -469,16 +549,19 @@ export class Fanout {
   }
 
   /**
-   * Queues an application's request for the actor. The broker delivers requests faster than the actor handles them, so the requests are queued fairly by connection.
+   * Queues an application's request for the actor. The broker delivers requests faster than the actor handles
+   * them, so the requests are queued fairly by connection.
    *
-   * @param refuse Called if too many requests are waiting. By default the request is dropped, which the watch protocol tolerates.
+   * @param refuse Called if too many requests are waiting. By default the request is dropped, which the watch
+   *   protocol tolerates.
    */
   readonly #enqueueFairly = (
     request: FanoutMessage,
     { payload, reply }: InboundMessage,
     refuse = (): void => undefined,
   ): void => {
-    // A message without a reply subject doesn't reveal its sender. Such messages get two shared queues, so that a flood of stream closes doesn't delay the acknowledgements.
+    // A message without a reply subject doesn't reveal its sender. Such messages get two shared queues, so
+    // that a flood of stream closes doesn't delay the acknowledgements.
     const isClose = request.kind === "control" && request.control.close;
     const anonymousFlow = isClose ? "closes" : "acknowledgements";
     const senderAddress = reply === undefined ? anonymousFlow : callerFromReplySubject(reply);
@@ -513,7 +596,9 @@ function readApplicationHeaders({ headers }: InboundMessage): Application {
   };
 }
 
-/** Decodes a copy of the payload, because the decoded message outlives the receive buffer, which is reused. */
+/**
+ * Decodes a copy of the payload, because the decoded message outlives the receive buffer, which is reused.
+ */
 function decodeCopy<T>(payload: Uint8Array, decode: (bytes: Uint8Array) => T): T | undefined {
   return tryDecode(decode, new Uint8Array(payload));
 }

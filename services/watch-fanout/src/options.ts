@@ -43,7 +43,10 @@ export const FANOUT_SETTINGS = {
   },
 } as const;
 
-/** Parses the options of the standalone watch-fanout process, from flags or from `QUORATE_…` environment variables. */
+/**
+ * Parses the options of the standalone watch-fanout process, from flags or from `QUORATE_…` environment
+ * variables.
+ */
 export const parseFanoutOptions = defineOptions({
   name: "quorate watch-fanout",
   description: "Delivers the changes of a Quorate cluster to those who watch them.",

@@ -20,7 +20,10 @@ import {
   type AuthStamp,
 } from "@quorate/protocol";
 
-/** An application that requests a watch directly over NATS. No gateway has checked its permissions, so the fan-out does. */
+/**
+ * An application that requests a watch directly over NATS. No gateway has checked its permissions, so the
+ * fan-out does.
+ */
 export interface Application {
   /** The authentication token in the application's most recent message. */
   readonly token: string | undefined;
@@ -31,7 +34,10 @@ export interface Application {
 /** A node's response to a query for the users and roles. */
 export interface UsersResponse {
   readonly users: Uint8Array;
-  /** True if the responding node had applied every write that the cluster had acknowledged, so the users and roles are up to date. */
+  /**
+   * True if the responding node had applied every write that the cluster had acknowledged, so the users and
+   * roles are up to date.
+   */
   readonly isCurrent: boolean;
 }
 
@@ -57,7 +63,11 @@ const USERS_UNKNOWN_REFUSAL: Refusal = {
   text: "authentication is on, and the leader does not tell the users: ask again, or watch over gRPC or HTTP",
 };
 
-/** The fan-out's copy of the cluster's users and roles, used to check watches. The copy starts out empty, as in a new cluster. Raft-nodes report their version of the users and roles, so the fan-out notices when the copy is outdated. */
+/**
+ * The fan-out's copy of the cluster's users and roles, used to check watches. The copy starts out empty, as
+ * in a new cluster. Raft-nodes report their version of the users and roles, so the fan-out notices when the
+ * copy is outdated.
+ */
 export class WatchPermissions {
   readonly #rightsByApplication = new WeakMap<Application, WatchRights>();
   #encodedAuthState: Uint8Array | undefined;
@@ -69,12 +79,18 @@ export class WatchPermissions {
 
   constructor(private readonly tokens: TokenProvider) {}
 
-  /** Whether applications need a token. The raft-node that sends the events may lag behind the leader, so a token is required if either of them reports that authentication is on. */
+  /**
+   * Whether applications need a token. The raft-node that sends the events may lag behind the leader, so a
+   * token is required if either of them reports that authentication is on.
+   */
   get isAuthRequired(): boolean {
     return this.#isAuthEnabledAtNode || this.#access.state.isEnabled;
   }
 
-  /** True if the raft-node that sends the events has newer users and roles than the fan-out. The node's events must then wait until the fan-out has fetched the new version. */
+  /**
+   * True if the raft-node that sends the events has newer users and roles than the fan-out. The node's events
+   * must then wait until the fan-out has fetched the new version.
+   */
   get areOutdated(): boolean {
     return this.#authVersionAtNode > authVersionOf(this.#access.state);
   }
@@ -93,16 +109,23 @@ export class WatchPermissions {
     return { authVersion: authVersionOf(this.#access.state) };
   }
 
-  /** Records a raft-node's version of the users and roles. Called for each message from the node that may contain events. */
+  /**
+   * Records a raft-node's version of the users and roles. Called for each message from the node that may
+   * contain events.
+   */
   recordNodeVersion({ authVersion }: AuthStamp): void {
     this.#authVersionAtNode = authVersion;
   }
 
-  /** Records the authentication state from each periodic position report of the raft-node that sends the events. */
+  /**
+   * Records the authentication state from each periodic position report of the raft-node that sends the
+   * events.
+   */
   onPosition({ isAuthEnabled, authVersion }: FeedPosition): void {
     this.#isAuthEnabledAtNode = isAuthEnabled;
     this.#authVersionAtNode = authVersion;
-    // A node that reports an older version either lags or was restored from a backup. A linearizable read settles which.
+    // A node that reports an older version either lags or was restored from a backup. A linearizable read
+    // settles which.
     this.#needsConfirmation = authVersion < authVersionOf(this.#access.state);
   }
 
@@ -117,13 +140,19 @@ export class WatchPermissions {
     return true;
   }
 
-  /** Returns the reason why the application may not start watching these ranges, or `undefined` if it may watch them all. */
+  /**
+   * Returns the reason why the application may not start watching these ranges, or `undefined` if it may
+   * watch them all.
+   */
   checkNewWatch(application: Application, ranges: readonly KeyRange[]): Refusal | undefined {
     if (this.#isAuthEnabledAtNode && this.#encodedAuthState === undefined) return USERS_UNKNOWN_REFUSAL;
     return toRefusal(this.#rightsOf(application).checkNewWatch(this.#access, ranges));
   }
 
-  /** Returns the reason why the application may no longer watch these ranges, or `undefined` if it may still watch them all. */
+  /**
+   * Returns the reason why the application may no longer watch these ranges, or `undefined` if it may still
+   * watch them all.
+   */
   checkOpenWatch(application: Application, ranges: readonly KeyRange[]): Refusal | undefined {
     return toRefusal(this.#rightsOf(application).checkOpenWatch(this.#access, ranges));
   }

@@ -25,13 +25,22 @@ import type { FanoutProcessOptions } from "./options";
 export interface FanoutEnvironment extends Pick<FanoutDependencies, "preferredLocalMember" | "home"> {
   readonly logger: Logger;
   readonly tracer: Tracer;
-  /** Provides direct connections, which carry some messages between processes without going through the broker. */
+  /**
+   * Provides direct connections, which carry some messages between processes without going through the
+   * broker.
+   */
   readonly directLink?: DirectLinkProvider | undefined;
   /** The cluster of the member that runs in this process. */
   readonly clusterIdentity?: ClusterIdentity | undefined;
-  /** Ties a standalone fan-out to one cluster. A fan-out that runs as a separate service has this instead of `clusterIdentity`. */
+  /**
+   * Ties a standalone fan-out to one cluster. A fan-out that runs as a separate service has this instead of
+   * `clusterIdentity`.
+   */
   readonly binding?: ClusterBinding | undefined;
-  /** Called when the broker denies a permission that the fan-out needs. The process must then exit. The callback may be called several times. */
+  /**
+   * Called when the broker denies a permission that the fan-out needs. The process must then exit. The
+   * callback may be called several times.
+   */
   readonly failed: (error: BrokerDeniedError) => void;
 }
 
@@ -43,7 +52,10 @@ export interface RunningFanout {
 }
 
 const CONNECTION_IDENTITY = { service: "watch-fanout", role: "fanout" } as const;
-/** The size of one history read. A raft-node needs a few milliseconds to read this much, and applies no entries during that time. */
+/**
+ * The size of one history read. A raft-node needs a few milliseconds to read this much, and applies no
+ * entries during that time.
+ */
 const HISTORY_CHUNK_BYTES = 256 * 1024;
 
 /**
@@ -73,7 +85,9 @@ export async function startFanout(
           startedComponents.fanout?.isReceivingFeed === true ? undefined : "no node sends its feed",
         ),
         synchronousCheck("leader", () =>
-          startedComponents.fanout?.isCutOff === true ? "it reaches no member that knows a leader" : undefined,
+          startedComponents.fanout?.isCutOff === true
+            ? "it reaches no member that knows a leader"
+            : undefined,
         ),
         shutdownState.check,
       ],

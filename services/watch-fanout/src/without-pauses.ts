@@ -1,9 +1,12 @@
 import type { Clock } from "@quorate/base";
 
 /**
- * Returns a clock that doesn't count the time during which this process was paused. A paused process receives no messages. With the real clock, the fan-out would afterwards consider all its subscribers and nodes unresponsive, and end streams that are intact.
+ * Returns a clock that doesn't count the time during which this process was paused. A paused process receives
+ * no messages. With the real clock, the fan-out would afterwards consider all its subscribers and nodes
+ * unresponsive, and end streams that are intact.
  *
- * @param readIntervalMs The caller must read the clock at least this often. Only whole multiples of this interval are left out, so timers that are aligned to it still fire together.
+ * @param readIntervalMs The caller must read the clock at least this often. Only whole multiples of this
+ *   interval are left out, so timers that are aligned to it still fire together.
  */
 export function withoutPauses(clock: Clock, readIntervalMs: number): Clock {
   let lastReadAt = clock.now();

@@ -2,7 +2,13 @@ import { randomBytes } from "node:crypto";
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { BackupRepository, findChainToTarget, chainLinksById, openBlobStore, type Manifest } from "@quorate/backup";
+import {
+  BackupRepository,
+  findChainToTarget,
+  chainLinksById,
+  openBlobStore,
+  type Manifest,
+} from "@quorate/backup";
 import { prefix, QuorateClient } from "@quorate/client";
 
 import { run } from "../../harness/child-process";

@@ -37,7 +37,8 @@ export function toSnapshotRows(state: State, since: number): ColumnRows[] {
 
 function toMetaRows({ last, index, compactRevision, access: { users, quota } }: State): ColumnRows {
   const rows = new Map([["applied", encodeRow(APPLIED_BYTES, index, 1, last.revision, compactRevision + 1)]]);
-  if (users > 0) rows.set("auth", encodeAuth({ ...INITIAL_AUTH_STATE, revision: INITIAL_AUTH_STATE.revision + users }));
+  if (users > 0)
+    rows.set("auth", encodeAuth({ ...INITIAL_AUTH_STATE, revision: INITIAL_AUTH_STATE.revision + users }));
   if (quota > 0) rows.set("quotapk", encodeRow(QUOTA_BYTES, quota));
   return { column: "meta", keys: [...rows.keys()].map((key) => utf8(key)), values: [...rows.values()] };
 }

@@ -67,7 +67,10 @@ export class TargetAccess implements BlobStore {
     const { target, clock } = this.dependencies;
     const at = await this.#request(() => clock.now());
     if (prefix === OPEN_PREFIX)
-      this.#listing = { at, waiting: new Set(BACKUP_ID_PREFIXES.map((idPrefix) => `${CLUSTER}/${idPrefix}`)) };
+      this.#listing = {
+        at,
+        waiting: new Set(BACKUP_ID_PREFIXES.map((idPrefix) => `${CLUSTER}/${idPrefix}`)),
+      };
     const listing = this.#listing;
     let count = 0;
     for (const blob of target().listNow(prefix, skipped, hints)) {

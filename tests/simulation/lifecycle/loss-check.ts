@@ -76,7 +76,8 @@ export function checkChoice(
     const loses = (): string => `recover from ${chosen.name} loses a write that ${name} has`;
     check(!isDefault || !origin.hasRaftGuarantees || origin !== data.origin, loses);
     // After a disk has gone back in time, a doubt may be all that can be known.
-    const isDoubted = !origin.hasRaftGuarantees && [...report.unqueriedMembers, ...report.uncomparedCopies].includes(name);
+    const isDoubted =
+      !origin.hasRaftGuarantees && [...report.unqueriedMembers, ...report.uncomparedCopies].includes(name);
     const isReported = report.lost.some(
       ({ copy, loss }) =>
         copy === description && (loss.kind !== "unacknowledged" || !origin.hasRaftGuarantees),

@@ -437,9 +437,15 @@ export class Node {
 
   #situation(): HealInput {
     const { machine, membership, lineage, data } = this;
-    const admitsOnlyReplacements = !machine.flags.autoHeal && lineage.ancestors.every(({ isFailover }) => isFailover);
+    const admitsOnlyReplacements =
+      !machine.flags.autoHeal && lineage.ancestors.every(({ isFailover }) => isFailover);
     return {
-      ...{ membership, hasHashDispute: false, now: machine.world.now, limits: { ...LIMITS, admitsOnlyReplacements } },
+      ...{
+        membership,
+        hasHashDispute: false,
+        now: machine.world.now,
+        limits: { ...LIMITS, admitsOnlyReplacements },
+      },
       copy: { lineage, last: endOf(data), lacksEntry: (entry) => this.lacks(entry) },
       healthOf: (member) => this.#health.healthOf(member),
     };

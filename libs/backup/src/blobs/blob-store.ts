@@ -14,11 +14,18 @@ export interface BlobInfo {
 }
 
 export interface WriteOptions {
-  /** Set if the blob name is random and latency matters. A remote store then doesn't check whether the blob exists, and may hedge the request (send a duplicate if it is slow). The returned `modifiedAt` may come from this machine's clock. */
+  /**
+   * Set if the blob name is random and latency matters. A remote store then doesn't check whether the blob
+   * exists, and may hedge the request (send a duplicate if it is slow). The returned `modifiedAt` may come
+   * from this machine's clock.
+   */
   readonly isUrgent?: boolean;
 }
 
-/** Hints that let a remote store do less work for a listing. A store may ignore the hints, and list more blobs than needed. */
+/**
+ * Hints that let a remote store do less work for a listing. A store may ignore the hints, and list more blobs
+ * than needed.
+ */
 export interface ListHints {
   /** Only the blobs whose names sort after this name are needed. */
   readonly startAfter?: string | undefined;
@@ -82,10 +89,12 @@ export interface BlobStore extends AsyncDisposable {
   delete(name: string): Promise<void>;
 
   /**
-   * Deletes the unfinished blobs that crashed writers left in a directory, if the blobs are older than `ageMs`.
+   * Deletes the unfinished blobs that crashed writers left in a directory, if the blobs are older than
+   * `ageMs`.
    *
    * @param directory The first path segment of the blobs' names.
-   * @param isOwn Returns true for the blob and directory names that the caller creates. Other names are not touched.
+   * @param isOwn Returns true for the blob and directory names that the caller creates. Other names are not
+   *   touched.
    * @returns The number of deleted files.
    */
   sweep(ageMs: number, directory: string, isOwn: (name: string) => boolean): Promise<number>;
@@ -95,9 +104,15 @@ export interface BlobStore extends AsyncDisposable {
 export interface UnopenedBlobStore {
   /** See {@link BlobStore.location}. */
   readonly location: string;
-  /** An absolute address of the store, which also works for a process with another working directory or other settings. The address holds no credentials. */
+  /**
+   * An absolute address of the store, which also works for a process with another working directory or other
+   * settings. The address holds no credentials.
+   */
   readonly address: string;
-  /** Why a request that is still being retried has failed. Unlike {@link BlobStore.retryReason}, this also covers the requests that `open` makes. */
+  /**
+   * Why a request that is still being retried has failed. Unlike {@link BlobStore.retryReason}, this also
+   * covers the requests that `open` makes.
+   */
   readonly retryReason?: string | undefined;
   /** @throws {BlobStoreError} The store can't be used now. */
   open(): Promise<BlobStore>;
@@ -106,9 +121,13 @@ export interface UnopenedBlobStore {
 const NAME_LENGTH_MAX = 512;
 const PATH_SEGMENTS_MAX = 8;
 const PATH_SEGMENT_PATTERN = "[A-Za-z0-9_-][A-Za-z0-9._-]*";
-const BLOB_NAME_PATTERN = new RegExp(`^${PATH_SEGMENT_PATTERN}(/${PATH_SEGMENT_PATTERN}){0,${PATH_SEGMENTS_MAX - 1}}$`);
+const BLOB_NAME_PATTERN = new RegExp(
+  `^${PATH_SEGMENT_PATTERN}(/${PATH_SEGMENT_PATTERN}){0,${PATH_SEGMENTS_MAX - 1}}$`,
+);
 /** Matches any prefix of a valid blob name. The prefix may end in the middle of a path segment. */
-const BLOB_PREFIX_PATTERN = new RegExp(`^(${PATH_SEGMENT_PATTERN}/){0,${PATH_SEGMENTS_MAX - 1}}(${PATH_SEGMENT_PATTERN})?$`);
+const BLOB_PREFIX_PATTERN = new RegExp(
+  `^(${PATH_SEGMENT_PATTERN}/){0,${PATH_SEGMENTS_MAX - 1}}(${PATH_SEGMENT_PATTERN})?$`,
+);
 
 export function isBlobName(name: string): boolean {
   return name.length <= NAME_LENGTH_MAX && BLOB_NAME_PATTERN.test(name);

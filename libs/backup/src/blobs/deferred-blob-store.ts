@@ -1,7 +1,10 @@
 import type { BlobInfo, BlobStore, UnopenedBlobStore, WriteOptions } from "./blob-store";
 import { BlobStoreError } from "./errors";
 
-/** A blob store that is opened lazily, because it may be unreachable at first. Each operation tries to open the store, until one attempt succeeds. */
+/**
+ * A blob store that is opened lazily, because it may be unreachable at first. Each operation tries to open
+ * the store, until one attempt succeeds.
+ */
 export class DeferredBlobStore implements BlobStore {
   readonly location: string;
   #openPromise: Promise<BlobStore> | undefined;
@@ -52,7 +55,10 @@ export class DeferredBlobStore implements BlobStore {
     return await (await this.open()).sweep(ageMs, directory, isOwn);
   }
 
-  /** Closes the store. This method doesn't wait for a pending attempt to open the store, because that attempt may hang. */
+  /**
+   * Closes the store. This method doesn't wait for a pending attempt to open the store, because that attempt
+   * may hang.
+   */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true;
     this.#openPromise?.then((store) => store[Symbol.asyncDispose]()).catch(() => undefined);

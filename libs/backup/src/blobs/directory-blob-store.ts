@@ -24,12 +24,18 @@ import { DirectoryListing } from "./directory-listing";
 import { tryChown, ownerOfNewBlob, makeOwnedDirectories, type Owner } from "./directory-owner";
 import { BlobExistsError, BlobMissingError, BlobStoreError, BlobUnreadableError } from "./errors";
 
-/** The directory for blobs that are still being written. It can't collide with a blob, because no blob name begins with a dot. */
+/**
+ * The directory for blobs that are still being written. It can't collide with a blob, because no blob name
+ * begins with a dot.
+ */
 const UNFINISHED_DIRECTORY = ".unfinished";
 /** Matches the file name of an unfinished blob: the top directory of the blob's name, a tilde, and a UUID. */
 const UNFINISHED_FILE_PATTERN = /^(?<folder>[^~]+)~[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 const READ_CHUNK_BYTES = 256 * 1024;
-/** The error codes with which a file system refuses a hard link. SMB, FAT and some NFS servers don't support hard links. */
+/**
+ * The error codes with which a file system refuses a hard link. SMB, FAT and some NFS servers don't support
+ * hard links.
+ */
 const NO_HARD_LINK_CODES: readonly unknown[] = [
   "EPERM",
   "ENOTSUP",
@@ -39,11 +45,17 @@ const NO_HARD_LINK_CODES: readonly unknown[] = [
   "EACCES",
   "EMLINK",
 ];
-/** The error codes of file systems that can't fsync a directory. Such file systems, or their servers, persist directory changes at once. */
+/**
+ * The error codes of file systems that can't fsync a directory. Such file systems, or their servers, persist
+ * directory changes at once.
+ */
 const NO_DIRECTORY_SYNC_CODES: readonly unknown[] = [
   ...["EINVAL", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EBADF", "EISDIR", "EPERM", "EACCES"],
 ];
-/** The maximum number of attempts to create a file. An attempt fails if a concurrent `delete` has just removed the file's empty directory. */
+/**
+ * The maximum number of attempts to create a file. An attempt fails if a concurrent `delete` has just removed
+ * the file's empty directory.
+ */
 const CREATE_ATTEMPTS = 10;
 
 /** Stores blobs as files in a directory. The store doesn't follow symbolic links. */
@@ -56,7 +68,8 @@ export class DirectoryBlobStore implements BlobStore {
   ) {}
 
   /**
-   * Opens a store whose directory need not exist yet. The directory is created only by the first write, because it may be missing just because a network share is not mounted.
+   * Opens a store whose directory need not exist yet. The directory is created only by the first write,
+   * because it may be missing just because a network share is not mounted.
    *
    * @param hardLink Creates a hard link. Tests replace it to simulate a file system without hard links.
    * @throws {BlobStoreError}
@@ -115,7 +128,9 @@ export class DirectoryBlobStore implements BlobStore {
     const throwReadError = async (error: unknown): Promise<never> => {
       throw await this.#toReadError(name, error);
     };
-    const file = await open(join(this.location, name), constants.O_RDONLY | constants.O_NOFOLLOW).catch(throwReadError);
+    const file = await open(join(this.location, name), constants.O_RDONLY | constants.O_NOFOLLOW).catch(
+      throwReadError,
+    );
     try {
       for (;;) {
         const { bytesRead, buffer } = await file
@@ -143,7 +158,8 @@ export class DirectoryBlobStore implements BlobStore {
     await this.#withStoreError(async () => {
       await unlink(path).catch(ignoreMissing);
       await syncDirectories(dirname(path), dirname(path)).catch(ignoreDiskFull).catch(ignoreMissing);
-      // Remove the directories that have become empty. If the top directory is not the blob's own directory, it stays, because new blobs take their owner from it.
+      // Remove the directories that have become empty. If the top directory is not the blob's own directory,
+      // it stays, because new blobs take their owner from it.
       let directory = dirname(name);
       while (
         (await removeIfEmpty(this.location, join(this.location, directory))) &&
@@ -167,7 +183,8 @@ export class DirectoryBlobStore implements BlobStore {
       }
       // A process that died may have left empty directories.
       for (const path of await this.#listPathsOlderThan(ageMs, directory))
-        if (isOwn(`${directory}/${basename(path)}`) && (await removeIfEmpty(this.location, path))) deletedCount += 1;
+        if (isOwn(`${directory}/${basename(path)}`) && (await removeIfEmpty(this.location, path)))
+          deletedCount += 1;
       return deletedCount;
     });
   }
@@ -183,11 +200,14 @@ export class DirectoryBlobStore implements BlobStore {
     const finalPath = join(this.location, name);
     try {
       // A hard link is used because, unlike `rename`, it fails if the target file exists.
-      return await this.#createInDirectory(dirname(name), owner, () => this.hardLink(unfinishedPath, finalPath));
+      return await this.#createInDirectory(dirname(name), owner, () =>
+        this.hardLink(unfinishedPath, finalPath),
+      );
     } catch (error) {
       if (!NO_HARD_LINK_CODES.includes(errnoCodeOf(error))) throw error;
     }
-    // On a file system without hard links, a lock file reserves the blob name. So no other writer can create the blob between the existence check and `rename`.
+    // On a file system without hard links, a lock file reserves the blob name. So no other writer can create
+    // the blob between the existence check and `rename`.
     const reservationPath = join(this.location, UNFINISHED_DIRECTORY, reservationFileName(name));
     await (await createFile(reservationPath, owner)).close();
     try {
@@ -199,7 +219,10 @@ export class DirectoryBlobStore implements BlobStore {
     }
   }
 
-  /** Writes the content to a temporary file, and returns its size. Errors of `content` are rethrown. After any error the file is deleted. */
+  /**
+   * Writes the content to a temporary file, and returns its size. Errors of `content` are rethrown. After any
+   * error the file is deleted.
+   */
   async #writeUnfinishedFile(
     path: string,
     content: AsyncIterable<Uint8Array>,
@@ -217,7 +240,8 @@ export class DirectoryBlobStore implements BlobStore {
       await this.#withStoreError(() => file.sync());
       await this.#withStoreError(() => file.close());
     } catch (error) {
-      // On a full network share, closing fails too. The file must still be deleted, or it would keep the share full.
+      // On a full network share, closing fails too. The file must still be deleted, or it would keep the
+      // share full.
       await file.close().catch(() => undefined);
       await rm(path, { force: true });
       throw error;
@@ -225,7 +249,10 @@ export class DirectoryBlobStore implements BlobStore {
     return bytes;
   }
 
-  /** Creates the directory, and then calls `create` to make a file in it. A concurrent `delete` may remove the directory while it is still empty. In that case both steps are retried. */
+  /**
+   * Creates the directory, and then calls `create` to make a file in it. A concurrent `delete` may remove the
+   * directory while it is still empty. In that case both steps are retried.
+   */
   async #createInDirectory<T>(
     directory: string,
     owner: Owner | undefined,
@@ -256,7 +283,8 @@ export class DirectoryBlobStore implements BlobStore {
 
   async #toReadError(name: string, error: unknown): Promise<Error> {
     if (errnoCodeOf(error) === "ENOENT") return new BlobMissingError(name);
-    // The error concerns just this blob only if the store's root directory is accessible. Otherwise every blob would fail with the same code.
+    // The error concerns just this blob only if the store's root directory is accessible. Otherwise every
+    // blob would fail with the same code.
     const isBlobSpecific =
       isFileSpecificError(error) &&
       (await stat(`${this.location}/.`).then(
@@ -283,7 +311,10 @@ async function createFile(path: string, owner: Owner | undefined): Promise<FileH
   return file;
 }
 
-/** Returns the name of the lock file that reserves a blob name. The lock file is named like an unfinished blob, so that `sweep` deletes it if its writer has died. */
+/**
+ * Returns the name of the lock file that reserves a blob name. The lock file is named like an unfinished
+ * blob, so that `sweep` deletes it if its writer has died.
+ */
 function reservationFileName(name: string): string {
   const hashHexDigits = createHash("sha256").update(name).digest("hex");
   const uuidGroups = [
@@ -294,7 +325,10 @@ function reservationFileName(name: string): string {
   return `${name.split("/")[0]}~${uuidGroups.join("-")}`;
 }
 
-/** Removes a directory if it is empty, and returns whether it was removed. Errors are ignored, because a leftover empty directory does no harm. */
+/**
+ * Removes a directory if it is empty, and returns whether it was removed. Errors are ignored, because a
+ * leftover empty directory does no harm.
+ */
 async function removeIfEmpty(root: string, directory: string): Promise<boolean> {
   if (directory === root) return false;
   return await rmdir(directory).then(
@@ -303,7 +337,10 @@ async function removeIfEmpty(root: string, directory: string): Promise<boolean> 
   );
 }
 
-/** Fsyncs `directory` and its parents up to `topDirectory`. A new file is durable only when all new directory entries on its path are durable. */
+/**
+ * Fsyncs `directory` and its parents up to `topDirectory`. A new file is durable only when all new directory
+ * entries on its path are durable.
+ */
 async function syncDirectories(topDirectory: string, directory: string): Promise<void> {
   for (let current = directory; ; current = dirname(current)) {
     await syncDirectoryAsync(current).catch((error: unknown) => {
@@ -324,7 +361,10 @@ function ignoreDiskFull(error: unknown): void {
   if (!isDiskFull(error)) throw error;
 }
 
-/** Creates a directory and its parents. If the disk is full or read-only, Node's recursive `mkdir` reports a misleading "no such file". A non-recursive `mkdir` of the missing directory then reveals the real error. */
+/**
+ * Creates a directory and its parents. If the disk is full or read-only, Node's recursive `mkdir` reports a
+ * misleading "no such file". A non-recursive `mkdir` of the missing directory then reveals the real error.
+ */
 async function makeDirectory(path: string): Promise<void> {
   try {
     await mkdir(path, { recursive: true, mode: 0o700 });

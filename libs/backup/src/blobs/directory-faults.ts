@@ -1,13 +1,19 @@
 import { hasErrorCode } from "@quorate/base";
 
-/** The codes of errors that come from the process, the mount or the network. Such errors say nothing about the file that was being accessed. */
+/**
+ * The codes of errors that come from the process, the mount or the network. Such errors say nothing about the
+ * file that was being accessed.
+ */
 const NON_FILE_ERROR_CODES: readonly unknown[] = [
   ...["EMFILE", "ENFILE", "ENOMEM", "ENOBUFS", "EAGAIN", "EINTR", "EROFS", "ENODEV", "ESTALE", "ETIMEDOUT"],
   ...["EHOSTDOWN", "EHOSTUNREACH", "ENETDOWN", "ENETUNREACH", "ENOTCONN", "ESHUTDOWN"],
   ...["ECONNABORTED", "ECONNREFUSED", "ECONNRESET"],
 ];
 
-/** True if the error may concern only one file or directory. This is decided by excluding the general errors, because file systems have too many error codes for corruption to list them all. */
+/**
+ * True if the error may concern only one file or directory. This is decided by excluding the general errors,
+ * because file systems have too many error codes for corruption to list them all.
+ */
 export function isFileSpecificError(error: unknown): boolean {
   return errnoCodeOf(error) !== undefined && !hasErrorCode(error, NON_FILE_ERROR_CODES);
 }

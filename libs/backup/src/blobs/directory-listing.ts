@@ -8,7 +8,10 @@ import { BlobStoreError, BlobUnreadableError } from "./errors";
 
 /** One listing of the blobs in a directory; see `BlobStore.list`. */
 export class DirectoryListing {
-  /** Caches whether opening a file is denied, by the file's owner, group and mode. Thousands of files have the same three values, so only one such file is opened as a test. */
+  /**
+   * Caches whether opening a file is denied, by the file's owner, group and mode. Thousands of files have the
+   * same three values, so only one such file is opened as a test.
+   */
   readonly #isDeniedByOwnerAndMode = new Map<string, boolean>();
 
   constructor(
@@ -36,10 +39,9 @@ export class DirectoryListing {
     const { root, prefix } = this;
     const blobs: BlobInfo[] = [];
     const directories: string[] = [];
-    // The trailing "/." makes this call fail for a directory that has read but no execute permission. Without it, the error would be blamed on each subdirectory.
-    const entries = await readdir(`${join(root, directory)}/.`, { withFileTypes: true }).catch(
-      ignoreMissing,
-    );
+    // The trailing "/." makes this call fail for a directory that has read but no execute permission. Without
+    // it, the error would be blamed on each subdirectory.
+    const entries = await readdir(`${join(root, directory)}/.`, { withFileTypes: true }).catch(ignoreMissing);
     for (const entry of entries ?? []) {
       const name = directory === "" ? entry.name : `${directory}/${entry.name}`;
       if (!isBlobName(name)) continue;
@@ -62,18 +64,26 @@ export class DirectoryListing {
     return undefined;
   }
 
-  /** Whether this process lacks the permission to read a file. If the mode suggests so, the file is opened as a test. The mode alone proves nothing, because of ACLs and capabilities, and because root may have no rights on NFS. */
+  /**
+   * Whether this process lacks the permission to read a file. If the mode suggests so, the file is opened as
+   * a test. The mode alone proves nothing, because of ACLs and capabilities, and because root may have no
+   * rights on NFS.
+   */
   async #mayBeUnreadable(name: string, { uid, gid, mode }: Stats): Promise<boolean> {
     const requiredModeBits = uid === process.geteuid?.() ? 0o400 : 0o044;
     if ((mode & requiredModeBits) === requiredModeBits) return false;
     const cacheKey = `${uid}:${gid}:${mode}`;
-    const isDenied = this.#isDeniedByOwnerAndMode.get(cacheKey) ?? (await isOpenDenied(join(this.root, name)));
+    const isDenied =
+      this.#isDeniedByOwnerAndMode.get(cacheKey) ?? (await isOpenDenied(join(this.root, name)));
     if (isDenied !== undefined) this.#isDeniedByOwnerAndMode.set(cacheKey, isDenied);
     return isDenied ?? false;
   }
 }
 
-/** Whether opening a file is denied, or `undefined` if opening fails for another reason. `fs.access` is not used, because it checks the real user instead of the effective user. */
+/**
+ * Whether opening a file is denied, or `undefined` if opening fails for another reason. `fs.access` is not
+ * used, because it checks the real user instead of the effective user.
+ */
 async function isOpenDenied(path: string): Promise<boolean | undefined> {
   try {
     await (await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)).close();

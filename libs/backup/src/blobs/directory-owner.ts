@@ -1,4 +1,7 @@
-// Blobs are readable only by their owner. If root made a backup by hand and stayed its owner, the backup agent's user could neither restore nor remove that backup. So each file that root creates is first given to the owner of the backup target, and only then gets its final name. A file is thus never visible with the wrong owner, even after a crash.
+// Blobs are readable only by their owner. If root made a backup by hand and stayed its owner, the backup
+// agent's user could neither restore nor remove that backup. So each file that root creates is first given to
+// the owner of the backup target, and only then gets its final name. A file is thus never visible with the
+// wrong owner, even after a crash.
 import { randomUUID } from "node:crypto";
 import { constants } from "node:fs";
 import { lstat, mkdir, open, rename, rmdir, stat, type FileHandle } from "node:fs/promises";
@@ -15,7 +18,8 @@ function isRunningAsRoot(): boolean {
 }
 
 /**
- * Returns the owner that a new blob should get: the owner of the blob's top directory, or else the owner of the store's root directory. `undefined` means that this process stays the owner.
+ * Returns the owner that a new blob should get: the owner of the blob's top directory, or else the owner of
+ * the store's root directory. `undefined` means that this process stays the owner.
  *
  * @param unfinishedDirectory The directory in which the blob is written before it gets its name.
  */
@@ -29,7 +33,8 @@ export async function ownerOfNewBlob(
   const directories = pathPrefixes(dirname(name));
   for (const directory of [unfinishedDirectory, ...directories]) {
     const stats = await lstat(join(root, directory)).catch(ignoreMissing);
-    // Don't change owners behind a symbolic link. With such a link, a user could make root give away files outside the backup target.
+    // Don't change owners behind a symbolic link. With such a link, a user could make root give away files
+    // outside the backup target.
     if (stats?.isSymbolicLink() === true) return undefined;
     if (directory === directories[0]) owner = stats ?? owner;
   }
@@ -49,7 +54,8 @@ export async function makeOwnedDirectories(owner: Owner, root: string, relativeP
   for (const directory of pathPrefixes(relativePath)) {
     const path = join(root, directory);
     if ((await lstat(path).catch(ignoreMissing)) !== undefined) continue;
-    // Listings ignore names that begin with a dot, so a temporary directory that is left after a crash does no harm.
+    // Listings ignore names that begin with a dot, so a temporary directory that is left after a crash does
+    // no harm.
     const temporaryPath = join(dirname(path), `.new-${randomUUID()}`);
     await makeOwnedDirectory(owner, temporaryPath);
     try {
@@ -66,7 +72,8 @@ export async function makeOwnedDirectories(owner: Owner, root: string, relativeP
 
 async function makeOwnedDirectory(owner: Owner, path: string): Promise<void> {
   await mkdir(path, { mode: 0o700 });
-  // The owner is changed through a file handle instead of the path, because the user who owns the backup target could replace the directory with a symbolic link.
+  // The owner is changed through a file handle instead of the path, because the user who owns the backup
+  // target could replace the directory with a symbolic link.
   await using directory = await open(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW);
   await tryChown(owner, directory);
 }

@@ -38,7 +38,10 @@ export class BlobStoreError extends Error {
   }
 }
 
-/** The store works, but can't deliver one blob or directory, because of its permissions, its storage class or a disk fault. */
+/**
+ * The store works, but can't deliver one blob or directory, because of its permissions, its storage class or
+ * a disk fault.
+ */
 export class BlobUnreadableError extends BlobStoreError {
   override readonly name = "BlobUnreadableError";
 

@@ -5,7 +5,10 @@ import { DirectoryBlobStore } from "./directory-blob-store";
 import { BlobStoreError } from "./errors";
 
 interface OpenOptions {
-  /** If true, a missing directory is created by the first write. If false, a missing directory is an error, so that a mistyped address is noticed. */
+  /**
+   * If true, a missing directory is created by the first write. If false, a missing directory is an error, so
+   * that a mistyped address is noticed.
+   */
   readonly create?: boolean;
   /** Called for each setting that is ignored. */
   readonly warn?: (text: string) => void;

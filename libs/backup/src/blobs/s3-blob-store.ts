@@ -28,12 +28,18 @@ import { hasObjects, bodyWithMd5, hasCode, S3Bucket, type Failure, type S3Limits
 import { openWhereBackupsAre } from "../migrations/s3-escaped-prefix";
 import { isObjectSpecificError } from "./s3-refusals";
 
-/** The size of one part of a multipart upload. A part is held in memory. S3 allows 10,000 parts, so a blob has at most 156 GiB. */
+/**
+ * The size of one part of a multipart upload. A part is held in memory. S3 allows 10,000 parts, so a blob has
+ * at most 156 GiB.
+ */
 export const UPLOAD_PART_BYTES = 16 * 1024 * 1024;
 const UPLOAD_PARTS_MAX = 10_000;
 /** The error codes of servers that can't list unfinished uploads. */
 const UNSUPPORTED_CODES = ["NotImplemented", "MethodNotAllowed"];
-/** The error codes for deleting a missing object. Amazon S3 reports success in that case, but Google and other providers respond with 404. */
+/**
+ * The error codes for deleting a missing object. Amazon S3 reports success in that case, but Google and other
+ * providers respond with 404.
+ */
 const NO_SUCH_OBJECT_CODES = ["NoSuchKey", "NotFound"];
 /** An object of these storage classes can be read only after a request to restore it. */
 const ARCHIVE_CLASSES: readonly unknown[] = ["GLACIER", "DEEP_ARCHIVE"];
@@ -75,7 +81,10 @@ export class S3BlobStore implements BlobStore {
     return this.bucket.retryTracker.lastReason;
   }
 
-  /** Writes a blob. The existence check and the upload are two separate requests. That is safe, because only this process writes blobs with these names. */
+  /**
+   * Writes a blob. The existence check and the upload are two separate requests. That is safe, because only
+   * this process writes blobs with these names.
+   */
   async write(
     name: string,
     content: AsyncIterable<Uint8Array>,
@@ -88,7 +97,10 @@ export class S3BlobStore implements BlobStore {
     const firstPartBytes = firstPart.done === true ? Buffer.alloc(0) : firstPart.value;
     const secondPart = await parts.next();
     if (secondPart.done === true) {
-      const putCommand = new PutObjectCommand({ ...this.bucket.objectParams(name), ...bodyWithMd5(firstPartBytes) });
+      const putCommand = new PutObjectCommand({
+        ...this.bucket.objectParams(name),
+        ...bodyWithMd5(firstPartBytes),
+      });
       if (isUrgent) {
         await this.bucket.sendHedged(putCommand, firstPartBytes.length);
         return { name, bytes: firstPartBytes.length, modifiedAt: Date.now() };
@@ -132,7 +144,8 @@ export class S3BlobStore implements BlobStore {
         }
         return;
       } catch (error) {
-        if (offset < size) await this.bucket.awaitRetry(error as Failure, (consecutiveFailures += 1), { retryStatus });
+        if (offset < size)
+          await this.bucket.awaitRetry(error as Failure, (consecutiveFailures += 1), { retryStatus });
       }
     }
   }
@@ -164,7 +177,8 @@ export class S3BlobStore implements BlobStore {
       }
       if (page.IsTruncated !== true) return;
       token = page.NextContinuationToken;
-      // An incomplete listing must be an error. The remaining pages hold the newest backups, and without them a restore would choose an old backup.
+      // An incomplete listing must be an error. The remaining pages hold the newest backups, and without them
+      // a restore would choose an old backup.
       if (!token || usedTokens.has(token))
         throw new BlobStoreError(
           this.location,
@@ -176,9 +190,11 @@ export class S3BlobStore implements BlobStore {
 
   async delete(name: string): Promise<void> {
     checkBlobName(name);
-    await this.bucket.send(new DeleteObjectCommand(this.bucket.objectParams(name))).catch((error: unknown) => {
-      if (!hasCode(error, NO_SUCH_OBJECT_CODES)) throw error;
-    });
+    await this.bucket
+      .send(new DeleteObjectCommand(this.bucket.objectParams(name)))
+      .catch((error: unknown) => {
+        if (!hasCode(error, NO_SUCH_OBJECT_CODES)) throw error;
+      });
   }
 
   async sweep(ageMs: number, directory: string, isOwn: (name: string) => boolean): Promise<number> {
@@ -194,7 +210,8 @@ export class S3BlobStore implements BlobStore {
           // A bucket may have uploads of other applications, and not every server filters them by prefix.
           if (Key?.startsWith(Prefix) !== true || !isOwn(this.#keyToBlobName(Key))) continue;
           const upload = { Bucket, Key, UploadId };
-          // SeaweedFS doesn't report when an upload began, so the time of the upload's last part is used instead. An upload without parts is left alone, because it may still be in progress.
+          // SeaweedFS doesn't report when an upload began, so the time of the upload's last part is used
+          // instead. An upload without parts is left alone, because it may still be in progress.
           const uploadTime =
             Initiated ?? (await this.bucket.send(new ListPartsCommand(upload))).Parts?.at(-1)?.LastModified;
           if (uploadTime === undefined || Date.now() - uploadTime.getTime() < ageMs) continue;
@@ -231,7 +248,9 @@ export class S3BlobStore implements BlobStore {
     firstParts: readonly Buffer[],
     remainingParts: AsyncIterable<Buffer>,
   ): Promise<void> {
-    const { UploadId } = await this.bucket.send(new CreateMultipartUploadCommand(this.bucket.objectParams(name)));
+    const { UploadId } = await this.bucket.send(
+      new CreateMultipartUploadCommand(this.bucket.objectParams(name)),
+    );
     const upload = { ...this.bucket.objectParams(name), UploadId };
     const Parts: CompletedPart[] = [];
     let bytes = 0;
@@ -251,11 +270,13 @@ export class S3BlobStore implements BlobStore {
       await this.bucket
         .send(new CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts } }))
         .catch(async (error: unknown) => {
-          // If the response to a successful completion was lost, the retry fails because the upload no longer exists. The blob didn't exist before, so a blob of the right size proves success.
+          // If the response to a successful completion was lost, the retry fails because the upload no longer
+          // exists. The blob didn't exist before, so a blob of the right size proves success.
           if ((await this.#stat(name))?.bytes !== bytes) throw error;
         });
     } catch (error) {
-      // A failure of the abort is ignored, so that the original error is thrown. `sweep` aborts the upload later.
+      // A failure of the abort is ignored, so that the original error is thrown. `sweep` aborts the upload
+      // later.
       await this.bucket.send(new AbortMultipartUploadCommand(upload), 1).catch(() => undefined);
       throw error;
     }

@@ -34,21 +34,35 @@ export interface S3Limits {
   readonly slowIdleMs: number;
   /** The backoff after the first failure, in milliseconds. Each further backoff is up to twice as long. */
   readonly firstPauseMs: number;
-  /** A small urgent request is hedged (sent a second time) if it has no response after this many milliseconds. */
+  /**
+   * A small urgent request is hedged (sent a second time) if it has no response after this many milliseconds.
+   */
   readonly hedgeMs: number;
 }
 
 const DEFAULT_LIMITS: S3Limits = { idleMs: 30_000, slowIdleMs: 600_000, firstPauseMs: 250, hedgeMs: 1500 };
-/** The extra delay per body byte before a request is hedged (sent a second time). It is the transfer time at 500 KB/s. A duplicate request would only slow down a link that is still busy with the original. */
+/**
+ * The extra delay per body byte before a request is hedged (sent a second time). It is the transfer time at
+ * 500 KB/s. A duplicate request would only slow down a link that is still busy with the original.
+ */
 const HEDGE_MS_PER_BYTE = 0.002;
-/** The maximum number of attempts per request. With exponential backoff, a request survives a server outage of about a minute. */
+/**
+ * The maximum number of attempts per request. With exponential backoff, a request survives a server outage of
+ * about a minute.
+ */
 const ATTEMPTS_MAX = 10;
 const BACKOFF_MS_MAX = 20_000;
-/** The maximum number of attempts to open a store. The number is low, so that a mistyped address is reported soon. */
+/**
+ * The maximum number of attempts to open a store. The number is low, so that a mistyped address is reported
+ * soon.
+ */
 const OPEN_ATTEMPTS_MAX = 3;
 
 const NOT_FOUND_CODES = ["NoSuchKey", "NoSuchBucket", "NotFound"];
-/** The codes of transient failures that the SDK doesn't recognize as such: HTTP statuses of proxies, corrupt transfers and broken connections. */
+/**
+ * The codes of transient failures that the SDK doesn't recognize as such: HTTP statuses of proxies, corrupt
+ * transfers and broken connections.
+ */
 const TRANSIENT_CODES: readonly unknown[] = [
   ...[408, 425, 499, 509, 520, 521, 522, 523, 524, "BadDigest", "IncompleteBody"],
   ...["ECONNABORTED", "ENETDOWN", "ERR_PROXY_TUNNEL", "ERR_STREAM_PREMATURE_CLOSE"],
@@ -92,14 +106,20 @@ export class S3Bucket implements AsyncDisposable {
   readonly #prefix: string;
   readonly #accessKeys: S3Keys;
   readonly #clients: S3ClientPool;
-  /** S3 clients with the longer idle timeout, for slow requests. They are separate because the SDK can't set a timeout for a single request. */
+  /**
+   * S3 clients with the longer idle timeout, for slow requests. They are separate because the SDK can't set a
+   * timeout for a single request.
+   */
   readonly #slowRequestClients: S3ClientPool;
   readonly #closeController = new AbortController();
 
   private constructor(
     config: S3Config,
     private readonly limits: S3Limits,
-    /** Tracks the requests that are being retried. All `S3Bucket` objects for one address share the tracker, so that retry reasons can be read while a bucket is still being opened. */
+    /**
+     * Tracks the requests that are being retried. All `S3Bucket` objects for one address share the tracker,
+     * so that retry reasons can be read while a bucket is still being opened.
+     */
     readonly retryTracker: S3RetryTracker,
   ) {
     this.location = describeLocation(config);
@@ -128,11 +148,17 @@ export class S3Bucket implements AsyncDisposable {
         return retryTracker.lastReason;
       },
       open: createOpenFunction(config),
-      openEscaped: configWithEscapedPrefix.prefix === config.prefix ? undefined : createOpenFunction(configWithEscapedPrefix),
+      openEscaped:
+        configWithEscapedPrefix.prefix === config.prefix
+          ? undefined
+          : createOpenFunction(configWithEscapedPrefix),
     };
   }
 
-  /** Opens the bucket. If S3 reports that the bucket is in another region, this switches to that region once. Otherwise the SDK would follow the redirect again for every request. */
+  /**
+   * Opens the bucket. If S3 reports that the bucket is in another region, this switches to that region once.
+   * Otherwise the SDK would follow the redirect again for every request.
+   */
   static async #openAt(
     config: S3Config,
     limits: S3Limits,
@@ -162,7 +188,10 @@ export class S3Bucket implements AsyncDisposable {
     }
   }
 
-  /** Checks that the bucket exists and is accessible. `HeadBucket` needs the permission to list the whole bucket. A user may have that permission only for the prefix, so after a 403 the prefix is listed instead. */
+  /**
+   * Checks that the bucket exists and is accessible. `HeadBucket` needs the permission to list the whole
+   * bucket. A user may have that permission only for the prefix, so after a 403 the prefix is listed instead.
+   */
   async #checkBucket(): Promise<void> {
     const { Bucket, Key: Prefix } = this.objectParams("");
     try {
@@ -214,12 +243,16 @@ export class S3Bucket implements AsyncDisposable {
     const clients = isSlow ? this.#slowRequestClients : this.#clients;
     const idleMs = isSlow ? this.limits.slowIdleMs : this.limits.idleMs;
     using retryStatus = this.retryTracker.trackRequest();
-    const attempt = (): Promise<Out> => this.#attempt(clients, command, signal ?? this.#closeController.signal);
+    const attempt = (): Promise<Out> =>
+      this.#attempt(clients, command, signal ?? this.#closeController.signal);
     return await this.#withRetries(attempt, { retryStatus, attemptsMax, idleMs });
   }
 
   /**
-   * Sends a hedged request, which must be safe to arrive twice. If an attempt has no response for a while, a duplicate is sent in parallel. The first success counts, and the other request is aborted. If one of the two fails, the other is awaited, because a server may refuse one of two concurrent writes to the same key.
+   * Sends a hedged request, which must be safe to arrive twice. If an attempt has no response for a while, a
+   * duplicate is sent in parallel. The first success counts, and the other request is aborted. If one of the
+   * two fails, the other is awaited, because a server may refuse one of two concurrent writes to the same
+   * key.
    *
    * @param bytes The size of the request's body.
    */
@@ -230,7 +263,8 @@ export class S3Bucket implements AsyncDisposable {
     using retryStatus = this.retryTracker.trackRequest();
     const requestAbortController = new AbortController();
     const abort = (): void => requestAbortController.abort(this.#closeController.signal.reason);
-    // A listener is added and removed by hand, because `AbortSignal.any` would leak memory on the bucket's long-lived signal with each request.
+    // A listener is added and removed by hand, because `AbortSignal.any` would leak memory on the bucket's
+    // long-lived signal with each request.
     this.#closeController.signal.addEventListener("abort", abort);
     if (this.#closeController.signal.aborted) abort();
     const retryOptions: S3RetryOptions = { retryStatus, signal: requestAbortController.signal };
@@ -245,7 +279,8 @@ export class S3Bucket implements AsyncDisposable {
           return attempt().finally(() => timer.cancel());
         };
         const originalRequest = this.#withRetries(attemptWithHedgeTimer, retryOptions);
-        // If the original request fails, wait for the duplicate, if one was sent. A successful duplicate resolves this promise itself. Otherwise the original's error is reported.
+        // If the original request fails, wait for the duplicate, if one was sent. A successful duplicate
+        // resolves this promise itself. Otherwise the original's error is reported.
         originalRequest.then(resolve, () =>
           Promise.allSettled([hedgedRequest])
             .then(() => originalRequest)
@@ -276,7 +311,10 @@ export class S3Bucket implements AsyncDisposable {
     const reason = describeFailure(failure, idleMs);
     if (attempt < attemptsMax && isTemporary(failure) && !signal.aborted) {
       retryStatus.recordFailure(reason);
-      const longestBackoffMs = backOffMs({ firstMs: this.limits.firstPauseMs, maxMs: BACKOFF_MS_MAX }, attempt);
+      const longestBackoffMs = backOffMs(
+        { firstMs: this.limits.firstPauseMs, maxMs: BACKOFF_MS_MAX },
+        attempt,
+      );
       // Random jitter keeps clients that failed at the same time from retrying at the same time.
       await pauseUnlessAborted(longestBackoffMs * (0.5 + Math.random() / 2), signal);
       if (!signal.aborted) return;
@@ -308,7 +346,10 @@ export class S3Bucket implements AsyncDisposable {
   }
 }
 
-/** Whether a request gets the longer idle timeout. A listing that is limited to one key doesn't get it: such a listing scans few delete markers, and requests to the witness store must fail quickly. */
+/**
+ * Whether a request gets the longer idle timeout. A listing that is limited to one key doesn't get it: such a
+ * listing scans few delete markers, and requests to the witness store must fail quickly.
+ */
 function mayBeSlow(command: unknown): boolean {
   if (command instanceof ListObjectsV2Command) return command.input.MaxKeys === undefined;
   return command instanceof CompleteMultipartUploadCommand;
@@ -356,7 +397,10 @@ function pauseUnlessAborted(delayMs: number, signal: AbortSignal): Promise<void>
   });
 }
 
-/** Keeps one S3 client per credential provider, because the SDK can't set credentials for a single request. All clients share the connections of the first client. */
+/**
+ * Keeps one S3 client per credential provider, because the SDK can't set credentials for a single request.
+ * All clients share the connections of the first client.
+ */
 class S3ClientPool {
   readonly #firstClient: S3Client;
   readonly #clientsByProvider = new WeakMap<KeyProvider, S3Client>();
@@ -393,7 +437,8 @@ function createClient(
     region,
     credentials,
     ignoreConfiguredEndpointUrls: true, // the config already includes the configured endpoint URLs
-    // Dual-stack and FIPS endpoints are turned off, because the SDK refuses a custom endpoint if a profile enables them.
+    // Dual-stack and FIPS endpoints are turned off, because the SDK refuses a custom endpoint if a profile
+    // enables them.
     ...(endpoint !== undefined && {
       endpoint,
       forcePathStyle: true,
@@ -403,7 +448,8 @@ function createClient(
     requestHandler:
       clientToShareConnectionsWith?.config.requestHandler ??
       new ProxyChoosingHandler(connections, { connectionTimeout: connectMs, socketTimeout: idleMs }),
-    // The SDK's retries are off, because this store retries requests itself. The SDK doesn't resume a broken read, and stops retrying after a long outage.
+    // The SDK's retries are off, because this store retries requests itself. The SDK doesn't resume a broken
+    // read, and stops retrying after a long outage.
     maxAttempts: 1,
     // Many compatible servers refuse the SDK's own checksums, and some proxies never answer `Expect`.
     requestChecksumCalculation: "WHEN_REQUIRED",
@@ -457,10 +503,12 @@ export async function hasObjects(open: () => Promise<S3Bucket>): Promise<boolean
       CommonPrefixes = [],
       IsTruncated = false,
     } = await bucket.send(new ListObjectsV2Command({ Bucket, Prefix, Delimiter: "/" }));
-    // Web consoles represent a directory as an empty object whose key ends with a slash. Such objects don't count.
+    // Web consoles represent a directory as an empty object whose key ends with a slash. Such objects don't
+    // count.
     return IsTruncated || CommonPrefixes.length > 0 || Contents.some(({ Key = "" }) => !Key.endsWith("/"));
   } catch (error) {
-    // The caller probes both the escaped and the unescaped form of the prefix, and a user may have rights for only one of them.
+    // The caller probes both the escaped and the unescaped form of the prefix, and a user may have rights for
+    // only one of them.
     if (isForbidden(error)) return false;
     throw error;
   }

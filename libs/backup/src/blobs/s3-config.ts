@@ -15,7 +15,10 @@ import {
   type ProfileFiles,
 } from "./s3-profile";
 
-/** A credential provider of the AWS SDK, which returns the current access keys. It refreshes the keys only if they have an expiry time. */
+/**
+ * A credential provider of the AWS SDK, which returns the current access keys. It refreshes the keys only if
+ * they have an expiry time.
+ */
 export type KeyProvider = ReturnType<typeof fromIni>;
 
 export interface KeySource {
@@ -46,10 +49,15 @@ export interface S3Config extends KeySource {
 /** Amazon's global S3 host names, which don't select a particular region. */
 const AMAZON_GLOBAL_HOSTS = ["s3.amazonaws.com", "s3.cn-north-1.amazonaws.com.cn"];
 /** The timeouts, in milliseconds, for requests to STS and SSO, which exchange an identity for credentials. */
-const CREDENTIAL_EXCHANGE_TIMEOUTS = { connectionTimeout: 5000, requestTimeout: 15_000, throwOnRequestTimeout: true };
+const CREDENTIAL_EXCHANGE_TIMEOUTS = {
+  connectionTimeout: 5000,
+  requestTimeout: 15_000,
+  throwOnRequestTimeout: true,
+};
 
 /**
- * Parses an `s3://` address. Settings that the address doesn't give come from the environment variables and config files of the AWS tools.
+ * Parses an `s3://` address. Settings that the address doesn't give come from the environment variables and
+ * config files of the AWS tools.
  *
  * @throws {BlobStoreError}
  */
@@ -93,7 +101,10 @@ function decodePercentEscapes(escapes: string): string {
   }
 }
 
-/** Returns the endpoint's path, which comes before the bucket name in each request. Some providers display an endpoint URL that already includes the bucket. Such a path is ignored with a warning. */
+/**
+ * Returns the endpoint's path, which comes before the bucket name in each request. Some providers display an
+ * endpoint URL that already includes the bucket. Such a path is ignored with a warning.
+ */
 function endpointBasePath(endpoint: URL, bucket: string, warn: (text: string) => void): string {
   const path = endpoint.pathname.replace(/\/+$/, "");
   if (path === "" || (path.split("/")[1] !== bucket && !AMAZON_GLOBAL_HOSTS.includes(endpoint.host)))
@@ -116,7 +127,8 @@ function profileFiles(): ProfileFiles {
 /**
  * Reads the profile that `AWS_PROFILE` names, or the default profile.
  *
- * @throws {BlobStoreError} The named profile doesn't exist. The SDK would silently fall back to other credentials, such as the machine's role.
+ * @throws {BlobStoreError} The named profile doesn't exist. The SDK would silently fall back to other
+ *   credentials, such as the machine's role.
  */
 async function readActiveProfile(displayUrl: string, warn: (text: string) => void): Promise<Profile> {
   const files = profileFiles();
@@ -144,23 +156,37 @@ async function createKeySource(region: string, connections: ConnectionSettings):
     return {
       credentials: async () => ({ accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) }),
     };
-  // Only the STS and SSO clients get these options. The SDK fetches container and instance credentials without a proxy.
-  const clientConfig = { region, requestHandler: new ProxyChoosingHandler(connections, CREDENTIAL_EXCHANGE_TIMEOUTS) };
+  // Only the STS and SSO clients get these options. The SDK fetches container and instance credentials
+  // without a proxy.
+  const clientConfig = {
+    region,
+    requestHandler: new ProxyChoosingHandler(connections, CREDENTIAL_EXCHANGE_TIMEOUTS),
+  };
   const tokenFile = env["AWS_WEB_IDENTITY_TOKEN_FILE"];
   if (!env["AWS_PROFILE"] && tokenFile && env["AWS_ROLE_ARN"]) {
     const newProvider = (): KeyProvider =>
       fromTokenFile({ roleSessionName: env["AWS_ROLE_SESSION_NAME"] || "quorate", clientConfig });
     await refuseLargeFiles([tokenFile]);
     const readCredentialFiles = (): Promise<string> => readSmallFileAsync(tokenFile).then(String, () => "");
-    return { credentials: newProvider(), renewal: { readCredentialFiles, initialFileContent: await readCredentialFiles(), newProvider } };
+    return {
+      credentials: newProvider(),
+      renewal: { readCredentialFiles, initialFileContent: await readCredentialFiles(), newProvider },
+    };
   }
-  // Turn off the EC2 instance role by default, so that forgotten credentials don't cause backups to be sent under the machine's role. This environment variable is the SDK's only switch for that.
+  // Turn off the EC2 instance role by default, so that forgotten credentials don't cause backups to be sent
+  // under the machine's role. This environment variable is the SDK's only switch for that.
   if (!env["AWS_EC2_METADATA_SERVICE_ENDPOINT"]) env["AWS_EC2_METADATA_DISABLED"] ||= "true";
   const settings = { ...profileFiles(), ignoreCache: true, clientConfig };
-  const readCredentialFiles = async (): Promise<string> => JSON.stringify(await loadSharedConfigFiles(settings));
+  const readCredentialFiles = async (): Promise<string> =>
+    JSON.stringify(await loadSharedConfigFiles(settings));
   return {
     credentials: defaultProvider(settings),
-    // Renewal reads only the profile files. The SDK's full provider chain would fall back to the identity of the container or the machine while a file is missing.
-    renewal: { readCredentialFiles, initialFileContent: await readCredentialFiles(), newProvider: () => fromIni(settings) },
+    // Renewal reads only the profile files. The SDK's full provider chain would fall back to the identity of
+    // the container or the machine while a file is missing.
+    renewal: {
+      readCredentialFiles,
+      initialFileContent: await readCredentialFiles(),
+      newProvider: () => fromIni(settings),
+    },
   };
 }

@@ -24,7 +24,9 @@ export class ProxyChoosingHandler {
   readonly handle: NodeHttpHandler["handle"] = (request, options) => {
     const { protocol, hostname, port } = request;
     const proxy = proxyFor(`${protocol}//${hostname}:${port ?? ""}`, this.connections.proxies);
-    return this.#handlersByProxy.getOrInsertComputed(proxy, () => this.#createHandler(proxy)).handle(request, options);
+    return this.#handlersByProxy
+      .getOrInsertComputed(proxy, () => this.#createHandler(proxy))
+      .handle(request, options);
   };
 
   destroy(): void {
@@ -34,14 +36,18 @@ export class ProxyChoosingHandler {
   #createHandler(proxy: string | undefined): NodeHttpHandler {
     const { limits, connections } = this;
     const httpAgent = proxyAgentOptions(proxy);
-    // The timeout is set on the HTTP agent, because only the agent can close a connection whose proxy never opens the CONNECT tunnel.
+    // The timeout is set on the HTTP agent, because only the agent can close a connection whose proxy never
+    // opens the CONNECT tunnel.
     const timeout = limits.socketTimeout ?? limits.requestTimeout;
     const httpsAgent = { ...httpAgent, secureContext: connections.trust, timeout };
     return new NodeHttpHandler({ ...limits, httpAgent, httpsAgent });
   }
 }
 
-/** Creates a TLS context that trusts the CAs of Node and of the system. The CAs in the file `bundlePath` are added to these, so that a bundle meant for another server does no harm. */
+/**
+ * Creates a TLS context that trusts the CAs of Node and of the system. The CAs in the file `bundlePath` are
+ * added to these, so that a bundle meant for another server does no harm.
+ */
 export async function createTrustContext(
   bundlePath: string | undefined,
   warn: (text: string) => void,

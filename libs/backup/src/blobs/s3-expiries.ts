@@ -11,7 +11,10 @@ export interface S3Expiry {
 /** The open buckets of this thread. */
 export const OPEN_BUCKETS = new Set<{ expiry(): S3Expiry | undefined }>();
 
-/** Returns the earliest expiry among the S3 credentials in use, or an empty list if none expire. As a side effect, regular calls keep the credentials of an idle bucket renewed. */
+/**
+ * Returns the earliest expiry among the S3 credentials in use, or an empty list if none expire. As a side
+ * effect, regular calls keep the credentials of an idle bucket renewed.
+ */
 export function s3Expiries(): S3Expiry[] {
   return [...OPEN_BUCKETS]
     .flatMap((bucket) => bucket.expiry() ?? [])

@@ -8,7 +8,10 @@ import { resolve } from "node:path";
 import * as z from "zod";
 import { readProfile, type Profile } from "./s3-profile";
 
-/** The schema of a service's S3 settings. They are paths and names, never secrets. Backup agents report these settings, and members store them. */
+/**
+ * The schema of a service's S3 settings. They are paths and names, never secrets. Backup agents report these
+ * settings, and members store them.
+ */
 export const S3_FILES_SCHEMA = z.object({
   credentialsFile: z.string().optional(),
   configFile: z.string().optional(),
@@ -21,7 +24,10 @@ export const S3_FILES_SCHEMA = z.object({
 type EnvironmentVariables = Readonly<Record<string, string | undefined>>;
 
 export interface S3Files extends Readonly<z.infer<typeof S3_FILES_SCHEMA>> {
-  /** All environment variables of a service on this machine, read from the service's settings. They supply its proxies and access keys, which may be secret. */
+  /**
+   * All environment variables of a service on this machine, read from the service's settings. They supply its
+   * proxies and access keys, which may be secret.
+   */
   readonly variables?: EnvironmentVariables | undefined;
 }
 
@@ -51,11 +57,15 @@ export function s3FilesFromEnv(env: EnvironmentVariables): S3Files | undefined {
   return Object.keys(files).length === 0 ? undefined : files;
 }
 
-/** Applies a service's S3 settings by setting the AWS environment variables, until the result is disposed of. The service's endpoint and region always apply, because they identify the bucket. The operator's own credentials, CA and proxies are not overridden, and missing files are ignored. */
+/**
+ * Applies a service's S3 settings by setting the AWS environment variables, until the result is disposed of.
+ * The service's endpoint and region always apply, because they identify the bucket. The operator's own
+ * credentials, CA and proxies are not overridden, and missing files are ignored.
+ */
 export async function useS3Files(files: S3Files | undefined, env = process.env): Promise<Disposable> {
-  const variablesToSet = Object.entries(files === undefined ? {} : await toEnvironmentVariables(files, env)).filter(
-    ([, value]) => value,
-  );
+  const variablesToSet = Object.entries(
+    files === undefined ? {} : await toEnvironmentVariables(files, env),
+  ).filter(([, value]) => value);
   const previousValues = variablesToSet.map(([name]) => [name, env[name]] as const);
   Object.assign(env, Object.fromEntries(variablesToSet));
   return {
@@ -67,17 +77,27 @@ export async function useS3Files(files: S3Files | undefined, env = process.env):
   };
 }
 
-/** Returns the environment variables for a service's S3 settings. Single values are copied out of the AWS config files instead of passing the files on. Such a file can name a program to run, and root must not run what the service's user has written. */
-async function toEnvironmentVariables(files: S3Files, ownEnv: EnvironmentVariables): Promise<EnvironmentVariables> {
+/**
+ * Returns the environment variables for a service's S3 settings. Single values are copied out of the AWS
+ * config files instead of passing the files on. Such a file can name a program to run, and root must not run
+ * what the service's user has written.
+ */
+async function toEnvironmentVariables(
+  files: S3Files,
+  ownEnv: EnvironmentVariables,
+): Promise<EnvironmentVariables> {
   const { credentialsFile: filepath = devNull, configFile: configFilepath = devNull, variables = {} } = files;
   const profile = (await readProfile({ filepath, configFilepath }, files.profile ?? "default")) ?? {};
   const caBundlePath = files.caBundle ?? profile["ca_bundle"] ?? variables["NODE_EXTRA_CA_CERTS"];
-  const readProxyVariable = (env: EnvironmentVariables, name: string): string | undefined => env[name.toLowerCase()] ?? env[name];
+  const readProxyVariable = (env: EnvironmentVariables, name: string): string | undefined =>
+    env[name.toLowerCase()] ?? env[name];
   const unsetProxyVariables = PROXY_VARIABLES.filter((name) => readProxyVariable(ownEnv, name) === undefined);
   return {
     AWS_ENDPOINT_URL_S3: files.endpoint ?? profile["endpoint_url"],
     AWS_REGION: files.region ?? profile["region"],
-    ...(caBundlePath && !ownEnv["AWS_CA_BUNDLE"] && (await isReadable(caBundlePath)) && { AWS_CA_BUNDLE: caBundlePath }),
+    ...(caBundlePath &&
+      !ownEnv["AWS_CA_BUNDLE"] &&
+      (await isReadable(caBundlePath)) && { AWS_CA_BUNDLE: caBundlePath }),
     ...Object.fromEntries(unsetProxyVariables.map((name) => [name, readProxyVariable(variables, name)])),
     ...(!CREDENTIAL_VARIABLES.some((name) => ownEnv[name]) && findAccessKeys(variables, profile)),
   };

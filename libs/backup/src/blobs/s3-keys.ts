@@ -1,4 +1,7 @@
-// A credential provider of the AWS SDK caches access keys forever if they have no expiry, and the SDK caches the profile files. So rotated keys need a new provider. The new provider can't simply replace the old provider: a half-written secret looks complete, and new keys may take a while to become valid. So the keys that the server last accepted stay as a fallback, until the server accepts the new keys.
+// A credential provider of the AWS SDK caches access keys forever if they have no expiry, and the SDK caches
+// the profile files. So rotated keys need a new provider. The new provider can't simply replace the old
+// provider: a half-written secret looks complete, and new keys may take a while to become valid. So the keys
+// that the server last accepted stay as a fallback, until the server accepts the new keys.
 import { systemClock, type Clock } from "@quorate/base";
 import type { S3Expiry } from "./s3-expiries";
 import type { KeyProvider, KeySource } from "./s3-config";
@@ -6,11 +9,20 @@ import type { KeyProvider, KeySource } from "./s3-config";
 type AccessKeys = Awaited<ReturnType<KeyProvider>>;
 
 const FILE_CHECK_INTERVAL_MS = 1000;
-/** The minimum interval between calls of a credential provider, unless a file changes or a request needs keys. Calls are limited because a provider may contact STS or run a program. */
+/**
+ * The minimum interval between calls of a credential provider, unless a file changes or a request needs keys.
+ * Calls are limited because a provider may contact STS or run a program.
+ */
 const PROVIDER_POLL_MS = 10_000;
-/** Access keys count as overdue for renewal this long before they expire. The SDK normally renews them at least five minutes before they expire. */
+/**
+ * Access keys count as overdue for renewal this long before they expire. The SDK normally renews them at
+ * least five minutes before they expire.
+ */
 const RENEWAL_OVERDUE_MARGIN_MS = 4 * 60_000;
-/** Access keys that live only for minutes count as overdue for renewal when this fraction of their lifetime is left. */
+/**
+ * Access keys that live only for minutes count as overdue for renewal when this fraction of their lifetime is
+ * left.
+ */
 const OVERDUE_FRACTION = 1 / 6;
 
 /** Chooses the access keys for each request to a bucket, and picks up rotated keys. */
@@ -34,7 +46,8 @@ export class S3Keys {
   }
 
   /**
-   * Calls `send` with the newest access keys. If the server rejects them, retries with renewed keys or with the keys that it last accepted.
+   * Calls `send` with the newest access keys. If the server rejects them, retries with renewed keys or with
+   * the keys that it last accepted.
    *
    * @throws The error for the newest keys.
    */
@@ -57,12 +70,17 @@ export class S3Keys {
         await this.#renew(true);
       }
       triedProviders.add(provider);
-      provider = [this.#newestProvider, this.#lastAcceptedProvider].find((candidate) => !triedProviders.has(candidate));
+      provider = [this.#newestProvider, this.#lastAcceptedProvider].find(
+        (candidate) => !triedProviders.has(candidate),
+      );
     }
     throw errorForNewestKeys;
   }
 
-  /** Returns the last known expiry of the access keys, and renews the keys in the background. Without this call, the SDK renews keys only when a request needs them. */
+  /**
+   * Returns the last known expiry of the access keys, and renews the keys in the background. Without this
+   * call, the SDK renews keys only when a request needs them.
+   */
   expiry(): S3Expiry | undefined {
     this.#checkFilesIfDue();
     if (this.clock.now() - this.#providerPolledAt >= PROVIDER_POLL_MS) {
@@ -76,7 +94,10 @@ export class S3Keys {
     return this.#expiry;
   }
 
-  /** Checks the credential files for changes, at most once a second. The check runs in the background, so that a slow disk never delays a request to the witness store. */
+  /**
+   * Checks the credential files for changes, at most once a second. The check runs in the background, so that
+   * a slow disk never delays a request to the witness store.
+   */
   #checkFilesIfDue(): void {
     if (this.clock.now() - this.#filesCheckedAt < FILE_CHECK_INTERVAL_MS) return;
     this.#filesCheckedAt = this.clock.now();
@@ -84,7 +105,9 @@ export class S3Keys {
   }
 
   #renew(wasRefused: boolean): Promise<void> {
-    return (this.#runningRenewal ??= this.#loadRotatedKeys(wasRefused).finally(() => (this.#runningRenewal = undefined)));
+    return (this.#runningRenewal ??= this.#loadRotatedKeys(wasRefused).finally(
+      () => (this.#runningRenewal = undefined),
+    ));
   }
 
   async #loadRotatedKeys(wasRefused: boolean): Promise<void> {
@@ -98,7 +121,11 @@ export class S3Keys {
     this.#lastFileContent = fileContent;
     const provider = renewal.newProvider();
     const [keys, previousKeys] = await Promise.all([tryGetKeys(provider), tryGetKeys(this.#newestProvider)]);
-    if (keys === undefined || (previousKeys !== undefined && serializeKeys(keys) === serializeKeys(previousKeys))) return;
+    if (
+      keys === undefined ||
+      (previousKeys !== undefined && serializeKeys(keys) === serializeKeys(previousKeys))
+    )
+      return;
     this.#newestProvider = provider;
     this.#recordExpiry(keys);
   }
@@ -107,13 +134,19 @@ export class S3Keys {
     const expiresAt = expiration?.getTime() || undefined;
     if (expiresAt === undefined) this.#expiry = undefined;
     else if (expiresAt !== this.#expiry?.expiresAt) {
-      const marginMs = Math.min(RENEWAL_OVERDUE_MARGIN_MS, OVERDUE_FRACTION * Math.max(0, expiresAt - Date.now()));
+      const marginMs = Math.min(
+        RENEWAL_OVERDUE_MARGIN_MS,
+        OVERDUE_FRACTION * Math.max(0, expiresAt - Date.now()),
+      );
       this.#expiry = { source: "S3", expiresAt, renewBy: expiresAt - Math.round(marginMs) };
     }
   }
 }
 
-/** Returns the provider's access keys, or `undefined` if the provider fails. The next request reports the failure. */
+/**
+ * Returns the provider's access keys, or `undefined` if the provider fails. The next request reports the
+ * failure.
+ */
 function tryGetKeys(provider: KeyProvider): Promise<AccessKeys | undefined> {
   return provider().catch(() => undefined);
 }

@@ -1,4 +1,7 @@
-/** Reads AWS profiles with the SDK's own loader. The loader is imported lazily, so that only processes that use S3 pay for loading it. */
+/**
+ * Reads AWS profiles with the SDK's own loader. The loader is imported lazily, so that only processes that
+ * use S3 pay for loading it.
+ */
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { FileTooLargeError, readSmallFileAsync } from "@quorate/files";

@@ -7,13 +7,18 @@ const CREDENTIAL_ERROR_CODES = [
 ];
 /** Amazon's codes are like `KMS.DisabledException`, and MinIO's like `kms:KeyNotFound`. */
 const KMS_ERROR_CODE = /^kms/i;
-/** Matches the error codes of a key management service (KMS) that is busy or down. Such errors say nothing about one particular key. */
+/**
+ * Matches the error codes of a key management service (KMS) that is busy or down. Such errors say nothing
+ * about one particular key.
+ */
 const TRANSIENT_KMS_ERROR_CODE = /throttl|limit|timeout|unavailable|internal/i;
 
 /**
- * True if a GET has failed for a reason that concerns only the requested object: its permissions, its archive storage class or its encryption key.
+ * True if a GET has failed for a reason that concerns only the requested object: its permissions, its archive
+ * storage class or its encryption key.
  *
- * @param error The error of a GET for an object that is known to exist. After a 403, the caller must confirm the existence by a listing, which also proves that the credentials work.
+ * @param error The error of a GET for an object that is known to exist. After a 403, the caller must confirm
+ *   the existence by a listing, which also proves that the credentials work.
  */
 export function isObjectSpecificError(error: unknown): boolean {
   const { name = "", $response } = ((error as Error).cause ?? {}) as Partial<Failure>;

@@ -13,7 +13,8 @@ const historyFieldsSchema = z.object(HISTORY_FIELDS);
 /**
  * Decodes the `lineage` blob of a format 2 backup, which identifies the backup's cluster history.
  *
- * @param key The backup's encryption key. Without it, the blob of an encrypted backup is read but not authenticated, like its manifest.
+ * @param key The backup's encryption key. Without it, the blob of an encrypted backup is read but not
+ *   authenticated, like its manifest.
  */
 export function decodeLineageBlob(
   backup: { readonly id: string; readonly clusterId: bigint; readonly encryption: object | undefined },
@@ -21,12 +22,16 @@ export function decodeLineageBlob(
   key: BackupKey | undefined,
 ): BackupLineage {
   const [body = "", authenticationLine = ""] = Buffer.from(bytes).toString("utf8").split("\n");
-  if ((backup.encryption === undefined || key !== undefined) && !isSealValid(body, authenticationLine, key)) return {};
+  if ((backup.encryption === undefined || key !== undefined) && !isSealValid(body, authenticationLine, key))
+    return {};
   const { lineage, ...otherFields } = historyFieldsSchema.parse(parseHistoryFields(body, backup.id));
   return lineage ? { ...otherFields, lineage: { ...lineage, clusterId: backup.clusterId } } : {};
 }
 
-/** Converts the lineage text of an old backup into the history fields of a current manifest. The text's hash or HMAC is not checked here. */
+/**
+ * Converts the lineage text of an old backup into the history fields of a current manifest. The text's hash
+ * or HMAC is not checked here.
+ */
 export function parseHistoryFields(text: string, id: string): object {
   const { format, backup, branch, endDigest, keyCount, isLeaderless, ...lineage } = parseFirstLine(text);
   const fields = { lineage, branch, endDigest, keyCount, isLeaderless };

@@ -5,7 +5,9 @@ interface UnopenedBucket<Bucket> {
 }
 
 /**
- * Opens a bucket for backups. Builds of version 0.1 stored the backups for `s3://bucket/a b` below the escaped prefix `a%20b`. If only the escaped prefix has objects, it stays in use, so that the address still finds its backups.
+ * Opens a bucket for backups. Builds of version 0.1 stored the backups for `s3://bucket/a b` below the
+ * escaped prefix `a%20b`. If only the escaped prefix has objects, it stays in use, so that the address still
+ * finds its backups.
  *
  * @throws {BlobStoreError}
  */

@@ -1,15 +1,25 @@
-/** Upgrades the manifests of formats 1 to 3. Format 2 describes a backup that names its parent, and format 3 describes a part of a continuous backup. Formats 1 and 2 have the same fields and data. The number was raised only to lock out builds that treated two backups of one revision as equal. */
+/**
+ * Upgrades the manifests of formats 1 to 3. Format 2 describes a backup that names its parent, and format 3
+ * describes a part of a continuous backup. Formats 1 and 2 have the same fields and data. The number was
+ * raised only to lock out builds that treated two backups of one revision as equal.
+ */
 import * as z from "zod";
 import { packTimestamps } from "../packed-timestamps";
 import { parseHistoryFields } from "./lineage-blob";
 
-/** Tells apart backup histories that have the same cluster id, even if a backup's `lineage` blob is lost. `mark` is the cluster's random nonce. */
+/**
+ * Tells apart backup histories that have the same cluster id, even if a backup's `lineage` blob is lost.
+ * `mark` is the cluster's random nonce.
+ */
 export interface HistoryLabel {
   readonly mark: number | undefined;
   readonly rollbacks: number;
 }
 
-/** Matches the history label, which format 2 appends to the manifest's `version` field as SemVer build metadata. */
+/**
+ * Matches the history label, which format 2 appends to the manifest's `version` field as SemVer build
+ * metadata.
+ */
 const HISTORY_LABEL_PATTERN = /\+history\.(\d{1,10})\.(\d{1,10})$/;
 
 const nonNegativeInt = z.int().nonnegative();
@@ -24,7 +34,10 @@ const streamManifestSchema = z.looseObject({
   lineageText: z.string(),
 });
 
-/** Converts the JSON of an old manifest to the current fields. Invalid JSON is returned unchanged, so that the current schema rejects it. */
+/**
+ * Converts the JSON of an old manifest to the current fields. Invalid JSON is returned unchanged, so that the
+ * current schema rejects it.
+ */
 export function upgradeManifest(json: unknown): { readonly json: unknown; readonly label?: HistoryLabel } {
   const format = (json as { formatVersion?: unknown } | null)?.formatVersion;
   const format3Fields = format === 3 ? streamManifestSchema.safeParse(json).data : undefined;
@@ -36,7 +49,11 @@ export function upgradeManifest(json: unknown): { readonly json: unknown; readon
   if (fields === undefined) return { json };
   const [, clusterNonce, rollbacks] = HISTORY_LABEL_PATTERN.exec(fields.version) ?? [];
   return {
-    json: { ...fields, version: fields.version.replace(HISTORY_LABEL_PATTERN, ""), marks: packTimestamps(fields.marks) },
+    json: {
+      ...fields,
+      version: fields.version.replace(HISTORY_LABEL_PATTERN, ""),
+      marks: packTimestamps(fields.marks),
+    },
     ...(clusterNonce && { label: { mark: Number(clusterNonce) || undefined, rollbacks: Number(rollbacks) } }),
   };
 }

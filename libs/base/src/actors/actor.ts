@@ -10,7 +10,10 @@ export interface ActorRef<M> {
   tell(message: M): void;
 }
 
-/** An actor handles one message at a time, synchronously. It must not `await`, because state that was read before an `await` may be outdated afterwards. */
+/**
+ * An actor handles one message at a time, synchronously. It must not `await`, because state that was read
+ * before an `await` may be outdated afterwards.
+ */
 export interface Actor<M> {
   receive(message: M): void;
   /**

@@ -6,9 +6,16 @@ import type { Actor, ActorRef } from "./actor";
 export interface MailboxOptions {
   /** The actor's name, for error messages. */
   readonly name: string;
-  /** The maximum number of waiting messages. An open mailbox never drops messages, so exceeding the capacity is an invariant error, which ends the process. Code that accepts work from outside must therefore refuse the work before the mailbox is full. */
+  /**
+   * The maximum number of waiting messages. An open mailbox never drops messages, so exceeding the capacity
+   * is an invariant error, which ends the process. Code that accepts work from outside must therefore refuse
+   * the work before the mailbox is full.
+   */
   readonly capacity: number;
-  /** The maximum number of messages that the actor handles in one batch (a turn), before it yields to other tasks. */
+  /**
+   * The maximum number of messages that the actor handles in one batch (a turn), before it yields to other
+   * tasks.
+   */
   readonly turnMax: number;
 }
 

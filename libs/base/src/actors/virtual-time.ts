@@ -7,7 +7,11 @@ interface ScheduledTask {
   cancelled: boolean;
 }
 
-/** A simulated clock and scheduler, whose time passes only in `step` and `advance`. Tasks run in a deterministic order: by due time, and then in the order in which they were scheduled. A posted task is treated as a timer without delay. */
+/**
+ * A simulated clock and scheduler, whose time passes only in `step` and `advance`. Tasks run in a
+ * deterministic order: by due time, and then in the order in which they were scheduled. A posted task is
+ * treated as a timer without delay.
+ */
 export class VirtualTime implements Clock, Scheduler {
   #now = 0;
   #nextSequence = 0;

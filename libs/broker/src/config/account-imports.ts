@@ -29,11 +29,23 @@ export interface ClusterAccount {
   readonly serverInboxTokens: readonly string[];
 }
 
-/** Returns the subjects that must be exported between the cluster's NATS account and an application account. Requests are exported as NATS streams too, not as services. The broker then keeps their reply subjects, so a response may have several parts and take any time. The subjects of the two directions must not overlap, or the broker reports an import cycle. */
-export function accountStreams(clusterAccount: ClusterAccount, applicationAccount: ImportingAccount): AccountStream[] {
+/**
+ * Returns the subjects that must be exported between the cluster's NATS account and an application account.
+ * Requests are exported as NATS streams too, not as services. The broker then keeps their reply subjects, so
+ * a response may have several parts and take any time. The subjects of the two directions must not overlap,
+ * or the broker reports an import cycle.
+ */
+export function accountStreams(
+  clusterAccount: ClusterAccount,
+  applicationAccount: ImportingAccount,
+): AccountStream[] {
   const subjects = new Subjects(clusterAccount.cluster);
   const permissions = applicationAccount.inboxTokens.map((user) =>
-    brokerPermissions(clusterAccount.cluster, { roles: ["client"], user, eventPrefixes: applicationAccount.eventPrefixes }),
+    brokerPermissions(clusterAccount.cluster, {
+      roles: ["client"],
+      user,
+      eventPrefixes: applicationAccount.eventPrefixes,
+    }),
   );
   const requestSubjects = permissions
     .flatMap(({ publish }) => publish)
@@ -45,8 +57,16 @@ export function accountStreams(clusterAccount: ClusterAccount, applicationAccoun
   ];
   const subjectsFromCluster = permissions.flatMap(({ subscribe }) => subscribe.map(({ subject }) => subject));
   return [
-    ...[...new Set(subjectsToCluster)].map((subject) => ({ from: applicationAccount.name, to: clusterAccount.name, subject })),
-    ...[...new Set(subjectsFromCluster)].map((subject) => ({ from: clusterAccount.name, to: applicationAccount.name, subject })),
+    ...[...new Set(subjectsToCluster)].map((subject) => ({
+      from: applicationAccount.name,
+      to: clusterAccount.name,
+      subject,
+    })),
+    ...[...new Set(subjectsFromCluster)].map((subject) => ({
+      from: clusterAccount.name,
+      to: applicationAccount.name,
+      subject,
+    })),
   ];
 }
 

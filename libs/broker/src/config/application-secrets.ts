@@ -1,7 +1,11 @@
 /**
  * Decides which application secrets in the directory of `--nats-clients` give access to the broker.
  *
- * Deleting the secret of a removed application would not be enough: operators copy the directory over its older copy at each member, so the file would stay there. Therefore `quorate broker-config` keeps a list (`applications.txt`) beside the secrets, which marks each file as admitted or removed. Only an admitted file gives access. So a removed application gets no access even if the list is missing or older than the secrets.
+ * Deleting the secret of a removed application would not be enough: operators copy the directory over its
+ * older copy at each member, so the file would stay there. Therefore `quorate broker-config` keeps a list
+ * (`applications.txt`) beside the secrets, which marks each file as admitted or removed. Only an admitted
+ * file gives access. So a removed application gets no access even if the list is missing or older than the
+ * secrets.
  *
  * Only `quorate init` writes a list that also admits administrators.
  */
@@ -50,7 +54,10 @@ export function writeSecretList(
   );
   if (files.length === 0) return [];
   const lines = files.map((file) => `${admittedFiles.includes(file) ? "admitted" : "removed"} ${file}`);
-  writeFileSync(join(directory, SECRET_LIST_FILE_NAME), [...lines.sort(), SECRET_LIST_LAST_LINE, ""].join("\n"));
+  writeFileSync(
+    join(directory, SECRET_LIST_FILE_NAME),
+    [...lines.sort(), SECRET_LIST_LAST_LINE, ""].join("\n"),
+  );
   return files
     .filter(
       (file) =>
@@ -60,11 +67,14 @@ export function writeSecretList(
 }
 
 /**
- * Returns the broker users for the admitted applications whose secrets are in `directory`. The result is empty if all applications were removed.
+ * Returns the broker users for the admitted applications whose secrets are in `directory`. The result is
+ * empty if all applications were removed.
  *
  * @param onUnlisted Called for each application secret that `applications.txt` doesn't name.
- * @param options With `mayBeEmpty`, a directory without secrets is not an error. `list` replaces the directory's `applications.txt`.
- * @throws {BrokerAccessError} The directory, the list or a secret can't be read, or the list or the secrets are missing.
+ * @param options With `mayBeEmpty`, a directory without secrets is not an error. `list` replaces the
+ *   directory's `applications.txt`.
+ * @throws {BrokerAccessError} The directory, the list or a secret can't be read, or the list or the secrets
+ *   are missing.
  */
 export function readApplicationLogins(
   directory: string,
@@ -107,7 +117,8 @@ export function readApplicationLogins(
 }
 
 /**
- * Reads `applications.txt`, the list of admitted and removed secrets. Returns `undefined` if the directory has no such file.
+ * Reads `applications.txt`, the list of admitted and removed secrets. Returns `undefined` if the directory
+ * has no such file.
  *
  * @throws {BrokerAccessError} The file is incomplete or unreadable.
  */
@@ -118,7 +129,8 @@ export function readSecretList(directory: string): SecretList | undefined {
       `--nats-clients: ${join(directory, SECRET_LIST_FILE_NAME)} is incomplete. Copy it again, or run quorate broker-config again`,
     );
   if (text === undefined) return undefined;
-  // A malformed "removed" line must not be ignored, because another line may admit the application that it was meant to remove.
+  // A malformed "removed" line must not be ignored, because another line may admit the application that it
+  // was meant to remove.
   const malformedLine = linesWithoutComments(text).find(
     (line) => /removed/i.test(line) && !SECRET_LIST_LINE_PATTERN.test(line),
   );
@@ -129,7 +141,9 @@ export function readSecretList(directory: string): SecretList | undefined {
   return parseSecretList(text);
 }
 
-/** Parses the text of `applications.txt`. If a secret file is listed twice, "removed" wins over "admitted". */
+/**
+ * Parses the text of `applications.txt`. If a secret file is listed twice, "removed" wins over "admitted".
+ */
 function parseSecretList(text: string): SecretList {
   const list = new Map<string, "admitted" | "removed">();
   for (const line of linesWithoutComments(text)) {

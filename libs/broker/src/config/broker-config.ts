@@ -14,11 +14,20 @@ export interface BrokerPlan {
   readonly entranceUrl?: string | undefined;
   /** The routes to other brokers. Default: the broker runs standalone. */
   readonly routes?: RoutesPlan;
-  /** The broker's `max_pending`: a client with more unread bytes is disconnected as a slow consumer. Default: 64 MiB. */
+  /**
+   * The broker's `max_pending`: a client with more unread bytes is disconnected as a slow consumer. Default:
+   * 64 MiB.
+   */
   readonly pendingBytesMax?: number;
-  /** The broker's limit of open files. Client connections are capped below this limit, so that file descriptors remain for routes to other brokers. Default: no limit. */
+  /**
+   * The broker's limit of open files. Client connections are capped below this limit, so that file
+   * descriptors remain for routes to other brokers. Default: no limit.
+   */
   readonly filesMax?: number | undefined;
-  /** The configuration block with the broker's users and their permissions. Messages that arrive from other brokers are not checked against it. Default: everybody may use every subject. */
+  /**
+   * The configuration block with the broker's users and their permissions. Messages that arrive from other
+   * brokers are not checked against it. Default: everybody may use every subject.
+   */
   readonly users?: string | undefined;
 }
 
@@ -35,7 +44,11 @@ export interface RoutesPlan {
   readonly tls?: BrokerTls | undefined;
   /** If true, the broker doesn't advertise the addresses of other brokers to applications. */
   readonly hidesBrokers?: boolean;
-  /** True turns off route pooling. From version 2.10 on, nats-server opens four connections to each other broker, and pings on all of them, although Quorate's single account uses only one. Earlier versions refuse this setting. */
+  /**
+   * True turns off route pooling. From version 2.10 on, nats-server opens four connections to each other
+   * broker, and pings on all of them, although Quorate's single account uses only one. Earlier versions
+   * refuse this setting.
+   */
   readonly withoutPool?: boolean;
   /**
    * If true, the broker sends its INFO to other brokers, but refuses their logins until
@@ -73,7 +86,8 @@ export function brokerConfig({
 }: BrokerPlan): string {
   const connectionsMax = Math.floor(filesMax * CLIENT_FILES_FRACTION);
   return [
-    // The name is URL-encoded, because nats-server refuses spaces in it. The suffix declares that this broker's clients can't read each other's messages, so clients may send passwords.
+    // The name is URL-encoded, because nats-server refuses spaces in it. The suffix declares that this
+    // broker's clients can't read each other's messages, so clients may send passwords.
     `server_name: ${quoted(encodeURIComponent(name) + PRIVATE_BROKER_SUFFIX)}`,
     `listen: ${quoted(hostAndPort(listenUrl))}`,
     // This comment line records the NATS proxy's address. CLI commands that are given --data-dir read it.
@@ -98,7 +112,8 @@ function clusterLines({
   isLocked,
 }: RoutesPlan): string[] {
   return [
-    // These ping settings close a dead connection to a client or another broker within seconds. With the defaults that takes minutes.
+    // These ping settings close a dead connection to a client or another broker within seconds. With the
+    // defaults that takes minutes.
     "ping_interval: 2s",
     "ping_max: 2",
     "cluster {",
@@ -132,7 +147,10 @@ export function withRoutes(config: string, peers: readonly string[]): string {
   return config.replace(/^ {2}routes: .*$/m, () => routesLine(peers));
 }
 
-/** Returns the configuration without the line that refuses all routes from other brokers (see {@link RoutesPlan.isLocked}). */
+/**
+ * Returns the configuration without the line that refuses all routes from other brokers (see
+ * {@link RoutesPlan.isLocked}).
+ */
 export function withOpenRoutes(config: string): string {
   return config.replace(/^ {2}authorization \{ user: locked, .*\n/m, "");
 }
@@ -142,7 +160,10 @@ export function withLockedRoutes(config: string): string {
   return withOpenRoutes(config).replace(/^ {2}routes: .*$/m, () => `${routesLine([])}\n${routeLockLine()}`);
 }
 
-/** Returns the configuration line that makes the broker refuse all routes. The line demands a random password that nobody knows. */
+/**
+ * Returns the configuration line that makes the broker refuse all routes. The line demands a random password
+ * that nobody knows.
+ */
 function routeLockLine(): string {
   return `  authorization { user: locked, password: ${quoted(randomUUID())} }`;
 }
@@ -160,7 +181,10 @@ function urlAuthority(url: string): string {
   return withZoneSeparator(url.slice(url.indexOf("://") + 3).replace(/\/$/, ""), "%25");
 }
 
-/** Quotes a string for the nats-server configuration. JSON has the same string syntax, except for `\uXXXX` escapes, which are not needed here. */
+/**
+ * Quotes a string for the nats-server configuration. JSON has the same string syntax, except for `\uXXXX`
+ * escapes, which are not needed here.
+ */
 export function quoted(text: string): string {
   return JSON.stringify(text);
 }

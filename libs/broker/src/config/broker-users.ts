@@ -10,7 +10,9 @@ export interface PlannedLogin {
   /** The user's name. It appears only in a comment of the broker's configuration. */
   readonly name: string;
   readonly roles: readonly BrokerRole[];
-  /** For the role `node`: the id of the member, in hexadecimal, that this user may act as. `*` allows any id. */
+  /**
+   * For the role `node`: the id of the member, in hexadecimal, that this user may act as. `*` allows any id.
+   */
   readonly member?: string;
   /**
    * The key prefixes whose change events the user may subscribe to. Default: all events that are published.
@@ -23,13 +25,19 @@ export interface BrokerUsers {
   readonly logins: readonly BrokerLogin[];
   /** Accepts connections without credentials, with the permissions of a client. */
   readonly allowsAnonymous: boolean;
-  /** The password with which the NATS proxy logs in connections that have no credentials. By default the broker itself accepts such connections. */
+  /**
+   * The password with which the NATS proxy logs in connections that have no credentials. By default the
+   * broker itself accepts such connections.
+   */
   readonly anonymousPassword?: string | undefined;
   /** The key prefixes whose change events connections without credentials may subscribe to. */
   readonly anonymousEventPrefixes?: readonly Uint8Array[] | undefined;
 }
 
-/** A subject prefix that the broker denies to all users. The NATS proxy prepends it to a forbidden subject, so that the broker rejects the command. */
+/**
+ * A subject prefix that the broker denies to all users. The NATS proxy prepends it to a forbidden subject, so
+ * that the broker rejects the command.
+ */
 export const REFUSED_PREFIX = "not-your-inbox";
 /** The groups of public request subjects. Only the cluster's services may subscribe to these subjects. */
 const REQUEST_SUBJECT_GROUPS = [
@@ -48,7 +56,8 @@ const REQUEST_SUBJECT_GROUPS = [
  * Returns the users and permissions for the configuration of nats-server 2.9 and newer. All users are in one
  * account, so only their permissions separate them.
  *
- * @throws {TypeError} The public keys of two users have the same prefix, so the users would share their inboxes.
+ * @throws {TypeError} The public keys of two users have the same prefix, so the users would share their
+ *   inboxes.
  */
 export function formatBrokerUsers({
   cluster,
@@ -63,12 +72,19 @@ export function formatBrokerUsers({
     user: undefined,
     eventPrefixes,
   });
-  const anonymousInboxPermission = { subject: `${new Subjects(cluster).inbox(ANONYMOUS_USER)}.>`, queue: "any" } as const;
+  const anonymousInboxPermission = {
+    subject: `${new Subjects(cluster).inbox(ANONYMOUS_USER)}.>`,
+    queue: "any",
+  } as const;
   const anonymousUserLines = formatUser(
     "connections without credentials: client",
-    // The configuration must give this user a password, even if `no_auth_user` means that no client has to send it.
+    // The configuration must give this user a password, even if `no_auth_user` means that no client has to
+    // send it.
     [`user: ${quoted(ANONYMOUS_USER)}`, `password: ${quoted(anonymousPassword ?? ANONYMOUS_USER)}`],
-    { publish, subscribe: anonymousPassword === undefined ? subscribe : [...subscribe, anonymousInboxPermission] },
+    {
+      publish,
+      subscribe: anonymousPassword === undefined ? subscribe : [...subscribe, anonymousInboxPermission],
+    },
   );
   const usesNoAuthUser = allowsAnonymous && anonymousPassword === undefined;
   const text = formatAuthorization([...users, ...(allowsAnonymous ? anonymousUserLines : [])]);
@@ -121,7 +137,9 @@ function formatLogins(cluster: ClusterName, logins: readonly BrokerLogin[]): str
 }
 
 /**
- * Returns the users of a development cluster's broker. Applications can't read each other's responses or impersonate a service. Unlike at a production member's broker, applications have an operator's permissions, and may use subjects of their own.
+ * Returns the users of a development cluster's broker. Applications can't read each other's responses or
+ * impersonate a service. Unlike at a production member's broker, applications have an operator's permissions,
+ * and may use subjects of their own.
  *
  * @param serviceKey The public key that all services share.
  * @param password The password with which the NATS proxy logs the applications in.
@@ -164,12 +182,17 @@ export function permissionLists({ publish, subscribe }: BrokerPermissions): Perm
   const allowed = subscribe.map(({ subject, queue }) =>
     typeof queue === "string" ? subject : `${subject} ${queue.group}`,
   );
-  // Denying `SUBJECT >` forbids subscribing to the subject in any queue group. A queue subscriber would take away some of a member's Raft messages.
+  // Denying `SUBJECT >` forbids subscribing to the subject in any queue group. A queue subscriber would take
+  // away some of a member's Raft messages.
   const denied = subscribe.flatMap(({ subject, queue }) => (queue === "none" ? [`${subject} >`] : []));
   return { pub: { allow: publish }, sub: { allow: allowed, deny: denied } };
 }
 
-function formatUser(comment: string, credentialLines: readonly string[], permissions: BrokerPermissions): string[] {
+function formatUser(
+  comment: string,
+  credentialLines: readonly string[],
+  permissions: BrokerPermissions,
+): string[] {
   const { pub, sub } = permissionLists(permissions);
   return [
     `    # ${comment}`,

@@ -20,7 +20,8 @@ export function writeNewCredentials(path: string): string {
 }
 
 /**
- * Returns the public key of the NKey secret in this file. If the file doesn't exist, a new secret is written, as by {@link writeNewCredentials}.
+ * Returns the public key of the NKey secret in this file. If the file doesn't exist, a new secret is written,
+ * as by {@link writeNewCredentials}.
  *
  * @throws {BrokerAccessError} The existing file holds no secret of a user.
  */
@@ -42,7 +43,8 @@ export function findSecretPath(directory: string, name: string): string {
 }
 
 /**
- * Stores the key prefixes whose events an application may subscribe to, in a file beside the application's secret. Each member reads this file to generate the permissions of its own broker.
+ * Stores the key prefixes whose events an application may subscribe to, in a file beside the application's
+ * secret. Each member reads this file to generate the permissions of its own broker.
  *
  * @param prefixes `undefined` allows all events that are published.
  */

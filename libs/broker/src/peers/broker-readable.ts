@@ -1,6 +1,10 @@
 import { parseCertificates, readBlocking, readTlsFiles, type TlsFiles } from "@quorate/tls";
 
-/** Matches PEM files that nats-server can't read. Go's PEM parser skips a block that doesn't start at the beginning of a line, for example after a byte order mark. It also doesn't support OpenSSL's TRUSTED CERTIFICATE blocks. */
+/**
+ * Matches PEM files that nats-server can't read. Go's PEM parser skips a block that doesn't start at the
+ * beginning of a line, for example after a byte order mark. It also doesn't support OpenSSL's TRUSTED
+ * CERTIFICATE blocks.
+ */
 const UNREADABLE_PEM = /[^\n]-----BEGIN |-----BEGIN TRUSTED /;
 const KEY_TYPES_SUPPORTED_BY_BROKER = new Set(["rsa", "ed25519", "prime256v1", "secp384r1", "secp521r1"]);
 

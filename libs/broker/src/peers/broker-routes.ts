@@ -34,6 +34,9 @@ export interface RoutesOptions {
 
 export interface RoutesDependencies {
   readonly logger: Logger;
-  /** Called when another member's certificate has been revoked, after the connections with that member have been closed. */
+  /**
+   * Called when another member's certificate has been revoked, after the connections with that member have
+   * been closed.
+   */
   readonly revoked?: (() => void) | undefined;
 }

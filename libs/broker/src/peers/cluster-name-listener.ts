@@ -9,7 +9,12 @@ import { peerServerTls } from "./peer-tls";
 /** The size limit for the CONNECT line of another broker. The line normally has a few hundred bytes. */
 const CONNECT_LINE_BYTES_MAX = 64 * 1024;
 
-/** Learns the cluster's name from the brokers that connect to this member. It listens at the member's peer URLs before the member's own broker starts. The other brokers keep dialing a member that has lost its data, and their CONNECT line names their cluster. Their certificates are checked as for any connection between members. */
+/**
+ * Learns the cluster's name from the brokers that connect to this member. It listens at the member's peer
+ * URLs before the member's own broker starts. The other brokers keep dialing a member that has lost its data,
+ * and their CONNECT line names their cluster. Their certificates are checked as for any connection between
+ * members.
+ */
 export class ClusterNameListener implements Disposable {
   /** The cluster name that the last connecting broker has sent. */
   cluster: string | undefined;
@@ -24,7 +29,8 @@ export class ClusterNameListener implements Disposable {
     const onConnectionOpened = (socket: Socket): void => this.#readClusterName(socket);
     for (const url of options.listenPeerUrls.map(effectiveUrlMapper(options, []))) {
       const tls = isEncryptedUrl(url) ? peerServerTls(options) : undefined;
-      const tlsTermination = tls && new TlsTermination(tls, { now: () => performance.now(), opened: onConnectionOpened, logger });
+      const tlsTermination =
+        tls && new TlsTermination(tls, { now: () => performance.now(), opened: onConnectionOpened, logger });
       const server = createServer((socket) => {
         this.#sockets.add(socket.once("close", () => this.#sockets.delete(socket)));
         if (tlsTermination) tlsTermination.accept(socket);

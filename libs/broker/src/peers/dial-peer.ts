@@ -13,9 +13,14 @@ export interface PeerCaller {
 /**
  * Connects to another member.
  *
- * @param onConnected Called after the handshake. If the other member's certificate is refused, the socket emits an error instead.
+ * @param onConnected Called after the handshake. If the other member's certificate is refused, the socket
+ *   emits an error instead.
  */
-export function dialPeer(peerUrl: string, { tls, own: ownUrls }: PeerCaller, onConnected: () => void): Socket {
+export function dialPeer(
+  peerUrl: string,
+  { tls, own: ownUrls }: PeerCaller,
+  onConnected: () => void,
+): Socket {
   const path = socketPathOf(peerUrl);
   const address = path === undefined ? parseListenUrl(peerUrl) : { path };
   if (!isEncryptedUrl(peerUrl)) return connect(address, onConnected);
@@ -24,7 +29,11 @@ export function dialPeer(peerUrl: string, { tls, own: ownUrls }: PeerCaller, onC
   return tls.connect({ ...address, ...(localAddress !== undefined && { localAddress }) }, onConnected);
 }
 
-/** Chooses the source IP address for a connection to `peerUrl`: the address in this member's own peer URL, if that address is usable. The other member checks the source address against this member's certificate. On a machine with several addresses, the system might choose an address that the certificate lacks. */
+/**
+ * Chooses the source IP address for a connection to `peerUrl`: the address in this member's own peer URL, if
+ * that address is usable. The other member checks the source address against this member's certificate. On a
+ * machine with several addresses, the system might choose an address that the certificate lacks.
+ */
 function chooseSourceAddress(peerUrl: string, ownUrls: PeerCaller["own"]): string | undefined {
   const family = isIP(parseListenUrl(peerUrl).host);
   const isLocal = isLocalUrl(peerUrl);

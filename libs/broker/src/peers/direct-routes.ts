@@ -10,7 +10,10 @@ import { PEER_FLAGS, refusesClientCertificates } from "./peer-tls";
 import { RouteList } from "./route-list";
 
 const CERTIFICATE_CHECK_INTERVAL_MS = 1000;
-/** The cipher suites of TLS 1.3. nats-server always accepts these suites. They are listed because it refuses an empty list of suites. */
+/**
+ * The cipher suites of TLS 1.3. nats-server always accepts these suites. They are listed because it refuses
+ * an empty list of suites.
+ */
 const TLS13_SUITES = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"];
 
 /**
@@ -54,7 +57,8 @@ export function directRoutes(
     },
     connect: (peerUrls) => {
       const peers = routes.peerUrls;
-      // A peer URL that the broker can reach only through the in-process relay is skipped. It takes effect at the member's next start.
+      // A peer URL that the broker can reach only through the in-process relay is skipped. It takes effect at
+      // the member's next start.
       const newPeerUrls = peerUrls
         .filter((url) => !peers.includes(url) && !advertisedPeerUrls.includes(url))
         .filter((url) => reasonForRelay(options, [...peers, url]) === undefined);
@@ -68,7 +72,8 @@ export function directRoutes(
 }
 
 /**
- * Returns why the content of the certificate files requires that this process relays the peer connections, instead of nats-server handling them directly. Returns `undefined` if there is no such reason.
+ * Returns why the content of the certificate files requires that this process relays the peer connections,
+ * instead of nats-server handling them directly. Returns `undefined` if there is no such reason.
  *
  * @throws {TlsFilesError} A file can't be used.
  */

@@ -3,11 +3,19 @@ import { Transform, type TransformCallback } from "node:stream";
 const LINE_FEED = 10;
 /** The size limit of one protocol line. A real broker's lines are shorter. */
 const LINE_BYTES_MAX = 1024 * 1024;
-/** Matches the protocol lines that are followed by a payload. The last argument of such a line is the payload's size. */
+/**
+ * Matches the protocol lines that are followed by a payload. The last argument of such a line is the
+ * payload's size.
+ */
 const LINE_WITH_PAYLOAD = /^[RHL]MSG .* (\d+)\r?\n$/s;
 const INFO_LINE = /^INFO (\{.*\})\s*$/s;
 
-/** Forwards what another broker sends, but drops its gossip about third brokers (INFO lines with another `server_id`). After such gossip, this member's broker would keep dialing the third broker directly. That can't succeed when peer connections must go through the relay, so the address is handed to the relay instead. */
+/**
+ * Forwards what another broker sends, but drops its gossip about third brokers (INFO lines with another
+ * `server_id`). After such gossip, this member's broker would keep dialing the third broker directly. That
+ * can't succeed when peer connections must go through the relay, so the address is handed to the relay
+ * instead.
+ */
 export class GossipFilter extends Transform {
   #remoteServerId: unknown;
   /** The beginning of a line whose end hasn't arrived. */

@@ -7,7 +7,10 @@ export interface PeerOptions {
   readonly initialAdvertisePeerUrls?: readonly string[] | undefined;
   readonly peerCertFile?: string | undefined;
   readonly peerKeyFile?: string | undefined;
-  /** The file with the CAs that sign the other members' certificates. Without this file, a member requests no certificate from other members, and trusts the system's CAs. */
+  /**
+   * The file with the CAs that sign the other members' certificates. Without this file, a member requests no
+   * certificate from other members, and trusts the system's CAs.
+   */
   readonly peerTrustedCaFile?: string | undefined;
   /** The CAs of clients. */
   readonly trustedCaFile?: string | undefined;
@@ -20,20 +23,28 @@ export interface PeerOptions {
   readonly peerCertAllowedCn?: readonly string[] | undefined;
   readonly peerCertAllowedHostname?: readonly string[] | undefined;
   readonly peerCrlFile?: string | undefined;
-  /** Accepts another member's certificate without checking that it names the address from which the connection comes. */
+  /**
+   * Accepts another member's certificate without checking that it names the address from which the connection
+   * comes.
+   */
   readonly peerSkipClientSanVerification?: boolean | undefined;
   readonly cipherSuites?: readonly string[] | undefined;
   readonly tlsMinVersion?: "TLS1.2" | "TLS1.3" | undefined;
   readonly tlsMaxVersion?: "TLS1.2" | "TLS1.3" | undefined;
 }
 
-/** Whether peer TLS uses generated certificates. As in etcd, explicit certificate files take precedence over `--peer-auto-tls`. */
+/**
+ * Whether peer TLS uses generated certificates. As in etcd, explicit certificate files take precedence over
+ * `--peer-auto-tls`.
+ */
 export function usesGeneratedCertificates({ peerAutoTls, peerCertFile }: PeerOptions): boolean {
   return peerAutoTls === true && peerCertFile === undefined;
 }
 
 /**
- * Returns whether http:// peer URLs are encrypted despite their scheme. Members of version 0.4.0 encrypt such URLs if they have a certificate, a key and a CA, so newer members must do the same to stay compatible. If any URL has another scheme, http:// means no encryption.
+ * Returns whether http:// peer URLs are encrypted despite their scheme. Members of version 0.4.0 encrypt such
+ * URLs if they have a certificate, a key and a CA, so newer members must do the same to stay compatible. If
+ * any URL has another scheme, http:// means no encryption.
  *
  * @param otherPeerUrls The peer URLs of the other members.
  */
@@ -45,8 +56,14 @@ export function encryptsPlainUrls(options: PeerOptions, otherPeerUrls: readonly 
   );
 }
 
-/** Returns a function that changes a peer URL's scheme from http to https if the connection is in fact encrypted: see {@link encryptsPlainUrls}. */
-export function effectiveUrlMapper(options: PeerOptions, otherPeerUrls: readonly string[]): (url: string) => string {
+/**
+ * Returns a function that changes a peer URL's scheme from http to https if the connection is in fact
+ * encrypted: see {@link encryptsPlainUrls}.
+ */
+export function effectiveUrlMapper(
+  options: PeerOptions,
+  otherPeerUrls: readonly string[],
+): (url: string) => string {
   return encryptsPlainUrls(options, otherPeerUrls) ? (url) => url.replace(/^http:/, "https:") : (url) => url;
 }
 
@@ -54,7 +71,10 @@ function allUrls(options: PeerOptions, otherPeerUrls: readonly string[]): string
   return [...options.listenPeerUrls, ...(options.initialAdvertisePeerUrls ?? []), ...otherPeerUrls];
 }
 
-/** Returns the unprotected peer listen URLs: other machines can reach them, and no certificate is required to connect. */
+/**
+ * Returns the unprotected peer listen URLs: other machines can reach them, and no certificate is required to
+ * connect.
+ */
 export function openPeerUrls(options: PeerOptions, otherPeerUrls: readonly string[] = []): readonly string[] {
   return peerUrlsWithoutCertificates(options, otherPeerUrls).filter((url) => !isLocalUrl(url));
 }
@@ -73,7 +93,9 @@ export function peerUrlsWithoutCertificates(
 }
 
 /**
- * Returns why the member process must relay the connections between brokers, or `undefined` if nats-server can handle them directly. Direct routes are faster. But nats-server supports only one listen address and one certificate, and accepts every certificate of its CA from any address.
+ * Returns why the member process must relay the connections between brokers, or `undefined` if nats-server
+ * can handle them directly. Direct routes are faster. But nats-server supports only one listen address and
+ * one certificate, and accepts every certificate of its CA from any address.
  *
  * @param otherPeerUrls The peer URLs of the other members.
  */
@@ -90,7 +112,8 @@ export function reasonForRelay(options: PeerOptions, otherPeerUrls: readonly str
   if (options.peerCertAllowedHostname !== undefined) return "--peer-cert-allowed-hostname";
   if (options.peerCrlFile !== undefined) return "--peer-crl-file";
   if (options.tlsMaxVersion === "TLS1.2") return "--tls-max-version";
-  // With a mix of host names and IP addresses, nats-server would expect one of the host names in the certificates of the members that it dials by IP address.
+  // With a mix of host names and IP addresses, nats-server would expect one of the host names in the
+  // certificates of the members that it dials by IP address.
   const isIpAddressPerPeer = otherPeerUrls.map((url) => isIP(parseListenUrl(url).host) > 0);
   if (new Set(isIpAddressPerPeer).size > 1) return "some peer URLs have a host name and some an IP address";
   if (options.peerSkipClientSanVerification !== true)

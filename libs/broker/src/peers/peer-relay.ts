@@ -15,10 +15,16 @@ export interface PeerRelayDependencies extends RoutesDependencies {
   readonly onGossip: (address: string) => void;
 }
 
-/** The timeout for connecting to another member. The local broker has a shorter timeout, after which it dials again. */
+/**
+ * The timeout for connecting to another member. The local broker has a shorter timeout, after which it dials
+ * again.
+ */
 const CONNECT_TIMEOUT_MS = 5000;
 
-/** Relays the route connections between this member's broker and the other members' brokers, both incoming and outgoing. */
+/**
+ * Relays the route connections between this member's broker and the other members' brokers, both incoming and
+ * outgoing.
+ */
 export class PeerRelay {
   readonly #servers: Server[] = [];
 
@@ -35,7 +41,9 @@ export class PeerRelay {
     const { loopback, logger, revoked } = this.dependencies;
     const onConnectionOpened = (socket: Socket): void => {
       const brokerSocket = loopback.connect(brokerPort);
-      // The dialing member interprets a connection that closes without any data as a refusal of its certificate. So send a few bytes if the local broker doesn't listen yet. A member that is exiting can't send them, so the dialing member tries twice before it concludes that it was refused.
+      // The dialing member interprets a connection that closes without any data as a refusal of its
+      // certificate. So send a few bytes if the local broker doesn't listen yet. A member that is exiting
+      // can't send them, so the dialing member tries twice before it concludes that it was refused.
       brokerSocket.once("error", () => brokerSocket.bytesRead === 0 && socket.write("INFO "));
       this.#pipeBothWays(brokerSocket, socket.setNoDelay());
     };
@@ -62,15 +70,19 @@ export class PeerRelay {
    * to dial.
    */
   async openTunnel(peerUrl: string, caller: PeerCaller): Promise<string> {
-    // The broker redials every second, so a connection error is logged only if it differs from the last error.
+    // The broker redials every second, so a connection error is logged only if it differs from the last
+    // error.
     let lastLoggedError: string | undefined;
     const { server, port } = await this.dependencies.loopback.listen((brokerSocket) => {
       const socket = dialPeer(peerUrl, caller, () => {
         this.#pipeBothWays(brokerSocket, socket.setTimeout(0));
-        // Only received data proves that the connection works. A member that refuses this member's certificate closes the connection after the handshake.
+        // Only received data proves that the connection works. A member that refuses this member's
+        // certificate closes the connection after the handshake.
         socket.once("data", () => (lastLoggedError = undefined));
       });
-      socket.setNoDelay().setTimeout(CONNECT_TIMEOUT_MS, () => socket.destroy(new Error("no answer in time")));
+      socket
+        .setNoDelay()
+        .setTimeout(CONNECT_TIMEOUT_MS, () => socket.destroy(new Error("no answer in time")));
       socket.on("error", (error) => {
         const reason = messageOf(error);
         if (reason !== lastLoggedError)
@@ -89,7 +101,10 @@ export class PeerRelay {
     for (const server of this.#servers) server.close();
   }
 
-  /** Pipes data in both directions between this member's broker and a remote broker. When one connection ends, the other is closed too. */
+  /**
+   * Pipes data in both directions between this member's broker and a remote broker. When one connection ends,
+   * the other is closed too.
+   */
   #pipeBothWays(localBroker: Socket, remoteBroker: Socket): void {
     const filter = new GossipFilter(this.dependencies.onGossip);
     localBroker.pipe(remoteBroker).pipe(filter).pipe(localBroker);
@@ -97,6 +112,7 @@ export class PeerRelay {
       localBroker.destroy();
       remoteBroker.destroy();
     };
-    for (const stream of [localBroker, remoteBroker, filter]) stream.on("error", closeBoth).once("close", closeBoth);
+    for (const stream of [localBroker, remoteBroker, filter])
+      stream.on("error", closeBoth).once("close", closeBoth);
   }
 }

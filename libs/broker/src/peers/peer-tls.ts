@@ -23,11 +23,15 @@ export const PEER_CLIENT_FLAGS: TlsFlags = {
   key: "--peer-client-key-file",
 };
 
-/** Returns the TLS options for accepting connections from other members, or `undefined` if this member has no certificate. */
+/**
+ * Returns the TLS options for accepting connections from other members, or `undefined` if this member has no
+ * certificate.
+ */
 export function peerServerTls(options: PeerOptions): TlsOptions | undefined {
   const { tlsMinVersion = "TLS1.2", tlsMaxVersion = "TLS1.3", cipherSuites } = options;
   const protocolOptions = { tlsMinVersion, tlsMaxVersion, cipherSuites };
-  // Nobody verifies a generated certificate. So the certificate is never written to a file, and needs no host names.
+  // Nobody verifies a generated certificate. So the certificate is never written to a file, and needs no host
+  // names.
   if (usesGeneratedCertificates(options))
     return toTlsOptions({ ...protocolOptions, autoTls: true, clientCertAuth: false });
   const serverTls = toTlsOptions({
@@ -50,13 +54,21 @@ export function peerServerTls(options: PeerOptions): TlsOptions | undefined {
   );
 }
 
-/** Returns whether the peer port must refuse certificates whose key usage marks them as client-only. That is needed if members and clients share a CA. nats-server can't make this check, so the connections must then be relayed. */
+/**
+ * Returns whether the peer port must refuse certificates whose key usage marks them as client-only. That is
+ * needed if members and clients share a CA. nats-server can't make this check, so the connections must then
+ * be relayed.
+ */
 export function refusesClientCertificates(options: PeerOptions): boolean {
-  // The check is impossible with --peer-client-cert-file, because a member then dials with a certificate that looks like a client's.
+  // The check is impossible with --peer-client-cert-file, because a member then dials with a certificate that
+  // looks like a client's.
   return options.peerClientCertFile === undefined && peerCasTrustClients(options);
 }
 
-/** Returns a security warning if a client's certificate would be accepted at a peer URL, so that the client could act as a member. The log and `quorate doctor` show the warning. */
+/**
+ * Returns a security warning if a client's certificate would be accepted at a peer URL, so that the client
+ * could act as a member. The log and `quorate doctor` show the warning.
+ */
 export function peerWeaknesses(
   options: PeerOptions,
 ): Readonly<Record<"flag" | "url" | "text" | "remedy", string>>[] {
@@ -74,7 +86,10 @@ export function peerWeaknesses(
   ];
 }
 
-/** Returns whether the peer port trusts client certificates: the peer CAs also sign them, and no list of allowed names excludes them. */
+/**
+ * Returns whether the peer port trusts client certificates: the peer CAs also sign them, and no list of
+ * allowed names excludes them.
+ */
 function peerCasTrustClients(options: PeerOptions): boolean {
   if ((options.peerCertAllowedCn ?? options.peerCertAllowedHostname) !== undefined) return false;
   const peerCas = readCaCertificates(options.peerTrustedCaFile);
@@ -83,7 +98,10 @@ function peerCasTrustClients(options: PeerOptions): boolean {
   );
 }
 
-/** Returns the CA certificates in a file, or an empty list if the file is unusable. The error is reported elsewhere, by the code that needs the file. */
+/**
+ * Returns the CA certificates in a file, or an empty list if the file is unusable. The error is reported
+ * elsewhere, by the code that needs the file.
+ */
 function readCaCertificates(trustedCa: string | undefined): readonly X509Certificate[] {
   try {
     return (readTlsFiles({ trustedCa }).ca ?? []).flatMap((pem) => parseCertificates(Buffer.from(pem)));
@@ -94,7 +112,9 @@ function readCaCertificates(trustedCa: string | undefined): readonly X509Certifi
 }
 
 /**
- * Creates the TLS dialer with which a member connects to other members. etcd checks allowed names and revocations only for the certificate of the side that dials. Here both sides' certificates are checked, because a route gives full access in both directions.
+ * Creates the TLS dialer with which a member connects to other members. etcd checks allowed names and
+ * revocations only for the certificate of the side that dials. Here both sides' certificates are checked,
+ * because a route gives full access in both directions.
  *
  * @throws {TlsFilesError}
  */

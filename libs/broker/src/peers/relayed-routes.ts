@@ -9,26 +9,41 @@ import { PeerRelay } from "./peer-relay";
 import { createPeerDialer, peerServerTls } from "./peer-tls";
 import { RouteList } from "./route-list";
 
-/** The peer URL that a member advertises if it has only unix sockets. The domain `.invalid` never resolves (RFC 2606). */
+/**
+ * The peer URL that a member advertises if it has only unix sockets. The domain `.invalid` never resolves
+ * (RFC 2606).
+ */
 const UNREACHABLE_URL = "http://unix.invalid:1";
-/** The maximum number of peer addresses that are remembered. No cluster has that many members, even over the years. */
+/**
+ * The maximum number of peer addresses that are remembered. No cluster has that many members, even over the
+ * years.
+ */
 const PEERS_MAX = 100;
 
 /**
- * Creates broker routes that go through a relay in this process, for peer options that nats-server doesn't support. The relay listens at the peer URLs and connects to the other members. The broker talks only to the relay, over loopback connections.
+ * Creates broker routes that go through a relay in this process, for peer options that nats-server doesn't
+ * support. The relay listens at the peer URLs and connects to the other members. The broker talks only to the
+ * relay, over loopback connections.
  *
  * @param directory Directory for the broker's files.
  * @throws {Error} An address is taken, or a certificate can't be used.
  */
 export async function relayedRoutes(
   options: PeerOptions,
-  { advertised: advertisedPeerUrls, others: otherPeerUrls, laterPeerUrls = [], directory }: RoutesOptions & { readonly directory: string },
+  {
+    advertised: advertisedPeerUrls,
+    others: otherPeerUrls,
+    laterPeerUrls = [],
+    directory,
+  }: RoutesOptions & { readonly directory: string },
   { logger, revoked }: RoutesDependencies,
 ): Promise<BrokerRoutes> {
   const loopbackTls = new LoopbackTls();
   const portReservations = new PortReservations();
   const brokerPort = await portReservations.choose("127.0.0.1", []);
-  const knownAddresses = new Set([...advertisedPeerUrls, ...otherPeerUrls, UNREACHABLE_URL].map(withoutScheme));
+  const knownAddresses = new Set(
+    [...advertisedPeerUrls, ...otherPeerUrls, UNREACHABLE_URL].map(withoutScheme),
+  );
   const routes = new RouteList();
   const toEffectiveUrl = effectiveUrlMapper(options, [...otherPeerUrls, ...laterPeerUrls]);
   const openTunnel = (url: string): Promise<string> =>

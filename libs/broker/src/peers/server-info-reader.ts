@@ -44,7 +44,8 @@ export class ServerInfoReader {
   }
 
   /**
-   * Reads the INFO line of the broker at `peerUrl`. Resolves with an error if no INFO arrives. An etcd member sends nothing, so that case takes the whole timeout.
+   * Reads the INFO line of the broker at `peerUrl`. Resolves with an error if no INFO arrives. An etcd member
+   * sends nothing, so that case takes the whole timeout.
    *
    * @param graceMs The extra time to wait if the other side has accepted the connection.
    */
@@ -59,14 +60,17 @@ export class ServerInfoReader {
         resolve(result);
       };
       const startTimeout = (ms: number, onTimeout: () => void): void => {
-        // After this process was paused, timers fire before the data that arrived meanwhile is read. `setImmediate` lets that data be read first.
+        // After this process was paused, timers fire before the data that arrived meanwhile is read.
+        // `setImmediate` lets that data be read first.
         timer = startTimer(ms, () => setImmediate(() => socket.destroyed || onTimeout()));
       };
       startTimeout(timeoutMs, () =>
         socket.connecting ? finish(timeoutError()) : startTimeout(graceMs, () => finish(noInfoError())),
       );
       let receivedText = "";
-      socket.on("error", finish).once("close", () => finish(closedError(hasCompletedTlsHandshake && receivedText === "")));
+      socket
+        .on("error", finish)
+        .once("close", () => finish(closedError(hasCompletedTlsHandshake && receivedText === "")));
       socket.on("data", (chunk: Buffer) => {
         receivedText += chunk.toString("latin1");
         const isOtherProtocol = !receivedText.startsWith("INFO ".slice(0, receivedText.length));
@@ -76,7 +80,10 @@ export class ServerInfoReader {
     });
   }
 
-  /** Tells the broker at `peerUrl` a cluster name, by sending a route CONNECT with that name. The broker refuses any cluster name other than its own, and records the name that it has refused. */
+  /**
+   * Tells the broker at `peerUrl` a cluster name, by sending a route CONNECT with that name. The broker
+   * refuses any cluster name other than its own, and records the name that it has refused.
+   */
   announceCluster(peerUrl: string, cluster: string, timeoutMs: number): void {
     const socket = this.#dial(peerUrl, () => undefined);
     const timer = startTimer(timeoutMs, () => socket.destroy());
@@ -84,7 +91,10 @@ export class ServerInfoReader {
     socket.once("data", () => socket.write(`CONNECT ${JSON.stringify({ name: cluster, cluster })}\r\n`));
   }
 
-  /** True if `url` responds to HTTP. This tells an HTTP client URL apart from a hung broker, neither of which sends an INFO line. */
+  /**
+   * True if `url` responds to HTTP. This tells an HTTP client URL apart from a hung broker, neither of which
+   * sends an INFO line.
+   */
   speaksHttp(url: string, timeoutMs: number): Promise<boolean> {
     return new Promise((resolve) => {
       const request = "GET /version HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
@@ -103,7 +113,11 @@ export class ServerInfoReader {
   }
 }
 
-/** Returns the error for a connection that the other side closed. A close right after the TLS handshake may mean a refused certificate: another member's relay can only close the connection, because Node can't send a TLS alert at that point. */
+/**
+ * Returns the error for a connection that the other side closed. A close right after the TLS handshake may
+ * mean a refused certificate: another member's relay can only close the connection, because Node can't send a
+ * TLS alert at that point.
+ */
 function closedError(isAfterHandshake: boolean): Error {
   return isAfterHandshake
     ? Object.assign(new Error("it closed the connection after the TLS handshake"), { code: "turned-away" })

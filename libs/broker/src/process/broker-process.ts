@@ -30,7 +30,10 @@ const CLIENT_LOG_PATTERN = /^\S+ - cid:\d+ - /;
 const LISTENING_LOG_PATTERN = /^Listening for (client|route) connections on /;
 const SERVER_ID_LOG_PATTERN = /^\s*ID:\s+(\S+)$/;
 const RELOAD_ENDED_LOG_PATTERN = /^(?:Reloaded|Failed to reload) server configuration/;
-/** Matches the broker's warning about the plaintext password of the anonymous user. The warning is only logged at debug level, because that password protects nothing. */
+/**
+ * Matches the broker's warning about the plaintext password of the anonymous user. The warning is only logged
+ * at debug level, because that password protects nothing.
+ */
 const PLAINTEXT_PASSWORD_WARNING = /^Plaintext passwords detected/;
 /** How long the broker may take to listen. It usually needs a few milliseconds. */
 const LISTEN_TIMEOUT_MS = 30_000;
@@ -42,12 +45,16 @@ const LAME_DUCK_MS = 500;
 const STOP_TIMEOUT_MS = 3000;
 
 /**
- * Returns the environment variables for nats-server. The broker's heap is small and each large message becomes garbage, so by default Go collects garbage very often. With GOGC=400 it collects a fifth as often, and the throughput of 1,000-key range reads rises by a fifth. A GOGC in the user's environment takes precedence.
+ * Returns the environment variables for nats-server. The broker's heap is small and each large message
+ * becomes garbage, so by default Go collects garbage very often. With GOGC=400 it collects a fifth as often,
+ * and the throughput of 1,000-key range reads rises by a fifth. A GOGC in the user's environment takes
+ * precedence.
  *
  * @param budget Default: the broker has no memory limit.
  */
 export function brokerEnvironment(budget?: BrokerBudget): NodeJS.ProcessEnv {
-  // An inherited GOMEMLIMIT is overridden, because it may have been meant for etcd, and wouldn't fit the broker.
+  // An inherited GOMEMLIMIT is overridden, because it may have been meant for etcd, and wouldn't fit the
+  // broker.
   return {
     GOGC: String(budget?.brokerGrowthPercent ?? 400),
     ...process.env,
@@ -65,7 +72,10 @@ export function parseBrokerLogLine(
     : { time: Date.parse(time.replaceAll("/", "-").replace(" ", "T")), level, message };
 }
 
-/** Runs nats-server for a member, and restarts it if it exits or hangs. The broker always exits together with the member, because an orphaned broker would block the ports. */
+/**
+ * Runs nats-server for a member, and restarts it if it exits or hangs. The broker always exits together with
+ * the member, because an orphaned broker would block the ports.
+ */
 export class BrokerProcess {
   /** The `server_id` that the running broker sends in its INFO. */
   id: string | undefined;
@@ -78,7 +88,10 @@ export class BrokerProcess {
   #lastError = "";
   #onReloadEnded: (() => void) | undefined;
   #watchdog: BrokerWatchdog | undefined;
-  /** The pid of nats-server itself. This process's direct child is only a wrapper (the guard) that runs nats-server. */
+  /**
+   * The pid of nats-server itself. This process's direct child is only a wrapper (the guard) that runs
+   * nats-server.
+   */
   #pid: number | undefined;
 
   /** @param command Path of nats-server, and its arguments. */
@@ -86,7 +99,8 @@ export class BrokerProcess {
     command: readonly string[],
     private readonly dependencies: BrokerProcessDependencies,
   ) {
-    this.#listening.promise.catch(() => undefined); // avoids an unhandled rejection if nobody awaits `listening()`
+    // Avoids an unhandled rejection if nobody awaits `listening()`.
+    this.#listening.promise.catch(() => undefined);
     const onOutputLine = (line: string): void => this.#handleLogLine(line);
     this.#process = new SupervisedProcess({
       launch: () => ({
@@ -100,7 +114,10 @@ export class BrokerProcess {
     });
   }
 
-  /** Describes a broker failure that only a restart of this whole process can fix. `undefined` if there is no such failure. */
+  /**
+   * Describes a broker failure that only a restart of this whole process can fix. `undefined` if there is no
+   * such failure.
+   */
   get fault(): string | undefined {
     return this.#watchdog?.fault;
   }
@@ -110,7 +127,10 @@ export class BrokerProcess {
     return this.#routeProblems.refusedClusters(performance.now());
   }
 
-  /** Records whether the broker is configured to refuse all routes, so that the log can explain why a peer is refused. */
+  /**
+   * Records whether the broker is configured to refuse all routes, so that the log can explain why a peer is
+   * refused.
+   */
   setRoutesLocked(isLocked: boolean): void {
     this.#routeProblems.isLocked = isLocked;
   }
@@ -120,7 +140,8 @@ export class BrokerProcess {
   }
 
   /**
-   * Resolves once the broker listens at its addresses. Until then, another broker may answer at these addresses.
+   * Resolves once the broker listens at its addresses. Until then, another broker may answer at these
+   * addresses.
    *
    * @throws {BrokerStartError} The broker exited before it listened. It is not restarted.
    */
@@ -141,7 +162,11 @@ export class BrokerProcess {
     });
   }
 
-  /** Makes the broker reload its configuration and certificates. Existing connections stay, but logins that are in progress are refused: see `LoginGate`. Resolves when the reload has succeeded or failed, when the broker has exited, or after a timeout. */
+  /**
+   * Makes the broker reload its configuration and certificates. Existing connections stay, but logins that
+   * are in progress are refused: see `LoginGate`. Resolves when the reload has succeeded or failed, when the
+   * broker has exited, or after a timeout.
+   */
   async reload(): Promise<void> {
     if (this.#process.status !== "running") return;
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -152,7 +177,10 @@ export class BrokerProcess {
     timer.cancel();
   }
 
-  /** Stops the broker. SIGUSR2 starts lame duck mode, in which the broker exits once no client is connected. SIGINT follows shortly after, because the broker ignores SIGTERM in that mode. */
+  /**
+   * Stops the broker. SIGUSR2 starts lame duck mode, in which the broker exits once no client is connected.
+   * SIGINT follows shortly after, because the broker ignores SIGTERM in that mode.
+   */
   async stop(): Promise<void> {
     this.#watchdog?.[Symbol.dispose]();
     const sigintTimer = startTimer(LAME_DUCK_MS, () => this.#process.signal("SIGINT"));
@@ -160,7 +188,10 @@ export class BrokerProcess {
     sigintTimer.cancel();
   }
 
-  /** Handles an exit of the broker. Returns the delay in milliseconds until its restart, or `undefined` if it is not restarted. */
+  /**
+   * Handles an exit of the broker. Returns the delay in milliseconds until its restart, or `undefined` if it
+   * is not restarted.
+   */
   #handleExit(exitReason: string): number | undefined {
     if (this.#listeningPortKinds.size < 2) return void this.#failStart(this.#lastError || exitReason);
     const { logger, failed } = this.dependencies;
@@ -182,12 +213,14 @@ export class BrokerProcess {
     if (level !== "") this.#pid = Number.parseInt(line.slice(1), 10);
     if (level === "INF") this.id = SERVER_ID_LOG_PATTERN.exec(message)?.[1] ?? this.id;
     if (portKind !== undefined && memory !== undefined) memory.brokerPid = this.#pid;
-    if (portKind !== undefined && this.#listeningPortKinds.add(portKind).size === 2) this.#listening.resolve();
+    if (portKind !== undefined && this.#listeningPortKinds.add(portKind).size === 2)
+      this.#listening.resolve();
     if (RELOAD_ENDED_LOG_PATTERN.test(message)) this.#onReloadEnded?.();
     const problem = this.#routeProblems.classify(message, performance.now());
     if (problem !== undefined) return logger[problem.level](problem.text);
     const isInformational = level === "INF" || level === "DBG" || PLAINTEXT_PASSWORD_WARNING.test(message);
-    // Any client can make the broker log such lines. They all get the same log message, so that the logger treats them as repeats.
+    // Any client can make the broker log such lines. They all get the same log message, so that the logger
+    // treats them as repeats.
     if (!isInformational && CLIENT_LOG_PATTERN.test(message))
       return logger.warn("the broker complains about a client", { text: message });
     if (level !== "INF" && level !== "DBG" && level !== "WRN") this.#lastError = message;

@@ -11,7 +11,10 @@ export type BrokerProbeResult = "greeted" | "refused" | "unknown";
 export interface BrokerWatchdogDependencies {
   /** False while the broker is down or paused on purpose. */
   readonly isExpected: () => boolean;
-  /** Returns true while the broker answers pings on its existing connections. If omitted, the broker is probed in every round. */
+  /**
+   * Returns true while the broker answers pings on its existing connections. If omitted, the broker is probed
+   * in every round.
+   */
   readonly isResponding?: () => boolean;
   readonly pid: () => number | undefined;
   /** Kills the broker, so that it is started again. */
@@ -23,21 +26,32 @@ export interface BrokerWatchdogDependencies {
 }
 
 const CHECK_ROUND_MS = 1000;
-/** A broker that answers pings is probed only once in this many watchdog rounds. Probes are kept rare because the broker notifies all other brokers of each new connection. */
+/**
+ * A broker that answers pings is probed only once in this many watchdog rounds. Probes are kept rare because
+ * the broker notifies all other brokers of each new connection.
+ */
 const ROUNDS_PER_PROBE_WHILE_HEALTHY = 10;
-/** A broker counts as hung if it was unresponsive for this many watchdog rounds in which it wasn't waiting for CPU time. */
+/**
+ * A broker counts as hung if it was unresponsive for this many watchdog rounds in which it wasn't waiting for
+ * CPU time.
+ */
 const HUNG_ROUNDS = 5;
 /** An unresponsive broker that is starved of CPU time is replaced only after this many watchdog rounds. */
 const STARVED_ROUNDS = 60;
 /** A broker that has used this much CPU time without a response is not starved, but stuck in a loop. */
 const BUSY_LOOP_CPU_MS = 3000;
-/** After the watchdog first kills a hung broker, a new broker must respond within this many rounds. Otherwise a fault is reported. */
+/**
+ * After the watchdog first kills a hung broker, a new broker must respond within this many rounds. Otherwise
+ * a fault is reported.
+ */
 const REPLACEMENT_ROUNDS = 15;
 
 /**
- * Replaces a broker that hangs. The watchdog probes it once per round by opening a connection: a healthy broker sends its INFO to each new connection, before any login.
+ * Replaces a broker that hangs. The watchdog probes it once per round by opening a connection: a healthy
+ * broker sends its INFO to each new connection, before any login.
  *
- * The watchdog counts rounds, not time. So a pause of this process, or of the whole machine, counts as one round however long it was.
+ * The watchdog counts rounds, not time. So a pause of this process, or of the whole machine, counts as one
+ * round however long it was.
  */
 export class BrokerWatchdog implements Disposable {
   readonly #timer: Timer;
@@ -54,10 +68,15 @@ export class BrokerWatchdog implements Disposable {
     private readonly url: string,
     private readonly dependencies: BrokerWatchdogDependencies,
   ) {
-    this.#timer = setAlignedInterval(dependencies.clock ?? systemClock, CHECK_ROUND_MS, () => this.#runRound());
+    this.#timer = setAlignedInterval(dependencies.clock ?? systemClock, CHECK_ROUND_MS, () =>
+      this.#runRound(),
+    );
   }
 
-  /** The reason why the process that runs the broker should itself be restarted, or `undefined` if there is none. */
+  /**
+   * The reason why the process that runs the broker should itself be restarted, or `undefined` if there is
+   * none.
+   */
   get fault(): string | undefined {
     return (this.#roundsSinceFirstKill ?? 0) >= REPLACEMENT_ROUNDS
       ? "the broker hangs, and could not be replaced"
@@ -71,7 +90,8 @@ export class BrokerWatchdog implements Disposable {
   }
 
   #runRound(): void {
-    if (this.#roundsSinceFirstKill !== undefined && this.#probeResult !== "unknown") this.#roundsSinceFirstKill += 1;
+    if (this.#roundsSinceFirstKill !== undefined && this.#probeResult !== "unknown")
+      this.#roundsSinceFirstKill += 1;
     if (!this.dependencies.isExpected()) return this.#reset();
     this.#roundCount += 1;
     const isHealthy = this.#probeResult === "greeted" && this.dependencies.isResponding?.() === true;
@@ -123,6 +143,8 @@ function probeBroker(url: string, onResult: (result: BrokerProbeResult) => void)
   socket
     .once("data", () => finishProbe("greeted"))
     .once("end", () => finishProbe("refused"))
-    .on("error", ({ code }: NodeJS.ErrnoException) => finishProbe(code === "ECONNREFUSED" ? "refused" : "unknown"));
+    .on("error", ({ code }: NodeJS.ErrnoException) =>
+      finishProbe(code === "ECONNREFUSED" ? "refused" : "unknown"),
+    );
   return () => socket.destroy();
 }

@@ -1,15 +1,25 @@
-/** Matches what a broker logs when the other side of a route speaks HTTP. Unlocked routes need no login, so an "authentication error" on a route also means that the other side speaks HTTP. */
-const PEER_SPEAKS_HTTP_PATTERN = / - rid:\d+ - (?:authentication error|Router parser ERROR.*(?:TTP\/1|ET \/))/;
+/**
+ * Matches what a broker logs when the other side of a route speaks HTTP. Unlocked routes need no login, so an
+ * "authentication error" on a route also means that the other side speaks HTTP.
+ */
+const PEER_SPEAKS_HTTP_PATTERN =
+  / - rid:\d+ - (?:authentication error|Router parser ERROR.*(?:TTP\/1|ET \/))/;
 /** Matches what a broker logs when the remote broker is configured to refuse all routes. */
 const ROUTE_REFUSED_PATTERN = / - rid:\d+ - Route Error '?Authorization Violation/;
 const CLUSTER_NAME_MISMATCH_PATTERN = /cluster name "(.*)" does not match "(.*)"/;
 const CLIENT_LOG_PATTERN = / - [cw]id:\d+ - /;
-/** Matches the log line for a refused route that only served to pass a message. A member of another cluster sends such a message by putting it into the cluster name of its CONNECT, after `claim~`. */
+/**
+ * Matches the log line for a refused route that only served to pass a message. A member of another cluster
+ * sends such a message by putting it into the cluster name of its CONNECT, after `claim~`.
+ */
 const CLAIM_ANNOUNCEMENT = /cluster name .*"claim~/;
 /** Matches the redundant line that a broker logs after it has reported two different cluster names. */
 const CLUSTER_CONFLICT_PATTERN = /cluster name from remote server conflicts|Cluster Name Conflict/;
 const FAILED_ROUTE = /^Error trying to connect to route|TLS route handshake error/;
-/** Matches the parts of a log line that differ between two connection attempts, such as ports and attempt numbers. */
+/**
+ * Matches the parts of a log line that differ between two connection attempts, such as ports and attempt
+ * numbers.
+ */
 const ATTEMPT_DETAILS = /:\d+ - rid:\d+| \(attempt \d+\)|:\d+(?=->)|(?<=->\S+):\d+/g;
 const LOG_REPEAT_INTERVAL_MS = 5 * 60_000;
 const TRACKED_PROBLEMS_MAX = 100;
@@ -21,25 +31,39 @@ export interface RouteProblem {
   readonly text: string;
 }
 
-/** Rate-limits the broker's log lines about routes. A broker logs each failed attempt to connect to another broker, many times a second. This class lets each problem through only once every few minutes. */
+/**
+ * Rate-limits the broker's log lines about routes. A broker logs each failed attempt to connect to another
+ * broker, many times a second. This class lets each problem through only once every few minutes.
+ */
 export class RouteProblems {
   /** True while the broker refuses all other brokers. */
   isLocked = false;
   readonly #loggedAtByProblem = new Map<string, number>();
   readonly #refusedAtByCluster = new Map<string, number>();
 
-  /** Returns the cluster names from recent route refusals that were caused by differing names. The names of both sides of each refusal are included. */
+  /**
+   * Returns the cluster names from recent route refusals that were caused by differing names. The names of
+   * both sides of each refusal are included.
+   */
   refusedClusters(now: number): string[] {
-    return [...this.#refusedAtByCluster].filter(([, refusedAt]) => now - refusedAt < RECENT_REFUSAL_MS).map(([name]) => name);
+    return [...this.#refusedAtByCluster]
+      .filter(([, refusedAt]) => now - refusedAt < RECENT_REFUSAL_MS)
+      .map(([name]) => name);
   }
 
-  /** Returns the level and text with which to log a broker's log line about a route, or `undefined` if the line is about something else. */
+  /**
+   * Returns the level and text with which to log a broker's log line about a route, or `undefined` if the
+   * line is about something else.
+   */
   classify(line: string, now: number): RouteProblem | undefined {
     if (this.#refusedAtByCluster.size >= TRACKED_PROBLEMS_MAX) this.#refusedAtByCluster.clear();
-    // Lines about clients are ignored. A client controls parts of these lines, and must not be able to fake a line about a peer.
+    // Lines about clients are ignored. A client controls parts of these lines, and must not be able to fake a
+    // line about a peer.
     if (CLIENT_LOG_PATTERN.test(line)) return undefined;
-    for (const name of CLUSTER_NAME_MISMATCH_PATTERN.exec(line)?.slice(1) ?? []) this.#refusedAtByCluster.set(name, now);
-    if (CLUSTER_CONFLICT_PATTERN.test(line) || CLAIM_ANNOUNCEMENT.test(line)) return { level: "debug", text: line };
+    for (const name of CLUSTER_NAME_MISMATCH_PATTERN.exec(line)?.slice(1) ?? [])
+      this.#refusedAtByCluster.set(name, now);
+    if (CLUSTER_CONFLICT_PATTERN.test(line) || CLAIM_ANNOUNCEMENT.test(line))
+      return { level: "debug", text: line };
     const problem = describeProblem(line, this.isLocked);
     if (problem === undefined) return undefined;
     if (now - (this.#loggedAtByProblem.get(problem.text) ?? -Infinity) < LOG_REPEAT_INTERVAL_MS)

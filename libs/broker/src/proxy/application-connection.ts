@@ -42,7 +42,10 @@ import type { UnreadMessages } from "./unread-messages";
 import { Upload, type UploadLimits } from "./upload";
 
 export interface ApplicationConnectionOptions extends InboxGuardOptions {
-  /** True if the client has sent credentials of its own, whether valid or not. The broker's permissions then protect the client's inbox. */
+  /**
+   * True if the client has sent credentials of its own, whether valid or not. The broker's permissions then
+   * protect the client's inbox.
+   */
   readonly hasSecret: boolean;
   /**
    * Only requests whose reply subject has this prefix may bypass the broker. `undefined` turns the bypass
@@ -81,11 +84,17 @@ interface IncomingMessage {
 
 /** The broker's own limit for a line, `max_control_line`. */
 const LINE_BYTES_MAX = 4096;
-/** The maximum number of inbox subscriptions that are tracked per client. A client usually has one or a few. Responses to untracked inboxes go through the broker. */
+/**
+ * The maximum number of inbox subscriptions that are tracked per client. A client usually has one or a few.
+ * Responses to untracked inboxes go through the broker.
+ */
 const TRACKED_INBOXES_MAX = 16;
 /** The request size that gateways accept by default, even if the broker's `max_payload` is lower. */
 const REQUEST_BYTES_MAX = 2 * 1024 * 1024;
-/** Matches the subjects that may bypass the broker. The proxy decodes lines as Latin-1, while a gateway behind the broker decodes them as UTF-8. Only an ASCII subject is the same on both paths. */
+/**
+ * Matches the subjects that may bypass the broker. The proxy decodes lines as Latin-1, while a gateway behind
+ * the broker decodes them as UTF-8. Only an ASCII subject is the same on both paths.
+ */
 const ASCII_SUBJECT = /^[!-~]{1,256}$/;
 /**
  * After this many requests, the connection yields to the event loop, so that Raft and other clients can run.
@@ -96,9 +105,15 @@ const REQUESTS_PER_YIELD = 256;
  * own limit for slow consumers.
  */
 const UNSENT_BYTES_MAX = 256 * 1024;
-/** The interval of keepalives to the broker while a client's requests bypass the broker. It is shorter than the broker's `ping_interval`. */
+/**
+ * The interval of keepalives to the broker while a client's requests bypass the broker. It is shorter than
+ * the broker's `ping_interval`.
+ */
 const BROKER_KEEPALIVE_MS = 1000;
-/** The interval of keepalives to a client while it uploads a message. The client library drops a connection on which it has received nothing for a second. */
+/**
+ * The interval of keepalives to a client while it uploads a message. The client library drops a connection on
+ * which it has received nothing for a second.
+ */
 const UPLOAD_KEEPALIVE_MS = 250;
 /** How long a client may read its buffered messages after the broker has closed its connection. */
 const DRAIN_TIMEOUT_MS = 10_000;
@@ -114,7 +129,10 @@ const RESPOND_THROUGH_BROKER: ResponseWriter = () => false;
 
 /** Connects one client to the broker and to the gateway of this process. */
 export class ApplicationConnection {
-  /** True once the client has made a call that needs a quorum. When the member loses its quorum, `LameDuck` disconnects only such clients. */
+  /**
+   * True once the client has made a call that needs a quorum. When the member loses its quorum, `LameDuck`
+   * disconnects only such clients.
+   */
   usesQuorum = false;
   readonly #pipeToBroker: NatsPipe;
   readonly #pipeToClient: NatsPipe;
@@ -122,14 +140,20 @@ export class ApplicationConnection {
   readonly #inboxSubjectsBySid = new Map<string, string>();
   readonly #upload: Upload;
   readonly #standInPongs: StandInPongs;
-  /** The client's inbox subscriptions whose messages are left to the broker. Some of them may have been unsubscribed since. */
+  /**
+   * The client's inbox subscriptions whose messages are left to the broker. Some of them may have been
+   * unsubscribed since.
+   */
   readonly #brokerServedInboxes = new Set<string>();
   #inboxPrefix: string | undefined;
   #incomingMessage: IncomingMessage | undefined;
   #bypassedRequests = 0;
   #unansweredPings = 0;
   #isLoginAccepted = false;
-  /** True if the broker may not yet have processed the client's login, or the last subscription or request that was forwarded to the broker. A request must not bypass the broker while this is true. */
+  /**
+   * True if the broker may not yet have processed the client's login, or the last subscription or request
+   * that was forwarded to the broker. A request must not bypass the broker while this is true.
+   */
   #isBrokerBehind = true;
   #lastBrokerKeepaliveAt: number;
   /**
@@ -146,7 +170,8 @@ export class ApplicationConnection {
     this.#lastBrokerKeepaliveAt = clock.now();
     this.#standInPongs = new StandInPongs(client, clock);
     this.#pipeToBroker = new NatsPipe(client, broker, {
-      // An authenticated client gets a higher limit here, so that the broker enforces its own limit and tells the client why. The broker's limit doesn't count the verb.
+      // An authenticated client gets a higher limit here, so that the broker enforces its own limit and tells
+      // the client why. The broker's limit doesn't count the verb.
       lineBytesMax: options.hasSecret ? 2 * LINE_BYTES_MAX : LINE_BYTES_MAX,
       line: (text) => this.#handleClientLine(text),
       payload: (bytes, isLast) => this.#handleClientPayload(bytes, isLast),
@@ -181,7 +206,10 @@ export class ApplicationConnection {
     });
   }
 
-  /** Sends the client a protocol line. Returns false if another message is only partly written to the client, or if the client has too many unread bytes. */
+  /**
+   * Sends the client a protocol line. Returns false if another message is only partly written to the client,
+   * or if the client has too many unread bytes.
+   */
   sendLine(line: string): boolean {
     return this.#pipeToClient.insert([utf8(line)], UNSENT_BYTES_MAX);
   }
@@ -196,8 +224,12 @@ export class ApplicationConnection {
       return 0;
     }
     const { args, payloadBytes } = command;
-    // An oversized message is forwarded without buffering, because the broker refuses it as soon as it has read the line.
-    if (payloadBytes === undefined || payloadBytes > Math.max(this.options.payloadBytesMax, REQUEST_BYTES_MAX))
+    // An oversized message is forwarded without buffering, because the broker refuses it as soon as it has
+    // read the line.
+    if (
+      payloadBytes === undefined ||
+      payloadBytes > Math.max(this.options.payloadBytesMax, REQUEST_BYTES_MAX)
+    )
       this.#forwardToBroker(command);
     else {
       const isForGateway = this.dependencies.gateway()?.accepts(args[0]!) === true;
@@ -214,7 +246,10 @@ export class ApplicationConnection {
     this.#inboxSubjectsBySid.clear();
   }
 
-  /** Rejects the message that is being uploaded, with the error response that a gateway would send. If no response can be sent, the client is disconnected. */
+  /**
+   * Rejects the message that is being uploaded, with the error response that a gateway would send. If no
+   * response can be sent, the client is disconnected.
+   */
   #refuse(reason: "too-late" | "too-many"): void {
     const { command } = this.#incomingMessage!;
     const { client, gateway } = this.dependencies;
@@ -234,11 +269,18 @@ export class ApplicationConnection {
     if (verb === "PING") this.#unansweredPings += 1;
     else if (verb === "UNSUB") this.#inboxSubjectsBySid.delete(subjectOrSid);
     else if (verb === "SUB") this.#trackSubscription(args);
-    // After a subscription or a request, later requests must wait for the broker before they bypass it. Heartbeats of watch streams are exempt: they are frequent, and need no ordering relative to other requests.
-    this.#isBrokerBehind ||= verb === "SUB" || (reply !== undefined && !subjectOrSid.includes(".watch.stream."));
+    // After a subscription or a request, later requests must wait for the broker before they bypass it.
+    // Heartbeats of watch streams are exempt: they are frequent, and need no ordering relative to other
+    // requests.
+    this.#isBrokerBehind ||=
+      verb === "SUB" || (reply !== undefined && !subjectOrSid.includes(".watch.stream."));
   }
 
-  /** Records a subscription of the client. If an inbox overlaps another subscription, or is in a queue group, its responses are left to the broker. Only the broker can copy a response to several subscriptions, or pick a member of a queue group. */
+  /**
+   * Records a subscription of the client. If an inbox overlaps another subscription, or is in a queue group,
+   * its responses are left to the broker. Only the broker can copy a response to several subscriptions, or
+   * pick a member of a queue group.
+   */
   #trackSubscription([subject = "", ...queueAndSid]: readonly string[]): void {
     this.usesQuorum ||= needsQuorum(subject);
     const overlaps = (other: string): boolean =>
@@ -250,9 +292,16 @@ export class ApplicationConnection {
       brokerServedInboxes.add(inbox);
     }
     const isUnderOwnInboxPrefix = this.#inboxPrefix !== undefined && subject.startsWith(this.#inboxPrefix);
-    if (!isUnderOwnInboxPrefix || !INBOX_SUBJECT_PATTERN.test(subject) || brokerServedInboxes.size >= TRACKED_INBOXES_MAX) return;
-    const isBypassableInbox = queueAndSid.length === 1 && WILDCARD_INBOX.test(subject) && ![...brokerServedInboxes].some(overlaps);
-    if (isBypassableInbox && this.#inboxSubjectsBySid.size < TRACKED_INBOXES_MAX) this.#inboxSubjectsBySid.set(queueAndSid[0]!, subject);
+    if (
+      !isUnderOwnInboxPrefix ||
+      !INBOX_SUBJECT_PATTERN.test(subject) ||
+      brokerServedInboxes.size >= TRACKED_INBOXES_MAX
+    )
+      return;
+    const isBypassableInbox =
+      queueAndSid.length === 1 && WILDCARD_INBOX.test(subject) && ![...brokerServedInboxes].some(overlaps);
+    if (isBypassableInbox && this.#inboxSubjectsBySid.size < TRACKED_INBOXES_MAX)
+      this.#inboxSubjectsBySid.set(queueAndSid[0]!, subject);
     else brokerServedInboxes.add(subject);
   }
 
@@ -270,7 +319,11 @@ export class ApplicationConnection {
     return undefined;
   }
 
-  /** Pauses the client's input until the broker has caught up. A request that bypasses the broker must not overtake an earlier request, or a subscription to its events or its response. So the request waits until the broker has answered a ping, and then until the gateway has read what the broker has sent to it. */
+  /**
+   * Pauses the client's input until the broker has caught up. A request that bypasses the broker must not
+   * overtake an earlier request, or a subscription to its events or its response. So the request waits until
+   * the broker has answered a ping, and then until the gateway has read what the broker has sent to it.
+   */
   #awaitBroker(): void {
     this.#forwardToBroker({ verb: "PING", args: [], headerBytes: 0 });
     this.#pipeToBroker.hold();
@@ -279,10 +332,13 @@ export class ApplicationConnection {
   #handleBrokerLine(text: string): number {
     if (text === PONG) this.#handleBrokerPong();
     else if (text.startsWith("INFO ")) this.dependencies.onInfo?.(text);
-    // Answer the broker's ping on behalf of a slow client. If the client's upload is paused here, its own pong is stuck behind that upload. The broker gets only complete messages, so a pong can be inserted at any time.
+    // Answer the broker's ping on behalf of a slow client. If the client's upload is paused here, its own
+    // pong is stuck behind that upload. The broker gets only complete messages, so a pong can be inserted at
+    // any time.
     if (text === PING && (this.#standInPongs.isClientAlive() || this.#upload.isWaiting))
       this.dependencies.broker.write(PONG);
-    // Nothing is sent to the broker after the ping of `#awaitBroker`. So when no ping is unanswered, the broker has caught up, and the client's input can resume.
+    // Nothing is sent to the broker after the ping of `#awaitBroker`. So when no ping is unanswered, the
+    // broker has caught up, and the client's input can resume.
     if (this.#isBrokerBehind && this.#incomingMessage?.sid !== undefined && this.#unansweredPings === 0) {
       this.#isBrokerBehind = false;
       const release = (): void => this.#pipeToBroker.release();
@@ -319,7 +375,11 @@ export class ApplicationConnection {
     this.#pipeToBroker.forward(payload);
   }
 
-  /** Passes a request directly to the gateway of this process. Returns false if the gateway has stopped meanwhile, or if the message is malformed. The message must then go to the broker, which reports the error to the client. */
+  /**
+   * Passes a request directly to the gateway of this process. Returns false if the gateway has stopped
+   * meanwhile, or if the message is malformed. The message must then go to the broker, which reports the
+   * error to the client.
+   */
   #callGateway(command: NatsCommand, sid: string, bytes: Buffer): boolean {
     const { args, reply = "", headerBytes } = command;
     const payloadEnd = bytes.length - LINE_END.length;
@@ -331,11 +391,16 @@ export class ApplicationConnection {
       payload: bytes.subarray(headerBytes, payloadEnd),
       noResponders: false,
     };
-    const respond = this.options.hasSecret ? RESPOND_THROUGH_BROKER : this.#writeResponse.bind(this, reply, sid);
+    const respond = this.options.hasSecret
+      ? RESPOND_THROUGH_BROKER
+      : this.#writeResponse.bind(this, reply, sid);
     return this.dependencies.gateway()?.call(message, respond) === true;
   }
 
-  /** Sends keepalives while a client uploads a long message. On a slow link, the client's own ping is stuck behind that message. A ping from the proxy shows the client that the connection still works. */
+  /**
+   * Sends keepalives while a client uploads a long message. On a slow link, the client's own ping is stuck
+   * behind that message. A ping from the proxy shows the client that the connection still works.
+   */
   #keepAliveDuringUpload(): void {
     this.#keepBrokerAlive();
     const now = this.dependencies.clock.now();
@@ -353,7 +418,10 @@ export class ApplicationConnection {
     this.dependencies.scheduler.post(() => this.#pipeToBroker.release());
   }
 
-  /** Sends the broker a `PONG` if one is due. The broker closes a connection from which it receives nothing, and the client's own pongs may be queued for a long time behind its requests. */
+  /**
+   * Sends the broker a `PONG` if one is due. The broker closes a connection from which it receives nothing,
+   * and the client's own pongs may be queued for a long time behind its requests.
+   */
   #keepBrokerAlive(): void {
     const now = this.dependencies.clock.now();
     if (now - this.#lastBrokerKeepaliveAt < BROKER_KEEPALIVE_MS) return;
@@ -372,7 +440,10 @@ export class ApplicationConnection {
     const routingArgs = reply === undefined ? `${subject} ${sid}` : `${subject} ${sid} ${reply}`;
     if (headers === undefined) return this.#send(`MSG ${routingArgs} ${payload.length}`, [payload]);
     const headerBlock = writeHeaderBlock(headers);
-    return this.#send(`HMSG ${routingArgs} ${headerBlock.length} ${headerBlock.length + payload.length}`, [headerBlock, payload]);
+    return this.#send(`HMSG ${routingArgs} ${headerBlock.length} ${headerBlock.length + payload.length}`, [
+      headerBlock,
+      payload,
+    ]);
   }
 
   #send(line: string, parts: readonly Uint8Array[]): boolean {

@@ -2,10 +2,16 @@ import type { ClusterName } from "@quorate/protocol";
 import { Subjects } from "@quorate/wire";
 import { inboxTokenOf, type BrokerLogin } from "../config/broker-users";
 
-/** Matches a lowercase field name of a CONNECT line. The broker ignores the case of field names. So if a client sent both `NKEY` and `nkey`, the broker could authenticate a different user than the proxy assumes. */
+/**
+ * Matches a lowercase field name of a CONNECT line. The broker ignores the case of field names. So if a
+ * client sent both `NKEY` and `nkey`, the broker could authenticate a different user than the proxy assumes.
+ */
 const LOWERCASE_FIELD = /^[a-z_]+$/;
 
-/** Finds the inbox prefix of the application that a CONNECT line names. This class doesn't authenticate the application: only the broker checks the secret. */
+/**
+ * Finds the inbox prefix of the application that a CONNECT line names. This class doesn't authenticate the
+ * application: only the broker checks the secret.
+ */
 export class ApplicationInboxes {
   readonly #prefixesByPublicKey = new Map<unknown, string>();
   readonly #prefixesByUser = new Map<unknown, string>();
@@ -38,6 +44,8 @@ export class ApplicationInboxes {
     const isUnambiguous =
       Object.keys(login).every((name) => LOWERCASE_FIELD.test(name)) &&
       [nkey, user, jwt, token].filter(Boolean).length === 1;
-    return isUnambiguous ? (this.#prefixesByPublicKey.get(nkey) ?? this.#prefixesByUser.get(user)) : undefined;
+    return isUnambiguous
+      ? (this.#prefixesByPublicKey.get(nkey) ?? this.#prefixesByUser.get(user))
+      : undefined;
   }
 }

@@ -3,14 +3,20 @@ import { networkInterfaces } from "node:os";
 
 const WILDCARD_HOST_PATTERN = /^((?:https?|tls|nats):\/\/)(?:0\.0\.0\.0|\[::\])(?=:)/;
 
-/** Replaces the wildcard host (`0.0.0.0` or `[::]`) in URLs with this machine's address, so that other machines can connect. The URLs are returned unchanged if the machine has no network address. */
+/**
+ * Replaces the wildcard host (`0.0.0.0` or `[::]`) in URLs with this machine's address, so that other
+ * machines can connect. The URLs are returned unchanged if the machine has no network address.
+ */
 export function reachableUrls(urls: readonly string[]): readonly string[] {
   if (!urls.some((url) => WILDCARD_HOST_PATTERN.test(url))) return urls;
   const host = defaultHost(networkInterfaces(), readRouteTable());
   return host === undefined ? urls : urls.map((url) => url.replace(WILDCARD_HOST_PATTERN, `$1${host}`));
 }
 
-/** True if the listen URL has a wildcard host and the machine has several network addresses. No single address may then be reachable for all clients. */
+/**
+ * True if the listen URL has a wildcard host and the machine has several network addresses. No single address
+ * may then be reachable for all clients.
+ */
 export function hasSeveralAddresses(url: string): boolean {
   if (!WILDCARD_HOST_PATTERN.test(url)) return false;
   const addresses = Object.values(networkInterfaces()).flatMap(
@@ -20,7 +26,8 @@ export function hasSeveralAddresses(url: string): boolean {
 }
 
 /**
- * Returns the IPv4 address of the interface with the default route, as etcd does, or else the first external IPv4 address. On a machine without one, returns an IPv6 address in brackets.
+ * Returns the IPv4 address of the interface with the default route, as etcd does, or else the first external
+ * IPv4 address. On a machine without one, returns an IPv6 address in brackets.
  *
  * @param routeTable The content of `/proc/net/route`.
  */
@@ -33,7 +40,8 @@ export function defaultHost(
     (addresses) => addresses ?? [],
   );
   const externalAddresses = allAddresses.filter(({ internal }) => !internal);
-  // Link-local addresses are skipped, because a client could use them only with the name of its own interface.
+  // Link-local addresses are skipped, because a client could use them only with the name of its own
+  // interface.
   const ipv6 = externalAddresses.find(({ family, scopeid }) => family === "IPv6" && scopeid === 0);
   return externalAddresses.find(({ family }) => family === "IPv4")?.address ?? (ipv6 && `[${ipv6.address}]`);
 }

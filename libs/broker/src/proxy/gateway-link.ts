@@ -21,7 +21,11 @@ import type { UnreadMessages } from "./unread-messages";
  */
 export type ResponseWriter = (payload: Uint8Array, reply?: string, headers?: Headers) => boolean;
 
-/** The maximum number of remembered callers that wait for a response. A gateway drops some malformed requests without a response, so entries can leak. At this limit all callers are forgotten, and their responses go through the broker. */
+/**
+ * The maximum number of remembered callers that wait for a response. A gateway drops some malformed requests
+ * without a response, so entries can leak. At this limit all callers are forgotten, and their responses go
+ * through the broker.
+ */
 const CALLERS_MAX = 4096;
 
 /**
@@ -33,7 +37,10 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
   readonly #endpoints = new Map<string, LinkEndpoint>();
   /** The clients that wait for a response, by their reply subjects. */
   readonly #respondersByReplySubject = new Map<string, ResponseWriter>();
-  /** The subjects that every application may call. Requests to other subjects must go through the broker, which checks the caller's permissions. */
+  /**
+   * The subjects that every application may call. Requests to other subjects must go through the broker,
+   * which checks the caller's permissions.
+   */
   readonly #openSubjects: ReadonlySet<string>;
   /** The handler for messages that are addressed to the gateway's own inbox. */
   #inboxReceiver: LinkReceiver | undefined;
@@ -49,7 +56,10 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
     this.#openSubjects = new Set(brokerPermissions(cluster, { roles: ["client"], user: undefined }).publish);
   }
 
-  /** True if the gateway may accept a request to `subject` directly, without the broker. The final decision can still depend on the payload. */
+  /**
+   * True if the gateway may accept a request to `subject` directly, without the broker. The final decision
+   * can still depend on the payload.
+   */
   accepts(subject: string): boolean {
     return this.#findReceiver(subject, () => false) !== undefined;
   }
@@ -107,10 +117,14 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
     );
   }
 
-  /** Returns the handler for a request that bypasses the broker, or `undefined` if the request must go through the broker. A gateway that is disconnected from its broker reaches no member, so it accepts no request. */
+  /**
+   * Returns the handler for a request that bypasses the broker, or `undefined` if the request must go through
+   * the broker. A gateway that is disconnected from its broker reaches no member, so it accepts no request.
+   */
   #findReceiver(subject: string, requestNeedsQuorum: () => boolean): LinkReceiver | undefined {
     if (!this.connected) return undefined;
-    // An instance subject addresses this particular gateway. Every application may send to such a subject, so no permission check is needed.
+    // An instance subject addresses this particular gateway. Every application may send to such a subject, so
+    // no permission check is needed.
     if (subject.startsWith(`${this.inbox}.s.`))
       return groupSubjectOf(subject) === undefined ? undefined : this.#inboxReceiver;
     const endpoint = this.#endpoints.get(`${subject.slice(0, subject.lastIndexOf("."))}.*`);
@@ -118,6 +132,8 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
     const isWholeEndpointOpen = this.#openSubjects.has(endpoint.subject);
     if (isWholeEndpointOpen && endpoint.takesOwnClients?.() === true) return endpoint.receive;
     const isSubjectOpen = isWholeEndpointOpen || this.#openSubjects.has(subject);
-    return isSubjectOpen && endpoint.takesOwnReads?.() === true && !requestNeedsQuorum() ? endpoint.receive : undefined;
+    return isSubjectOpen && endpoint.takesOwnReads?.() === true && !requestNeedsQuorum()
+      ? endpoint.receive
+      : undefined;
   }
 }

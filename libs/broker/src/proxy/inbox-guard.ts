@@ -5,7 +5,10 @@ import { REFUSED_PREFIX } from "../config/broker-users";
 export interface InboxGuardOptions {
   /** Lets the client subscribe to all of `_INBOX`, and so read the responses to other plain NATS clients. */
   readonly sharesInboxes: boolean;
-  /** If set, the public key of the broker's only authenticated user. A client with any other credentials is then treated as anonymous. */
+  /**
+   * If set, the public key of the broker's only authenticated user. A client with any other credentials is
+   * then treated as anonymous.
+   */
   readonly onlyKey?: string | undefined;
 }
 
@@ -14,7 +17,10 @@ export interface NatsCommand {
   readonly verb: string;
   readonly args: readonly string[];
   readonly reply?: string | undefined;
-  /** The size of the message that follows the line, including its headers. The broker closes the connection if the message is not followed by CR LF. */
+  /**
+   * The size of the message that follows the line, including its headers. The broker closes the connection if
+   * the message is not followed by CR LF.
+   */
   readonly payloadBytes?: number;
   readonly headerBytes: number;
 }
@@ -31,9 +37,13 @@ const ARGUMENT_COUNTS = new Map<string, readonly [number, number]>([
 const BYTE_COUNT_PATTERN = /^\d{1,9}$/;
 
 /**
- * Parses a line that an anonymous client sends after its login, and keeps the client out of other clients' inboxes. All anonymous clients are one user to the broker, and the broker's permissions can't distinguish `_INBOX.*` from `_INBOX.name`. So the proxy forbids such wildcards, and an inbox belongs to whoever knows its random name.
+ * Parses a line that an anonymous client sends after its login, and keeps the client out of other clients'
+ * inboxes. All anonymous clients are one user to the broker, and the broker's permissions can't distinguish
+ * `_INBOX.*` from `_INBOX.name`. So the proxy forbids such wildcards, and an inbox belongs to whoever knows
+ * its random name.
  *
- * A forbidden command is rewritten to a subject that the broker refuses. So clients see the broker's usual error.
+ * A forbidden command is rewritten to a subject that the broker refuses. So clients see the broker's usual
+ * error.
  *
  * @returns `undefined` if the line is not a valid client command.
  */
@@ -53,7 +63,13 @@ export function parseNatsCommand(line: string): NatsCommand | undefined {
   const [rawVerb = "", ...args] = line.match(/[^ \t\r\n]+/g) ?? [];
   const verb = rawVerb.toUpperCase();
   const [argCountMin, argCountMax] = ARGUMENT_COUNTS.get(verb) ?? [];
-  if (argCountMin === undefined || argCountMax === undefined || args.length < argCountMin || args.length > argCountMax) return undefined;
+  if (
+    argCountMin === undefined ||
+    argCountMax === undefined ||
+    args.length < argCountMin ||
+    args.length > argCountMax
+  )
+    return undefined;
   if (verb !== "PUB" && verb !== "HPUB") return { verb, args, headerBytes: 0 };
   const headerBytes = verb === "HPUB" ? args.at(-2)! : "0";
   const totalBytes = args.at(-1)!;
@@ -62,7 +78,11 @@ export function parseNatsCommand(line: string): NatsCommand | undefined {
   return { verb, args, reply, payloadBytes: Number(totalBytes), headerBytes: Number(headerBytes) };
 }
 
-/** True if a subscription would match other clients' inboxes, because it has a wildcard in place of the inbox name. A wildcard in place of the cluster or service name counts too, because the broker's deny lists miss such patterns. */
+/**
+ * True if a subscription would match other clients' inboxes, because it has a wildcard in place of the inbox
+ * name. A wildcard in place of the cluster or service name counts too, because the broker's deny lists miss
+ * such patterns.
+ */
 function matchesForeignSubjects(subject: string, { sharesInboxes }: InboxGuardOptions): boolean {
   const tokens = subject.split(".");
   const wildcardIndex = tokens.findIndex((token) => token === "*" || token === ">");
@@ -76,7 +96,8 @@ function matchesForeignSubjects(subject: string, { sharesInboxes }: InboxGuardOp
 /** True if a response to `reply` would reach a service, or an application with a secret. */
 function isForeignReply(reply: string, { onlyKey }: InboxGuardOptions): boolean {
   const [root, , group, user] = reply.split(".", 4);
-  // A client names its inbox after its login, even if the proxy has discarded that login and treats the client as anonymous.
+  // A client names its inbox after its login, even if the proxy has discarded that login and treats the
+  // client as anonymous.
   const hasSecret = onlyKey === undefined ? user !== ANONYMOUS_USER : user === inboxTokenForKey(onlyKey);
   return root === "q" || (root === "quorate" && (group !== "inbox" || hasSecret));
 }

@@ -11,9 +11,15 @@
  */
 import type { Clock } from "@quorate/base";
 
-/** The first phase of a reload's wait for a moment without logins, in which new logins may still begin. So an idle, unfinished login delays no other client during this time. */
+/**
+ * The first phase of a reload's wait for a moment without logins, in which new logins may still begin. So an
+ * idle, unfinished login delays no other client during this time.
+ */
 const WAIT_WITH_GATE_OPEN_MS = 2000;
-/** The second phase of a reload's wait for a moment without logins, in which new logins are blocked. It is short because NATS libraries give up on a connection after 2 s. */
+/**
+ * The second phase of a reload's wait for a moment without logins, in which new logins are blocked. It is
+ * short because NATS libraries give up on a connection after 2 s.
+ */
 const WAIT_WITH_GATE_CLOSED_MS = 1000;
 
 export interface Login {
@@ -51,7 +57,8 @@ export class LoginGate {
    */
   betweenLogins(reload: () => Promise<void>): Promise<void> {
     const reloadFinished = this.#lastQueuedReload.then(() => this.#runReload(reload));
-    this.#lastQueuedReload = reloadFinished.catch(() => undefined); // the caller gets the error from the returned promise
+    // The caller gets the error from the returned promise.
+    this.#lastQueuedReload = reloadFinished.catch(() => undefined);
     return reloadFinished;
   }
 

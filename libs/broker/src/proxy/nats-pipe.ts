@@ -15,11 +15,17 @@ export interface NatsPipeReader {
   payload(bytes: Buffer, isLast: boolean): void;
   /** Called with an exception from `line` or `payload`, which ends the connection. */
   onBug(error: unknown): void;
-  /** Called after each write to the receiver. If this callback is set, the pipe applies no backpressure: the sender never waits for the receiver. */
+  /**
+   * Called after each write to the receiver. If this callback is set, the pipe applies no backpressure: the
+   * sender never waits for the receiver.
+   */
   readonly onWrite?: () => void;
 }
 
-/** Carries one direction of a NATS connection. A reader object sees each line and payload, and decides what is forwarded. */
+/**
+ * Carries one direction of a NATS connection. A reader object sees each line and payload, and decides what is
+ * forwarded.
+ */
 export class NatsPipe {
   /** The beginning of a line whose end hasn't arrived. */
   #partialLine = "";
@@ -42,7 +48,9 @@ export class NatsPipe {
     this.#partsToWrite.push(typeof part === "string" ? Buffer.from(part, "latin1") : part);
   }
 
-  /** Pauses reading from the sender. Reading resumes when each call has been matched by a call of `release`. */
+  /**
+   * Pauses reading from the sender. Reading resumes when each call has been matched by a call of `release`.
+   */
   hold(): void {
     this.#pauseCount += 1;
   }

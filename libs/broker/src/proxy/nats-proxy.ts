@@ -43,10 +43,18 @@ interface PendingLogin {
   readonly onLoginAccepted: () => void;
 }
 
-/** The size limit of the INFO and CONNECT lines. Real clients and brokers stay far below it: even a login with a JWT has only a few KiB. */
+/**
+ * The size limit of the INFO and CONNECT lines. Real clients and brokers stay far below it: even a login with
+ * a JWT has only a few KiB.
+ */
 const LINE_BYTES_MAX = 64 * 1024;
 
-/** The NATS proxy accepts connections from applications, and connects them to this member's broker. The proxy exists because nats-server can't isolate anonymous clients from each other. nats-server also supports neither certificate revocation lists nor lists of allowed names. And if it served TLS itself, the member's own connections would be encrypted too. */
+/**
+ * The NATS proxy accepts connections from applications, and connects them to this member's broker. The proxy
+ * exists because nats-server can't isolate anonymous clients from each other. nats-server also supports
+ * neither certificate revocation lists nor lists of allowed names. And if it served TLS itself, the member's
+ * own connections would be encrypted too.
+ */
 export class NatsProxy {
   readonly lameDuck = new LameDuck(systemClock);
   /**
@@ -99,7 +107,10 @@ export class NatsProxy {
     });
   }
 
-  /** Returns this proxy's address as the brokers advertise it to applications, for failover from other members. */
+  /**
+   * Returns this proxy's address as the brokers advertise it to applications, for failover from other
+   * members.
+   */
   announcedUrl(advertised: AdvertisedUrls): string {
     const { url } = this.options;
     const reachableUrl = reachableUrls([url])[0]!;
@@ -118,11 +129,19 @@ export class NatsProxy {
   gatewayDirectLink(cluster: ClusterName): DirectLinkProvider {
     return {
       wrap: (link) =>
-        new GatewayLink(link, cluster, (gatewayLink) => (this.#gateway = gatewayLink), this.#sharedDependencies.unread),
+        new GatewayLink(
+          link,
+          cluster,
+          (gatewayLink) => (this.#gateway = gatewayLink),
+          this.#sharedDependencies.unread,
+        ),
     };
   }
 
-  /** Runs a broker reload at a moment without logins, because the broker refuses logins that overlap with a reload: see {@link LoginGate}. */
+  /**
+   * Runs a broker reload at a moment without logins, because the broker refuses logins that overlap with a
+   * reload: see {@link LoginGate}.
+   */
   betweenLogins(reload: () => Promise<void>): Promise<void> {
     return this.#loginGate.betweenLogins(reload);
   }
@@ -149,7 +168,9 @@ export class NatsProxy {
           client,
           this.#sendServerInfo(client, { onLoginSent, onLoginAccepted: leaveLoginGate }),
         ),
-      // A reload can't wait any longer. A client that hasn't sent its login is disconnected: it retries after a closed connection, but not after a refused login. A client that has sent its login stays, because it may just have omitted the usual ping.
+      // A reload can't wait any longer. A client that hasn't sent its login is disconnected: it retries after
+      // a closed connection, but not after a refused login. A client that has sent its login stays, because
+      // it may just have omitted the usual ping.
       onTimeout: () => {
         if (!isLoginSent) client.destroy();
       },
@@ -158,7 +179,11 @@ export class NatsProxy {
     this.#loginGate.enter(login);
   }
 
-  /** Connects to the broker, and forwards the broker's INFO to the client. In NATS, the server speaks first, before the TLS handshake. The nonce in the INFO belongs to one broker connection, so that connection must be opened now. */
+  /**
+   * Connects to the broker, and forwards the broker's INFO to the client. In NATS, the server speaks first,
+   * before the TLS handshake. The nonce in the INFO belongs to one broker connection, so that connection must
+   * be opened now.
+   */
   async #sendServerInfo(client: Socket, loginCallbacks: Omit<PendingLogin, "broker">): Promise<void> {
     const broker = connect({ ...parseListenUrl(this.options.brokerUrl), noDelay: true });
     const address = remoteEndpoint(client);
@@ -189,7 +214,8 @@ export class NatsProxy {
     const { broker, onLoginSent, onLoginAccepted } = pendingLogin;
     this.#pendingLogins.delete(remoteEndpoint(client));
     client.on("error", () => client.destroy());
-    // Flush before closing, because the broker may have sent the client the reason for closing the connection.
+    // Flush before closing, because the broker may have sent the client the reason for closing the
+    // connection.
     broker.once("close", () => client.destroySoon());
     broker.pipe(client);
     const connectLine = await readLine(client, LINE_BYTES_MAX);
@@ -201,7 +227,8 @@ export class NatsProxy {
     broker.unpipe(client);
     const connectFields = parseFields(rewrittenConnectLine, "CONNECT") ?? {};
     const inboxPrefix = hasSecret ? this.options.inboxes?.findInboxPrefix(connectFields) : "";
-    // Some clients can't bypass the broker. Only the broker acknowledges each command in verbose mode, strips headers for clients without header support, and copies responses to shared inboxes.
+    // Some clients can't bypass the broker. Only the broker acknowledges each command in verbose mode, strips
+    // headers for clients without header support, and copies responses to shared inboxes.
     const { verbose, headers } = connectFields;
     const needsBroker = verbose !== false || headers !== true || this.options.sharesInboxes;
     const gateway = (): GatewayLink | undefined => (needsBroker ? undefined : this.#gateway);
@@ -217,7 +244,8 @@ export class NatsProxy {
       },
       { ...this.#sharedDependencies, client, broker, gateway, onInfo, onLoginAccepted },
     );
-    if (connectFields[CHOOSES_BROKER] !== true && !client.destroyed) this.#registerForLameDuck(client, connection);
+    if (connectFields[CHOOSES_BROKER] !== true && !client.destroyed)
+      this.#registerForLameDuck(client, connection);
   }
 
   #registerForLameDuck(client: Socket, connection: ApplicationConnection): void {
@@ -227,7 +255,8 @@ export class NatsProxy {
         return connection.usesQuorum;
       },
       notify: (fields) => {
-        // A new INFO replaces everything that a client knows about its broker, so the last INFO is repeated. Its per-connection fields belong to another connection, and are left out.
+        // A new INFO replaces everything that a client knows about its broker, so the last INFO is repeated.
+        // Its per-connection fields belong to another connection, and are left out.
         const { nonce: _, client_id: _id, client_ip: _ip, ...info } = this.#lastServerInfo;
         return connection.sendLine(`INFO ${JSON.stringify({ ...info, ...fields })}\r\n`);
       },
@@ -236,7 +265,11 @@ export class NatsProxy {
     client.once("close", unregister);
   }
 
-  /** Adapts the broker's INFO line for clients. `auth_required` is set only if credentials are really needed: some clients send their credentials only if it is set, and others give up if it is set and they have none. */
+  /**
+   * Adapts the broker's INFO line for clients. `auth_required` is set only if credentials are really needed:
+   * some clients send their credentials only if it is set, and others give up if it is set and they have
+   * none.
+   */
   #rewriteServerInfo(infoLine: string): string {
     const { tls, needsSecret = false } = this.options;
     return rewriteFields(infoLine, "INFO", ({ auth_required: _, ...info }) => ({
@@ -247,7 +280,10 @@ export class NatsProxy {
   }
 }
 
-/** Rewrites a CONNECT line without credentials so that it logs in as the anonymous user. If `onlyKey` is given, any credentials other than that public key are replaced too. */
+/**
+ * Rewrites a CONNECT line without credentials so that it logs in as the anonymous user. If `onlyKey` is
+ * given, any credentials other than that public key are replaced too.
+ */
 export function withLogin(line: string, password: string, onlyKey?: string): string {
   return rewriteFields(line, "CONNECT", (login) => {
     const { user, auth_token: token, nkey, jwt, sig: _, ...otherFields } = login;
@@ -258,7 +294,10 @@ export function withLogin(line: string, password: string, onlyKey?: string): str
 
 type JsonFields = Readonly<Record<string, unknown>>;
 
-/** Rewrites the JSON fields of an INFO or CONNECT line. Any other line is returned unchanged, and is left for the broker to refuse. */
+/**
+ * Rewrites the JSON fields of an INFO or CONNECT line. Any other line is returned unchanged, and is left for
+ * the broker to refuse.
+ */
 function rewriteFields(line: string, verb: string, change: (fields: JsonFields) => JsonFields): string {
   const fields = parseFields(line, verb);
   return fields === undefined ? line : `${verb} ${JSON.stringify(change(fields))}\r\n`;
@@ -267,7 +306,8 @@ function rewriteFields(line: string, verb: string, change: (fields: JsonFields) 
 function parseFields(line: string, verb: string): JsonFields | undefined {
   const [, json = ""] = new RegExp(`^${verb}\\s+(\\{.*\\})\\s*$`, "is").exec(line) ?? [];
   try {
-    // `parseJson` is called only to reject deeply nested JSON, on which a later `JSON.stringify` would overflow the stack.
+    // `parseJson` is called only to reject deeply nested JSON, on which a later `JSON.stringify` would
+    // overflow the stack.
     parseJson(json);
     return JSON.parse(json) as JsonFields;
   } catch {
@@ -284,7 +324,8 @@ function remoteEndpoint({ remoteAddress, remotePort }: Socket): string {
 }
 
 /**
- * Reads the first line from a socket, including its line ending. Afterwards the socket is paused, and the bytes after the line can still be read from it.
+ * Reads the first line from a socket, including its line ending. Afterwards the socket is paused, and the
+ * bytes after the line can still be read from it.
  *
  * @returns `undefined` if the socket ends before the line does, or the line is longer than `bytesMax`.
  */

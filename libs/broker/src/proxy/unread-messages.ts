@@ -13,7 +13,11 @@ interface Backlog {
 /** A backlog up to this size isn't counted, because a connection takes that much memory anyway. */
 const UNCOUNTED_BYTES_MAX = 64 * 1024;
 
-/** Limits the memory of messages that wait for slow consumers. The broker has a limit for each client, but no limit for all clients together. So the NATS proxy reads messages from the broker without backpressure, and buffers them itself, within the limits of this class. */
+/**
+ * Limits the memory of messages that wait for slow consumers. The broker has a limit for each client, but no
+ * limit for all clients together. So the NATS proxy reads messages from the broker without backpressure, and
+ * buffers them itself, within the limits of this class.
+ */
 export class UnreadMessages {
   /** The unread bytes of each slow client, as of the last write to that client. */
   readonly #backlogs = new Map<ClientSocket, Backlog>();
@@ -31,7 +35,10 @@ export class UnreadMessages {
     private readonly limitReached: () => void,
   ) {}
 
-  /** Registers a client. `isInboxSubject` returns true for the subjects on which the client gets its responses. */
+  /**
+   * Registers a client. `isInboxSubject` returns true for the subjects on which the client gets its
+   * responses.
+   */
   register(client: ClientSocket, isInboxSubject: (subject: string) => boolean): void {
     this.#inboxMatchersByClient.set(client, isInboxSubject);
   }
@@ -43,7 +50,10 @@ export class UnreadMessages {
     return 0;
   }
 
-  /** Updates a client's backlog of unread bytes, and enforces the limits. Call this after each write to a client. The call may disconnect this client or other clients. */
+  /**
+   * Updates a client's backlog of unread bytes, and enforces the limits. Call this after each write to a
+   * client. The call may disconnect this client or other clients.
+   */
   recordWrite(client: ClientSocket): void {
     const addedBytes = this.#updateBacklog(client, client.writableLength);
     if (addedBytes < 0 && this.#backlogs.has(client))
@@ -52,7 +62,8 @@ export class UnreadMessages {
     this.memory.recordAllocation(addedBytes);
     if (client.writableLength > this.bytesMax) this.#disconnect(client);
     if (this.#totalBacklogBytes <= this.bytesMax || !this.memory.isUnderPressure) return;
-    for (const otherClient of this.#backlogs.keys()) this.#updateBacklog(otherClient, otherClient.writableLength);
+    for (const otherClient of this.#backlogs.keys())
+      this.#updateBacklog(otherClient, otherClient.writableLength);
     while (this.#totalBacklogBytes > this.bytesMax) this.#disconnect(this.#findMostStalledClient());
   }
 
@@ -61,7 +72,10 @@ export class UnreadMessages {
     this.#updateBacklog(client, 0);
   }
 
-  /** Returns the client with the largest product of backlog size and waiting time. If only the size counted, a healthy client that has just got a large response would be disconnected before many stalled clients. */
+  /**
+   * Returns the client with the largest product of backlog size and waiting time. If only the size counted, a
+   * healthy client that has just got a large response would be disconnected before many stalled clients.
+   */
   #findMostStalledClient(): ClientSocket {
     const now = this.clock.now();
     const stallScore = ({ bytes, since }: Backlog): number => bytes * (now - since + 1);

@@ -3,11 +3,18 @@ import type { IncompleteRequest, IncompleteRequests, LargeRequest, LargeRequests
 import { hostOf, flowOfSender } from "@quorate/protocol";
 import type { NatsPipe } from "./nats-pipe";
 
-/** Messages up to this size are read at once, without waiting for one of the limited slots for large requests. Waiting blocks the whole connection, including its pings. The client library drops a connection whose pings go unanswered for a second, so the library's messages, which have up to 512 KiB, must never wait. */
+/**
+ * Messages up to this size are read at once, without waiting for one of the limited slots for large requests.
+ * Waiting blocks the whole connection, including its pings. The client library drops a connection whose pings
+ * go unanswered for a second, so the library's messages, which have up to 512 KiB, must never wait.
+ */
 const UNTHROTTLED_BYTES_MAX = 1024 * 1024;
 
 export interface UploadLimits {
-  /** Tracks the partly received requests of all clients, to limit their memory and duration. `undefined` if no such limits apply. */
+  /**
+   * Tracks the partly received requests of all clients, to limit their memory and duration. `undefined` if no
+   * such limits apply.
+   */
   readonly incomplete: IncompleteRequests | undefined;
   /** Limits how many large messages are read at once. Without it, no message waits. */
   readonly largeRequests?: LargeRequests | undefined;
@@ -19,7 +26,10 @@ export interface UploadDependencies extends UploadLimits {
   readonly onRefused: (why: "too-late" | "too-many") => void;
 }
 
-/** Buffers the message payloads that one client uploads, one message at a time. Only complete messages are passed to the broker, because the broker has no memory limit for all clients together. */
+/**
+ * Buffers the message payloads that one client uploads, one message at a time. Only complete messages are
+ * passed to the broker, because the broker has no memory limit for all clients together.
+ */
 export class Upload implements IncompleteRequest, LargeRequest {
   readonly host: string;
   /** Always true, because a message occupies a slot for large requests only while it is incomplete. */

@@ -111,7 +111,10 @@ export class ClusterAuth {
     ]);
   }
 
-  /** Returns the bcrypt hash of a user's password, so that the user can get the same password in another cluster. Returns `undefined` if the user has no password. Only root may call this. */
+  /**
+   * Returns the bcrypt hash of a user's password, so that the user can get the same password in another
+   * cluster. Returns `undefined` if the user has no password. Only root may call this.
+   */
   async passwordHashOf(user: string, options: CallOptions = {}): Promise<string | undefined> {
     const request = { name: checkName("user", user), withHashedPassword: true };
     this.#requirePrivateTransport();
@@ -126,7 +129,8 @@ export class ClusterAuth {
   /**
    * Adds a user.
    *
-   * @param password At most 72 bytes, or the result of `passwordHashOf`. With `undefined`, the user can only log in by the name in a client certificate.
+   * @param password At most 72 bytes, or the result of `passwordHashOf`. With `undefined`, the user can only
+   *   log in by the name in a client certificate.
    */
   async addUser(
     user: string,
@@ -134,7 +138,8 @@ export class ClusterAuth {
     options: CallOptions = {},
   ): Promise<void> {
     const name = checkName("user", user);
-    const passwordFields = password === undefined ? { options: { noPassword: true } } : toPasswordFields(password);
+    const passwordFields =
+      password === undefined ? { options: { noPassword: true } } : toPasswordFields(password);
     if (password !== undefined) this.#requirePrivateTransport();
     return this.#sendChange("useradd", etcdserverpb.AuthUserAddRequest, { name, ...passwordFields }, options);
   }
@@ -148,7 +153,12 @@ export class ClusterAuth {
   async changePassword(user: string, password: string, options: CallOptions = {}): Promise<void> {
     const request = { name: checkName("user", user), password: checkPassword(password) };
     this.#requirePrivateTransport();
-    return this.#sendChange("userchangepassword", etcdserverpb.AuthUserChangePasswordRequest, request, options);
+    return this.#sendChange(
+      "userchangepassword",
+      etcdserverpb.AuthUserChangePasswordRequest,
+      request,
+      options,
+    );
   }
 
   async grantRole(user: string, role: string, options: CallOptions = {}): Promise<void> {
@@ -209,7 +219,12 @@ export class ClusterAuth {
       ...toWireRange(this.#keySpace.range(toExplicitRange(range, "grant"))),
     };
     const request = { name: checkName("role", role), perm };
-    return this.#sendChange("rolegrantpermission", etcdserverpb.AuthRoleGrantPermissionRequest, request, options);
+    return this.#sendChange(
+      "rolegrantpermission",
+      etcdserverpb.AuthRoleGrantPermissionRequest,
+      request,
+      options,
+    );
   }
 
   /**
@@ -218,7 +233,10 @@ export class ClusterAuth {
    * @param range The same range as when the permission was granted.
    */
   async revokePermission(role: string, range: Bytes | KeyRange, options: CallOptions = {}): Promise<void> {
-    const request = { role: checkName("role", role), ...toWireRange(this.#keySpace.range(toKeyRange(range))) };
+    const request = {
+      role: checkName("role", role),
+      ...toWireRange(this.#keySpace.range(toKeyRange(range))),
+    };
     return this.#sendChange(
       "rolerevokepermission",
       etcdserverpb.AuthRoleRevokePermissionRequest,
@@ -242,7 +260,10 @@ export class ClusterAuth {
   }
 }
 
-/** Validates the name of a user or role. An empty name is rejected in the client, because the cluster's error for an empty name is the same as for a missing login. */
+/**
+ * Validates the name of a user or role. An empty name is rejected in the client, because the cluster's error
+ * for an empty name is the same as for a missing login.
+ */
 function checkName(kind: "user" | "role", name: string): string {
   if (typeof name === "string" && name !== "") return name;
   throw invalidArgument(`The name of a ${kind} must be a text of at least one character`);
@@ -263,7 +284,10 @@ function checkPassword(password: string): string {
   throw invalidArgument(`The password must be a string, not ${describeValue(password)}`);
 }
 
-/** Converts a key range to etcd's wire format. In that format, a range end of one zero byte means "no upper bound", and an empty range end means a single key. */
+/**
+ * Converts a key range to etcd's wire format. In that format, a range end of one zero byte means "no upper
+ * bound", and an empty range end means a single key.
+ */
 function toWireRange({ start, end }: KeyRange): { key: Uint8Array; rangeEnd?: Uint8Array } {
   if (end === undefined) return { key: start };
   return { key: start, rangeEnd: isUnbounded(end) ? UNBOUNDED_RANGE_END : end };

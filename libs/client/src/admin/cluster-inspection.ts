@@ -30,7 +30,10 @@ export type EventsOptions = OptionsOf<typeof EVENTS_OPTIONS>;
 const USAGE_CALL = new CallDeclaration("usage", { ...USAGE_OPTIONS, ...CALL_OPTIONS });
 const EVENTS_CALL = new CallDeclaration("events", { ...EVENTS_OPTIONS, ...CALL_OPTIONS });
 
-/** Reports the cluster's health, the sources of its load, and which keys use its space. The reports ignore the client's namespace. */
+/**
+ * Reports the cluster's health, the sources of its load, and which keys use its space. The reports ignore the
+ * client's namespace.
+ */
 export class ClusterInspection {
   readonly #send: SendOnce;
 
@@ -43,7 +46,10 @@ export class ClusterInspection {
     return this.#fetchReport("overview", OverviewRequest.encode({}).finish(), options);
   }
 
-  /** Returns how much space the keys of a prefix and of its sub-prefixes use. The user must be allowed to read all keys of the prefix. */
+  /**
+   * Returns how much space the keys of a prefix and of its sub-prefixes use. The user must be allowed to read
+   * all keys of the prefix.
+   */
   async usage(prefix: Bytes = "", options: UsageOptions & CallOptions = {}): Promise<Usage> {
     const { from = "", ...callOptions } = USAGE_CALL.check(options);
     const request = { prefix: toBytes(prefix, "prefix"), from: toBytes(from, "key") };

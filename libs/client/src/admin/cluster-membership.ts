@@ -22,7 +22,10 @@ const URL_LIST_OPTION = option<readonly string[]>(
 );
 
 export const NEW_MEMBER_FIELDS = {
-  /** URLs like `http://HOST:PORT`, which must differ from the URLs of other members. The URLs are only shown in member lists: nothing connects to them. */
+  /**
+   * URLs like `http://HOST:PORT`, which must differ from the URLs of other members. The URLs are only shown
+   * in member lists: nothing connects to them.
+   */
   peerUrls: required(URL_LIST_OPTION),
   /**
    * Adds a learner, which has no vote until it is promoted. So the quorum doesn't grow before the member has
@@ -48,7 +51,10 @@ export const SITE_FIELDS = {
 /** The site whose standbys become the voters. */
 export type SiteChoice = OptionsOf<typeof SITE_FIELDS>;
 
-/** Validates the argument of `add`. The other fields of a `Member` are accepted too, so that a caller can pass a `Member` object unchanged. */
+/**
+ * Validates the argument of `add`. The other fields of a `Member` are accepted too, so that a caller can pass
+ * a `Member` object unchanged.
+ */
 const NEW_MEMBER_DECLARATION = new CallDeclaration("a new member", {
   ...NEW_MEMBER_FIELDS,
   id: ID,
@@ -66,7 +72,10 @@ export interface SiteMove {
   readonly notes: readonly string[];
   /** The cluster id after the switchover or failover. A dry run reports the current id. */
   readonly clusterId: bigint;
-  /** The member whose data a failover continues with. Empty for a switchover, and for a dry run while the cluster is available. */
+  /**
+   * The member whose data a failover continues with. Empty for a switchover, and for a dry run while the
+   * cluster is available.
+   */
   readonly source: string;
 }
 
@@ -78,7 +87,10 @@ export type SendOnce = <T>(
   decode: (payload: Uint8Array) => T,
 ) => Promise<T>;
 
-/** Changes the cluster's members and its leader. Changes aren't retried, and the cluster makes only one change at a time. */
+/**
+ * Changes the cluster's members and its leader. Changes aren't retried, and the cluster makes only one change
+ * at a time.
+ */
 export class ClusterMembership {
   readonly #send: SendOnce;
 
@@ -136,7 +148,10 @@ export class ClusterMembership {
     return this.#send({ service: "maintenance", method: "moveleader" }, request, options, () => undefined);
   }
 
-  /** Switches over to a standby site while both sites are up: the standby members become the voters. No write is lost. */
+  /**
+   * Switches over to a standby site while both sites are up: the standby members become the voters. No write
+   * is lost.
+   */
   async switchSite(choice: SiteChoice, options: CallOptions = {}): Promise<SiteMove> {
     return this.#sendSiteRequest("siteswitch", choice, options);
   }
@@ -147,7 +162,8 @@ export class ClusterMembership {
   }
 
   /**
-   * Sets or moves the witness, which is an external store that breaks ties between two halves of the voters. The members first test the store, which takes some seconds with S3.
+   * Sets or moves the witness, which is an external store that breaks ties between two halves of the voters.
+   * The members first test the store, which takes some seconds with S3.
    *
    * @param address `s3://BUCKET/PREFIX` or `file:///DIRECTORY`, as the members reach it.
    */

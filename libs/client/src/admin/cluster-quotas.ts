@@ -31,7 +31,10 @@ export interface QuotaLimits {
   readonly watchers?: number | undefined;
 }
 
-/** The current usage of a quota. The quota of a prefix has `bytes`, `keys` and `historyBytes`, and the quota of a user has `leases`. `inspection.overview` reports the usage of rates and watchers. */
+/**
+ * The current usage of a quota. The quota of a prefix has `bytes`, `keys` and `historyBytes`, and the quota
+ * of a user has `leases`. `inspection.overview` reports the usage of rates and watchers.
+ */
 export interface QuotaUse {
   readonly bytes?: number;
   readonly keys?: number;
@@ -92,9 +95,11 @@ export class ClusterQuotas {
   }
 
   /**
-   * Returns quotas with their usage: first the quotas of prefixes in key order, then those of users. A user other than root gets only their own quota, and the quotas of prefixes that they may read.
+   * Returns quotas with their usage: first the quotas of prefixes in key order, then those of users. A user
+   * other than root gets only their own quota, and the quotas of prefixes that they may read.
    *
-   * @param of Limits the result to the quota of this user, or to the quotas of this prefix and of the prefixes inside it.
+   * @param of Limits the result to the quota of this user, or to the quotas of this prefix and of the
+   *   prefixes inside it.
    */
   async list(of?: QuotaOwner, options: CallOptions = {}): Promise<Quota[]> {
     const ownerFields = of === undefined ? {} : toOwnerFields(of, this.#keySpace);
@@ -131,7 +136,10 @@ function toOwnerFields(
   );
 }
 
-/** Validates the names and values of quota limits. Without this check, a misspelled name would silently omit a limit, and a fraction would be sent as a different number. */
+/**
+ * Validates the names and values of quota limits. Without this check, a misspelled name would silently omit a
+ * limit, and a fraction would be sent as a different number.
+ */
 function checkLimits(kind: keyof typeof LIMIT_NAMES, limits: QuotaLimits): void {
   const allowedNames: readonly string[] = LIMIT_NAMES[kind];
   const definedLimits = Object.entries<unknown>({ ...limits }).filter(([, limit]) => limit !== undefined);

@@ -25,7 +25,10 @@ export function toBucketEntry<T>(keyValue: KeyValue, value: T): BucketEntry<T> {
   return withJson({ key, value, revision, createRevision, version, lease });
 }
 
-/** A value of a bucket, or the payload of a job, doesn't fit the schema. The error code is INVALID_ARGUMENT if the value was being written, and FAILED_PRECONDITION if it was being read. */
+/**
+ * A value of a bucket, or the payload of a job, doesn't fit the schema. The error code is INVALID_ARGUMENT if
+ * the value was being written, and FAILED_PRECONDITION if it was being read.
+ */
 export class InvalidValueError extends QuorateError {
   constructor(
     /** The key of the invalid value, including the bucket's prefix. */
@@ -53,7 +56,10 @@ export class InvalidValueError extends QuorateError {
  */
 export type Encoder = (replacedJson?: string) => string | Promise<string>;
 
-/** Returns an encoder for `value`. The value is serialized now, because the caller may mutate it after the call. The schema later checks the serialized JSON, because that is what a reader will get. */
+/**
+ * Returns an encoder for `value`. The value is serialized now, because the caller may mutate it after the
+ * call. The schema later checks the serialized JSON, because that is what a reader will get.
+ */
 export function createEncoder(schema: Schema, value: unknown, toError: (cause: unknown) => Error): Encoder {
   const throwInvalid = (cause: unknown): never => {
     throw toError(cause);

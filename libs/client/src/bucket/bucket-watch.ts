@@ -16,14 +16,20 @@ export type BucketEvent<T> = Traced &
     | { readonly type: "delete"; readonly key: string; readonly revision: number }
   );
 
-/** The changes in a bucket: `for await (const event of bucket.watch())`. Only one loop can iterate over a watch. */
+/**
+ * The changes in a bucket: `for await (const event of bucket.watch())`. Only one loop can iterate over a
+ * watch.
+ */
 export class BucketWatch<S extends Schema>
   implements
     AsyncIterable<BucketEvent<OutputOf<S>>>,
     AsyncIterator<BucketEvent<OutputOf<S>>, undefined>,
     AsyncDisposable
 {
-  /** Resolves when the watch is active, with the last revision before the watch began. The promise never resolves if the watch ends earlier. */
+  /**
+   * Resolves when the watch is active, with the last revision before the watch began. The promise never
+   * resolves if the watch ends earlier.
+   */
   readonly started: Promise<number>;
 
   constructor(
@@ -66,7 +72,10 @@ export class BucketWatch<S extends Schema>
     }
   }
 
-  /** Calls `handler` for one event after the other. Each call runs in the OpenTelemetry trace of the write that caused the event. Resolves when the watch ends. If the handler throws, the watch ends. */
+  /**
+   * Calls `handler` for one event after the other. Each call runs in the OpenTelemetry trace of the write
+   * that caused the event. Resolves when the watch ends. If the handler throws, the watch ends.
+   */
   forEach(handler: (event: BucketEvent<OutputOf<S>>) => unknown): Promise<void>;
   forEach(handler: (event: BucketEvent<OutputOf<S>>) => unknown, extra?: unknown): Promise<void> {
     return forEachInTrace(this, handler, extra);

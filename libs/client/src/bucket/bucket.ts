@@ -53,7 +53,10 @@ export type BucketPutOptions = CreateOptions & GuardOptions & CallOptions;
 export type BucketDeleteOptions = OptionsOf<typeof IF_REVISION_OPTIONS> & GuardOptions & CallOptions;
 
 export const INVALID_VALUE_OPTIONS = {
-  /** Called for each value that doesn't fit the schema, after which the iteration continues. By default the iteration ends with the error. */
+  /**
+   * Called for each value that doesn't fit the schema, after which the iteration continues. By default the
+   * iteration ends with the error.
+   */
   invalid: callback<(error: InvalidValueError) => void>(),
 };
 export type InvalidValueOptions = OptionsOf<typeof INVALID_VALUE_OPTIONS>;
@@ -91,9 +94,12 @@ export interface BucketTransaction<S extends Schema> {
 }
 
 /**
- * A typed collection of keys that share a prefix, and whose values are JSON of one schema. Made by `QuorateClient.bucket`.
+ * A typed collection of keys that share a prefix, and whose values are JSON of one schema. Made by
+ * `QuorateClient.bucket`.
  *
- * The schema checks each value when it is written and when it is read. An invalid value causes an {@link InvalidValueError}, which names the key. The stored value is the schema's result: it has the schema's defaults, and lacks the fields that the schema strips.
+ * The schema checks each value when it is written and when it is read. An invalid value causes an
+ * {@link InvalidValueError}, which names the key. The stored value is the schema's result: it has the
+ * schema's defaults, and lacks the fields that the schema strips.
  */
 export class Bucket<S extends Schema> {
   readonly #client: BucketClient;
@@ -127,7 +133,9 @@ export class Bucket<S extends Schema> {
   async put(key: string, value: InputOf<S>, options: BucketPutOptions = {}): Promise<PutResult> {
     const checkedOptions = this.#withAbsoluteGuard(PUT_CALL.check(options));
     const json = this.#codec.encoder(key, value)();
-    return this.#write(key, json, checkedOptions, (text, orderedOptions) => this.#client.put(key, text, orderedOptions));
+    return this.#write(key, json, checkedOptions, (text, orderedOptions) =>
+      this.#client.put(key, text, orderedOptions),
+    );
   }
 
   /**
@@ -138,11 +146,14 @@ export class Bucket<S extends Schema> {
   async create(key: string, value: InputOf<S>, options: BucketPutOptions = {}): Promise<PutResult> {
     const checkedOptions = this.#withAbsoluteGuard(PUT_CALL.check(options));
     const json = this.#codec.encoder(key, value)();
-    return this.#write(key, json, checkedOptions, (text, orderedOptions) => this.#client.create(key, text, orderedOptions));
+    return this.#write(key, json, checkedOptions, (text, orderedOptions) =>
+      this.#client.create(key, text, orderedOptions),
+    );
   }
 
   /**
-   * Writes a key only if it still has the given revision, which comes from a `BucketEntry`. Stored fields that the schema doesn't know are kept. The key's TTL is kept too, unless the options say otherwise.
+   * Writes a key only if it still has the given revision, which comes from a `BucketEntry`. Stored fields
+   * that the schema doesn't know are kept. The key's TTL is kept too, unless the options say otherwise.
    *
    * @throws {KeyConflictError} ABORTED
    */
@@ -158,7 +169,9 @@ export class Bucket<S extends Schema> {
       signal: checkedOptions.signal,
       timeoutMs: checkedOptions.timeoutMs,
     });
-    const json = storedValuePromise.then((stored) => encode(stored?.modRevision === revision ? stored.text : undefined));
+    const json = storedValuePromise.then((stored) =>
+      encode(stored?.modRevision === revision ? stored.text : undefined),
+    );
     return this.#write(key, json, checkedOptions, (text, orderedOptions) =>
       this.#client.update(key, text, revision, orderedOptions),
     );
@@ -173,7 +186,10 @@ export class Bucket<S extends Schema> {
     return this.#client.delete(key, this.#withAbsoluteGuard(DELETE_CALL.check(options)));
   }
 
-  /** Reads all keys of the bucket, a single key, or a range of keys, all at the same revision: `for await (const job of jobs.list())`. */
+  /**
+   * Reads all keys of the bucket, a single key, or a range of keys, all at the same revision:
+   * `for await (const job of jobs.list())`.
+   */
   async *list(
     range: string | KeyRange = everyKey(),
     options: Omit<ListOptions, "keysOnly"> & InvalidValueOptions & CallOptions = {},
@@ -234,7 +250,10 @@ export class Bucket<S extends Schema> {
     };
   }
 
-  /** Performs a write. While an asynchronous schema is still validating the JSON, later writes of the same key wait, so that they can't overtake this write. */
+  /**
+   * Performs a write. While an asynchronous schema is still validating the JSON, later writes of the same key
+   * wait, so that they can't overtake this write.
+   */
   #write(
     key: string,
     json: string | Promise<string>,
@@ -246,7 +265,10 @@ export class Bucket<S extends Schema> {
     return this.#client.inOrder(key, options, async (orderedOptions) => write(await json, orderedOptions));
   }
 
-  /** Makes the key of the `guard` option absolute. That key is relative to the parent namespace, not to the bucket's prefix. */
+  /**
+   * Makes the key of the `guard` option absolute. That key is relative to the parent namespace, not to the
+   * bucket's prefix.
+   */
   #withAbsoluteGuard<Options extends GuardOptions>(options: Options): Options {
     const guard = absoluteGuard(options.guard, this.#parentNamespace.keys);
     return guard === undefined ? options : { ...options, guard };

@@ -33,8 +33,10 @@ export function exactJson(value: unknown): string {
   };
   return JSON.stringify(value, function (this: Fields, name: string, converted: unknown): unknown {
     const isField = parentsByObject.has(this) && !Array.isArray(this);
-    const lossDescription = converted === undefined && isField ? undefined : describeLoss(this[name], converted);
-    if (lossDescription !== undefined) throw new TypeError(`${pathOf(this, name) || "it"} is ${lossDescription}`);
+    const lossDescription =
+      converted === undefined && isField ? undefined : describeLoss(this[name], converted);
+    if (lossDescription !== undefined)
+      throw new TypeError(`${pathOf(this, name) || "it"} is ${lossDescription}`);
     if (typeof converted === "object") parentsByObject.set(converted, [this, name]);
     return converted;
   });
@@ -73,7 +75,10 @@ export function mayHaveLongIntegers(json: string): boolean {
   return /\d{16}/.test(json);
 }
 
-/** Like `JSON.parse`, but an integer that is too long for a JavaScript number is not rounded. `replace` gets its digits, and returns the value to use. */
+/**
+ * Like `JSON.parse`, but an integer that is too long for a JavaScript number is not rounded. `replace` gets
+ * its digits, and returns the value to use.
+ */
 export function parseExactly(json: string, replace: (digits: string, name: string) => unknown): unknown {
   return JSON.parse(json, (name: string, value: unknown, { source = "" }: { source?: string } = {}) =>
     /^-?\d{16,}$/.test(source) && String(value) !== source ? replace(source, name) : value,

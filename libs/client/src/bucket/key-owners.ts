@@ -4,11 +4,20 @@ import type { KeyHome } from "../transact/transaction-scope";
 
 type PrefixOwnerKind = "bucket" | "queue";
 
-/** The maximum number of buckets, and of queues, whose key prefixes are remembered per connection. An application may create a bucket for each of its users, so the oldest entries are evicted. */
+/**
+ * The maximum number of buckets, and of queues, whose key prefixes are remembered per connection. An
+ * application may create a bucket for each of its users, so the oldest entries are evicted.
+ */
 const REMEMBERED_PREFIX_OWNERS_MAX = 1000;
 
-/** For each connection, the key prefixes of its buckets and queues, by their full names. Names and prefixes are binary strings, with one character per byte. */
-const PREFIX_OWNERS_BY_CONNECTION = new WeakMap<object, Record<PrefixOwnerKind, Map<string, readonly string[]>>>();
+/**
+ * For each connection, the key prefixes of its buckets and queues, by their full names. Names and prefixes
+ * are binary strings, with one character per byte.
+ */
+const PREFIX_OWNERS_BY_CONNECTION = new WeakMap<
+  object,
+  Record<PrefixOwnerKind, Map<string, readonly string[]>>
+>();
 
 /**
  * Registers the key prefixes that a bucket or a queue uses, to detect overlaps.
@@ -22,7 +31,10 @@ export function registerKeyPrefixes(
   name: string,
   prefixes: readonly string[],
 ): void {
-  const owners = PREFIX_OWNERS_BY_CONNECTION.getOrInsertComputed(root, () => ({ bucket: new Map(), queue: new Map() }));
+  const owners = PREFIX_OWNERS_BY_CONNECTION.getOrInsertComputed(root, () => ({
+    bucket: new Map(),
+    queue: new Map(),
+  }));
   const toAbsolute = (text: string): string => binaryString(keys.prefix) + binaryString(utf8(text));
   const ownersOfSameKind = owners[kind];
   const fullName = toAbsolute(name);
@@ -32,7 +44,9 @@ export function registerKeyPrefixes(
   for (const [otherFullName, otherPrefixes] of owners[otherKind]) {
     if (!otherFullName.startsWith(fullName) && !fullName.startsWith(otherFullName)) continue;
     const overlaps = otherPrefixes.some((existingPrefix) =>
-      newPrefixes.some((newPrefix) => existingPrefix.startsWith(newPrefix) || newPrefix.startsWith(existingPrefix)),
+      newPrefixes.some(
+        (newPrefix) => existingPrefix.startsWith(newPrefix) || newPrefix.startsWith(existingPrefix),
+      ),
     );
     if (!overlaps) continue;
     const otherName = Buffer.from(otherFullName, "latin1").toString();
@@ -41,5 +55,6 @@ export function registerKeyPrefixes(
     );
   }
   ownersOfSameKind.set(fullName, newPrefixes);
-  if (ownersOfSameKind.size > REMEMBERED_PREFIX_OWNERS_MAX) ownersOfSameKind.delete(ownersOfSameKind.keys().next().value!);
+  if (ownersOfSameKind.size > REMEMBERED_PREFIX_OWNERS_MAX)
+    ownersOfSameKind.delete(ownersOfSameKind.keys().next().value!);
 }

@@ -1,9 +1,15 @@
 /**
  * Decides which JSON is stored for a value that has a schema. Buckets and typed queues both use this module.
  *
- * Readers pass the stored JSON through the schema. So the stored JSON must always parse to the same result as the writer got, and should hold nothing that the schema drops. Normally the schema's result can be stored as it is. But if the schema transforms values, its result is not a valid input, or would be transformed twice. Such a value is stored in its input form, with the defaults and without the fields that the schema ignores. A field that the schema requires and then drops, such as a password, is blanked.
+ * Readers pass the stored JSON through the schema. So the stored JSON must always parse to the same result as
+ * the writer got, and should hold nothing that the schema drops. Normally the schema's result can be stored
+ * as it is. But if the schema transforms values, its result is not a valid input, or would be transformed
+ * twice. Such a value is stored in its input form, with the defaults and without the fields that the schema
+ * ignores. A field that the schema requires and then drops, such as a password, is blanked.
  *
- * A schema can't be inspected, so all of this is found out by trial parsing. The steps are generators that yield each text to parse. So they run without an `await` if the schema is synchronous, and a write keeps its order relative to other calls.
+ * A schema can't be inspected, so all of this is found out by trial parsing. The steps are generators that
+ * yield each text to parse. So they run without an `await` if the schema is synchronous, and a write keeps
+ * its order relative to other calls.
  */
 import { isDeepStrictEqual, types } from "node:util";
 import {
@@ -26,16 +32,23 @@ type ParseSteps<T> = Generator<string, T, unknown>;
 /** All fields that share one path, such as `items[].note`. */
 type FieldGroup = (readonly [holder: Fields, name: string])[];
 
-/** The maximum number of field paths that are tested one by one to see whether the schema ignores them. Any further fields are stored unchanged. */
+/**
+ * The maximum number of field paths that are tested one by one to see whether the schema ignores them. Any
+ * further fields are stored unchanged.
+ */
 const PROBED_PATHS_MAX = 256;
-/** A sentinel for testing whether the schema ignores a field. If the field is ignored, setting it to this value doesn't change the schema's result. */
+/**
+ * A sentinel for testing whether the schema ignores a field. If the field is ignored, setting it to this
+ * value doesn't change the schema's result.
+ */
 const PROBE_VALUE = "\0probe";
 
 /**
  * Returns the JSON to store. The result is a promise only if the schema is asynchronous.
  *
  * @param json The caller's value, serialized by {@link exactJson}.
- * @param replacedJson For an update: the stored JSON that the value replaces. Fields of that JSON that the schema ignores are kept, because a newer schema may know them.
+ * @param replacedJson For an update: the stored JSON that the value replaces. Fields of that JSON that the
+ *   schema ignores are kept, because a newer schema may know them.
  * @throws An error that says what is wrong.
  */
 export function toStoredJson(schema: Schema, json: string, replacedJson?: string): string | Promise<string> {
@@ -95,7 +108,8 @@ function* chooseStoredForm(input: unknown, result: unknown): ParseSteps<unknown>
   if (resultAsJson !== undefined && (yield* parsesTo(resultAsJson, result))) return resultAsJson;
   for (const candidateForm of [withDefaults(input, result), input]) {
     if (!(yield* parsesTo(candidateForm, result))) continue;
-    for (const [holder, name] of (yield* ignoredFields(candidateForm, result, input)).flat()) delete holder[name];
+    for (const [holder, name] of (yield* ignoredFields(candidateForm, result, input)).flat())
+      delete holder[name];
     yield* blankDroppedFields(candidateForm, result, input);
     return candidateForm;
   }
@@ -114,21 +128,31 @@ function* parsesTo(value: unknown, result: unknown): ParseSteps<boolean> {
 }
 
 /**
- * Returns the fields of a candidate for storing (`storedForm`) that the schema's result lacks. Returns an empty list if the result may hold such fields invisibly, inside a class instance.
+ * Returns the fields of a candidate for storing (`storedForm`) that the schema's result lacks. Returns an
+ * empty list if the result may hold such fields invisibly, inside a class instance.
  *
  * @param givenValue The value before defaults were added to it.
  */
 function missingFields(storedForm: unknown, result: unknown, givenValue: unknown): FieldGroup[] {
   const fieldsByPath = new Map<string, FieldGroup>();
-  const collectMissingFields = (formPart: unknown, resultPart: unknown, givenPart: unknown, path: string): boolean => {
+  const collectMissingFields = (
+    formPart: unknown,
+    resultPart: unknown,
+    givenPart: unknown,
+    path: string,
+  ): boolean => {
     if (!isContainer(formPart)) return true;
     // A class instance may keep its whole input in a private field, which no comparison can see.
     if (!isContainer(resultPart) && !isComparable(resultPart)) return true;
     for (const name of Object.keys(formPart)) {
       const fieldPath = Array.isArray(formPart) ? `${path}[]` : `${path}.${name}`;
       const isKeptBySchema = hasField(resultPart, name) && hasField(givenPart, name);
-      if (!isKeptBySchema && !Array.isArray(formPart)) fieldsByPath.getOrInsertComputed(fieldPath, () => []).push([formPart, name]);
-      if (!collectMissingFields(formPart[name], fieldOf(resultPart, name), fieldOf(givenPart, name), fieldPath)) return false;
+      if (!isKeptBySchema && !Array.isArray(formPart))
+        fieldsByPath.getOrInsertComputed(fieldPath, () => []).push([formPart, name]);
+      if (
+        !collectMissingFields(formPart[name], fieldOf(resultPart, name), fieldOf(givenPart, name), fieldPath)
+      )
+        return false;
     }
     return Object.keys(isContainer(resultPart) ? resultPart : {}).every(
       (name) => hasField(givenPart, name) || isComparable(fieldOf(resultPart, name)),
@@ -137,10 +161,17 @@ function missingFields(storedForm: unknown, result: unknown, givenValue: unknown
   return collectMissingFields(storedForm, result, givenValue, "") ? [...fieldsByPath.values()] : [];
 }
 
-/** Blanks the strings and numbers in `storedForm` that the schema requires but leaves out of its result, such as passwords. */
+/**
+ * Blanks the strings and numbers in `storedForm` that the schema requires but leaves out of its result, such
+ * as passwords.
+ */
 function* blankDroppedFields(storedForm: unknown, result: unknown, givenValue: unknown): ParseSteps<void> {
-  // Fields with equal values are blanked together, because a schema may compare a password with its confirmation.
-  const fieldsByValue = Map.groupBy(missingFields(storedForm, result, givenValue).flat(), ([holder, name]) => holder[name]);
+  // Fields with equal values are blanked together, because a schema may compare a password with its
+  // confirmation.
+  const fieldsByValue = Map.groupBy(
+    missingFields(storedForm, result, givenValue).flat(),
+    ([holder, name]) => holder[name],
+  );
   for (const [value, fields] of fieldsByValue.entries().take(PROBED_PATHS_MAX))
     for (const placeholder of [...placeholdersFor(value), value]) {
       for (const [holder, name] of fields) holder[name] = placeholder;
@@ -148,7 +179,10 @@ function* blankDroppedFields(storedForm: unknown, result: unknown, givenValue: u
     }
 }
 
-/** Returns the placeholders to try in place of a secret value. A string gets two: the empty string, and a mask that keeps the string's length and character classes, which a schema may require. */
+/**
+ * Returns the placeholders to try in place of a secret value. A string gets two: the empty string, and a mask
+ * that keeps the string's length and character classes, which a schema may require.
+ */
 function placeholdersFor(value: unknown): unknown[] {
   if (typeof value === "number") return [0];
   if (typeof value !== "string") return [];
@@ -182,7 +216,10 @@ function* ignoredFields(storedForm: unknown, result: unknown, givenValue: unknow
   return ignoredGroups;
 }
 
-/** For an update: copies the fields that the schema ignores from the old JSON into the new value `stored`, so that they aren't lost. */
+/**
+ * For an update: copies the fields that the schema ignores from the old JSON into the new value `stored`, so
+ * that they aren't lost.
+ */
 function* keepIgnoredFields(replacedJson: string, stored: unknown, result: unknown): ParseSteps<void> {
   let oldSchemaResult: unknown;
   try {
@@ -191,7 +228,10 @@ function* keepIgnoredFields(replacedJson: string, stored: unknown, result: unkno
     return; // the old value doesn't fit this schema, so the new value can't be a modified copy of it
   }
   const oldValue = parseExactly(replacedJson, (digits) => rawJSON(digits));
-  const ignoredFieldsByObject = Map.groupBy((yield* ignoredFields(oldValue, oldSchemaResult, oldValue)).flat(), ([holder]) => holder);
+  const ignoredFieldsByObject = Map.groupBy(
+    (yield* ignoredFields(oldValue, oldSchemaResult, oldValue)).flat(),
+    ([holder]) => holder,
+  );
   if (ignoredFieldsByObject.size === 0) return;
   const ignoredNames = (part: unknown): string[] =>
     ignoredFieldsByObject.get(part as Fields)?.map(([, name]) => name) ?? [];
@@ -212,7 +252,8 @@ function* keepIgnoredFields(replacedJson: string, stored: unknown, result: unkno
         if (hasField(newPart, name)) copyIgnored(oldPart[name], newPart[name]);
         else if (ignoredNames(oldPart).includes(name)) setField(newPart, name, oldPart[name]);
     } else if (Array.isArray(oldPart) && Array.isArray(newPart) && findIgnoredField(oldPart) !== undefined) {
-      // Array elements have no identity. An unchanged element can be matched by its content, but a changed element looks like a new element.
+      // Array elements have no identity. An unchanged element can be matched by its content, but a changed
+      // element looks like a new element.
       const unmatchedByJson = Map.groupBy(oldPart as unknown[], knownFieldsJson);
       let hasNewElement = false;
       for (const element of newPart as unknown[]) {
@@ -233,7 +274,10 @@ function withSortedFields(fields: Fields, excludedNames: readonly string[]): Fie
   return Object.fromEntries(names.sort().map((name) => [name, fields[name]]));
 }
 
-/** Returns a copy of the input, with the defaults that the schema has added: the fields that only the schema's result has. */
+/**
+ * Returns a copy of the input, with the defaults that the schema has added: the fields that only the schema's
+ * result has.
+ */
 function withDefaults(input: unknown, result: unknown): unknown {
   if (Array.isArray(input))
     return input.map((element, index) => withDefaults(element, fieldOf(result, `${index}`)));
@@ -242,7 +286,10 @@ function withDefaults(input: unknown, result: unknown): unknown {
     ([name]) => !hasField(input, name),
   );
   return Object.fromEntries([
-    ...Object.entries(input).map(([name, fieldValue]) => [name, withDefaults(fieldValue, fieldOf(result, name))]),
+    ...Object.entries(input).map(([name, fieldValue]) => [
+      name,
+      withDefaults(fieldValue, fieldOf(result, name)),
+    ]),
     ...defaultFields.map(([name, each]) => [name, jsonCopy(each)]).filter(([, each]) => each !== undefined),
   ]);
 }
@@ -270,7 +317,10 @@ function isComparable(value: unknown, visited = new Set<unknown>()): boolean {
   return (isCollection ? [...value] : Object.values(value)).every((child) => isComparable(child, visited));
 }
 
-/** Deeply compares two results of a schema. A missing field equals `undefined`. Any two functions count as equal, because each parse creates new functions. */
+/**
+ * Deeply compares two results of a schema. A missing field equals `undefined`. Any two functions count as
+ * equal, because each parse creates new functions.
+ */
 function isSameResult(a: unknown, b: unknown, visitedPairs = new Map<unknown, unknown>()): boolean {
   if (a === b || (typeof a === "function" && typeof b === "function")) return true;
   const haveSameShape = Array.isArray(a)
@@ -281,7 +331,9 @@ function isSameResult(a: unknown, b: unknown, visitedPairs = new Map<unknown, un
   visitedPairs.set(a, b);
   const left = a as Fields;
   const right = b as Fields;
-  return Object.keys({ ...left, ...right }).every((name) => isSameResult(left[name], right[name], visitedPairs));
+  return Object.keys({ ...left, ...right }).every((name) =>
+    isSameResult(left[name], right[name], visitedPairs),
+  );
 }
 
 function isContainer(value: unknown): value is Fields {
@@ -296,7 +348,9 @@ function fieldOf(value: unknown, name: string): unknown {
   return hasField(value, name) ? (value as Fields)[name] : undefined;
 }
 
-/** Sets a field with `defineProperty`, because a plain assignment would not create a field named `__proto__`. */
+/**
+ * Sets a field with `defineProperty`, because a plain assignment would not create a field named `__proto__`.
+ */
 function setField(holder: Fields, name: string, value: unknown): void {
   Object.defineProperty(holder, name, { value, enumerable: true, writable: true, configurable: true });
 }

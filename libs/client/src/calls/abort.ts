@@ -1,7 +1,11 @@
 import type { Clock } from "@quorate/base";
 import { cancelledError, QuorateError } from "../errors";
 
-/** A signal that aborts when the first of several signals does, with the same reason. Unlike a signal from `AbortSignal.any`, it can't be disconnected early by garbage collection. Disposing of it removes its listeners. */
+/**
+ * A signal that aborts when the first of several signals does, with the same reason. Unlike a signal from
+ * `AbortSignal.any`, it can't be disconnected early by garbage collection. Disposing of it removes its
+ * listeners.
+ */
 export class CombinedSignal implements Disposable {
   readonly #controller = new AbortController();
   readonly #abort = ({ target }: Event): void => this.#controller.abort((target as AbortSignal).reason);
@@ -41,7 +45,8 @@ export interface DeadlineOptions {
 }
 
 /**
- * Runs `work`, which may consist of several calls, under one deadline. The signal that `work` gets is aborted at the deadline, or when the caller's signal is aborted.
+ * Runs `work`, which may consist of several calls, under one deadline. The signal that `work` gets is aborted
+ * at the deadline, or when the caller's signal is aborted.
  *
  * @throws {QuorateError} DEADLINE_EXCEEDED in place of CANCELLED if the deadline was the reason.
  */
@@ -52,7 +57,9 @@ export async function withDeadline<T>(
 ): Promise<T> {
   if (timeoutMs === undefined) return work(signal);
   const deadlineController = new AbortController();
-  using combinedSignal = new CombinedSignal(signal === undefined ? [deadlineController.signal] : [signal, deadlineController.signal]);
+  using combinedSignal = new CombinedSignal(
+    signal === undefined ? [deadlineController.signal] : [signal, deadlineController.signal],
+  );
   const message = "context deadline exceeded";
   const timer = clock.setTimer(timeoutMs, () => {
     deadlineController.abort(new QuorateError("DEADLINE_EXCEEDED", message, "definite"));
@@ -60,7 +67,8 @@ export async function withDeadline<T>(
   try {
     return await work(combinedSignal.signal);
   } catch (error) {
-    const hasTimedOut = combinedSignal.signal.reason === deadlineController.signal.reason && deadlineController.signal.aborted;
+    const hasTimedOut =
+      combinedSignal.signal.reason === deadlineController.signal.reason && deadlineController.signal.aborted;
     if (!hasTimedOut || !(error instanceof QuorateError && error.code === "CANCELLED")) throw error;
     throw new QuorateError("DEADLINE_EXCEEDED", message, error.outcome, { cause: error });
   } finally {

@@ -36,7 +36,10 @@ export function accessReasonOf(failure: Failure | undefined): AccessErrorReason 
   return failure && ACCESS_REASONS[failure];
 }
 
-/** Returns whether a call was refused for a missing or invalid token, so that a new login may help. Such a call had no effect. */
+/**
+ * Returns whether a call was refused for a missing or invalid token, so that a new login may help. Such a
+ * call had no effect.
+ */
 export function needsLogin(error: QuorateError): boolean {
   return error instanceof AccessError && (error.reason === "invalid-token" || error.reason === "user-needed");
 }

@@ -17,14 +17,20 @@ import { sendAttempt, failedAttempt, type AttemptRequest } from "./transport-fai
 import type { WriteSequencer } from "./write-sequencer";
 import type { OrderedWrite } from "./write-order";
 
-/** The maximum size of a batch, in encoded bytes. A larger call is sent alone, and the transport splits it into several messages. */
+/**
+ * The maximum size of a batch, in encoded bytes. A larger call is sent alone, and the transport splits it
+ * into several messages.
+ */
 const BATCH_BYTES_MAX = 512 * 1024;
 const BATCH_CALLS_MAX = 1000;
 
 export interface QueuedCall {
   readonly call: PendingCall<unknown>;
   readonly request: BatchCall;
-  /** What the call must wait for on the server. A batch is answered only when its slowest call is done. So only calls that wait for the same thing share a batch, and a slow call is sent alone. */
+  /**
+   * What the call must wait for on the server. A batch is answered only when its slowest call is done. So
+   * only calls that wait for the same thing share a batch, and a slow call is sent alone.
+   */
   readonly waitsFor: WaitsFor;
   /** The message headers. They are equal for all calls with the same `waitsFor`. */
   readonly headers: Headers | undefined;
@@ -35,10 +41,17 @@ export interface QueuedCall {
 
 /** The maximum number of framing bytes that a batch adds to each request. */
 const FRAMING_BYTES_PER_CALL = 16;
-/** The bytes that a trace context adds to a request in a batch: 55 for the W3C `traceparent` text, and 2 for framing. */
+/**
+ * The bytes that a trace context adds to a request in a batch: 55 for the W3C `traceparent` text, and 2 for
+ * framing.
+ */
 const TRACE_BYTES = 57;
 
-/** Batches the calls of one event loop turn into as few messages as the limits allow. Batching pays off because a message costs the broker and the gateway about as much as a call does. A batch doesn't wait for the responses to earlier batches. */
+/**
+ * Batches the calls of one event loop turn into as few messages as the limits allow. Batching pays off
+ * because a message costs the broker and the gateway about as much as a call does. A batch doesn't wait for
+ * the responses to earlier batches.
+ */
 export class CallBatcher {
   #queue: QueuedCall[] = [];
 
@@ -46,7 +59,10 @@ export class CallBatcher {
     private readonly subject: string,
     private readonly transport: Pick<Transport, "request">,
     private readonly scheduler: Scheduler,
-    /** Called with one successful response of each batch. The response's header has the cluster id and the store's revision. */
+    /**
+     * Called with one successful response of each batch. The response's header has the cluster id and the
+     * store's revision.
+     */
     private readonly onResponse: (response: Uint8Array) => void,
     private readonly sequencer: WriteSequencer,
     /** The login state. `undefined` if the client has no credentials. */
@@ -132,7 +148,10 @@ export class CallBatcher {
     if (lastSuccessfulResponse !== undefined) this.onResponse(lastSuccessfulResponse.bytes);
     for (let index = batch.length - 1; index > 0; index -= 1) {
       const { orderedWrite } = batch[index]!;
-      if (orderedWrite?.hasEarlier === true && (orderedWrite.isSuperseded || mayHaveHadEffect(responses[index])))
+      if (
+        orderedWrite?.hasEarlier === true &&
+        (orderedWrite.isSuperseded || mayHaveHadEffect(responses[index]))
+      )
         orderedWrite.supersedePredecessors();
     }
     batch.forEach(({ call }, index) => call.settle(batchItemResult(responses[index])));

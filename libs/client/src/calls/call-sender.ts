@@ -47,7 +47,10 @@ export interface CallSenderDependencies {
   readonly login?: RequestLogin | undefined;
   readonly spans: ClientSpans;
   readonly policy: CallPolicy;
-  /** Called with one successful response of each batch. The response's header has the cluster id and the store's revision. */
+  /**
+   * Called with one successful response of each batch. The response's header has the cluster id and the
+   * store's revision.
+   */
   readonly onResponse: (response: Uint8Array) => void;
   readonly isClosed: () => boolean;
   /** Returns a promise that a new write must wait for before it is sent, or `undefined` if there is none. */
@@ -58,7 +61,10 @@ export interface CallSenderDependencies {
 export interface Call<T> extends Pick<PendingCallOptions<T>, "writes" | "decode">, CallKind {
   /** True if the response doesn't start with a `ResponseHeader`. */
   readonly hasNoResponseHeader?: boolean;
-  /** An urgent call doesn't queue behind the application's calls, because locks depend on such calls. If no concurrency limiter applies to an urgent call, the call is also exempt from `pendingCallsMax`. */
+  /**
+   * An urgent call doesn't queue behind the application's calls, because locks depend on such calls. If no
+   * concurrency limiter applies to an urgent call, the call is also exempt from `pendingCallsMax`.
+   */
   readonly isUrgent?: boolean;
   /** Returns the keys that the call may write. The call is sent after all earlier writes of these keys. */
   readonly writtenKeys?: () => readonly WrittenKeys[];
@@ -74,7 +80,10 @@ const WAITED_FOR_EARLIER_WRITE_MESSAGE = "it has waited for an earlier write of 
 const SUPERSEDED_MESSAGE =
   "the write was refused at first, and a later write of the same key may have taken effect since";
 
-/** Sends calls when the client's concurrency limits and write ordering allow it. A call is sent alone, or in one batch with the other calls of the same event loop turn. */
+/**
+ * Sends calls when the client's concurrency limits and write ordering allow it. A call is sent alone, or in
+ * one batch with the other calls of the same event loop turn.
+ */
 export class CallSender {
   readonly #options: CallSenderOptions;
   readonly #dependencies: CallSenderDependencies;
@@ -101,7 +110,11 @@ export class CallSender {
     this.#requireLeaderHeaders = { ...options.named, ...REQUIRE_LEADER_HEADER };
   }
 
-  /** Runs a write that consists of several calls. The write's position among the writes to the same keys is reserved now, so that later writes can't overtake it. `write` must pass the options that it receives to each of its calls. */
+  /**
+   * Runs a write that consists of several calls. The write's position among the writes to the same keys is
+   * reserved now, so that later writes can't overtake it. `write` must pass the options that it receives to
+   * each of its calls.
+   */
   async inOrder<T, Options extends object>(
     keys: WrittenKeys,
     options: Options & OrderOptions,
@@ -137,7 +150,8 @@ export class CallSender {
   sendAlone<T>(subject: string, request: Uint8Array, call: Call<T>, options: CallOptions): Promise<T> {
     const operation = this.#operationForSubject(subject);
     const span = this.#dependencies.spans.startCall(operation);
-    // Tracing reads the revision from the response header. Some responses of Quorate's own (non-etcd) operations have no such header.
+    // Tracing reads the revision from the response header. Some responses of Quorate's own (non-etcd)
+    // operations have no such header.
     const tracedCall: Call<T> =
       span === undefined ? call : { ...call, hasNoResponseHeader: operation.startsWith("quorate.") };
     const transmit = (pendingCall: PendingCall<unknown>): void => {
@@ -267,7 +281,8 @@ export class CallSender {
       writePrecondition.then(
         () => {
           writePrecondition = undefined;
-          // The call is sent even if the client has been closed meanwhile, because the call was made before the client was closed.
+          // The call is sent even if the client has been closed meanwhile, because the call was made before
+          // the client was closed.
           if (!call.isDone) transmit(call);
         },
         (error: unknown) => {
@@ -285,7 +300,11 @@ export class CallSender {
     ).promise;
   }
 
-  /** Registers a write in the per-key write order. Later writes don't wait for an internal step of a lock, queue or transaction. Such a step is protected by its own conditions, and commits on a hot key must be able to overlap. */
+  /**
+   * Registers a write in the per-key write order. Later writes don't wait for an internal step of a lock,
+   * queue or transaction. Such a step is protected by its own conditions, and commits on a hot key must be
+   * able to overlap.
+   */
   #enterWriteOrder({ writtenKeys }: Call<unknown>, isInternalStep: boolean): OrderedWrite | undefined {
     if (writtenKeys === undefined || (isInternalStep && this.#writeOrder.isEmpty)) return undefined;
     return this.#writeOrder.enter(writtenKeys(), !isInternalStep);

@@ -39,12 +39,18 @@ const IS_IN_BACKGROUND = new AsyncLocalStorage<boolean>();
  * the application's tracer does.
  */
 export class ClientSpans {
-  /** Caches the span name and attributes of each operation. For a call outside a trace, the sampler needs these values even if it then decides against a span. */
+  /**
+   * Caches the span name and attributes of each operation. For a call outside a trace, the sampler needs
+   * these values even if it then decides against a span.
+   */
   readonly #spanStartsByOperation = new Map<string, SpanStart>();
 
   constructor(private readonly options: ClientSpansOptions) {}
 
-  /** Returns the caller's W3C trace context. The context is returned even if it is not sampled, because the cluster must follow the same sampling decision. */
+  /**
+   * Returns the caller's W3C trace context. The context is returned even if it is not sampled, because the
+   * cluster must follow the same sampling decision.
+   */
   context(): string | undefined {
     const { traceparent } = this.options;
     if (traceparent === undefined) return ignoreErrors(activeTraceparent);
@@ -52,7 +58,10 @@ export class ClientSpans {
     return typeof context === "string" && TRACEPARENT.test(context) ? context : undefined;
   }
 
-  /** Runs long-lived background work, such as lease renewals or a queue worker's search for jobs. The calls of this work get no spans, so that they don't flood the trace in which the work was started. */
+  /**
+   * Runs long-lived background work, such as lease renewals or a queue worker's search for jobs. The calls of
+   * this work get no spans, so that they don't flood the trace in which the work was started.
+   */
   inBackground<T>(work: () => T): T {
     return IS_IN_BACKGROUND.run(true, work);
   }
@@ -69,9 +78,13 @@ export class ClientSpans {
    */
   startCall(operation: string, request?: BatchCall): ClientSpan | undefined {
     const parentTraceparent = this.context();
-    if (IS_IN_BACKGROUND.getStore() === true) return isSampled(parentTraceparent) ? undefined : passThroughSpan(parentTraceparent);
+    if (IS_IN_BACKGROUND.getStore() === true)
+      return isSampled(parentTraceparent) ? undefined : passThroughSpan(parentTraceparent);
     if (!this.#shouldCreateSpan(parentTraceparent)) return passThroughSpan(parentTraceparent);
-    const span = startClientSpan(this.#spanStartsByOperation.get(operation) ?? this.#createSpanStart(operation), parentTraceparent);
+    const span = startClientSpan(
+      this.#spanStartsByOperation.get(operation) ?? this.#createSpanStart(operation),
+      parentTraceparent,
+    );
     if (span !== undefined && request !== undefined) this.nameKey(span, request);
     return span;
   }
@@ -124,15 +137,23 @@ export class ClientSpans {
     return spanStart;
   }
 
-  /** Returns whether to create an OpenTelemetry span. No span is created if the option `traceparent` is set, because the application then uses another tracer. */
+  /**
+   * Returns whether to create an OpenTelemetry span. No span is created if the option `traceparent` is set,
+   * because the application then uses another tracer.
+   */
   #shouldCreateSpan(parentTraceparent: string | undefined): boolean {
     return (
-      this.options.traceparent === undefined && hasTracer() && (parentTraceparent === undefined || isSampled(parentTraceparent))
+      this.options.traceparent === undefined &&
+      hasTracer() &&
+      (parentTraceparent === undefined || isSampled(parentTraceparent))
     );
   }
 }
 
-/** Wraps the OpenTelemetry span of one client operation. If the operation has no span of its own, this object only propagates the parent's trace context. */
+/**
+ * Wraps the OpenTelemetry span of one client operation. If the operation has no span of its own, this object
+ * only propagates the parent's trace context.
+ */
 export class ClientSpan {
   #hasEnded = false;
 
@@ -153,7 +174,9 @@ export class ClientSpan {
     if (value && this.isRecording) ignoreErrors(() => this.span!.setAttribute(name, value));
   }
 
-  /** Runs `work` with this span as the active span, so that it is the parent of the spans and calls of `work`. */
+  /**
+   * Runs `work` with this span as the active span, so that it is the parent of the spans and calls of `work`.
+   */
   around<T>(work: () => T): T {
     return this.span === undefined ? inTrace(this.traceparent, work) : inSpan(this.span, work);
   }
@@ -175,7 +198,10 @@ export class ClientSpan {
     }
   }
 
-  /** Adds an `exception` event to the span. By default the event has only the error's type and stack frames, because the error's message may quote a payload. */
+  /**
+   * Adds an `exception` event to the span. By default the event has only the error's type and stack frames,
+   * because the error's message may quote a payload.
+   */
   recordError(error: unknown): void {
     if (!this.isRecording) return;
     ignoreErrors(() => {
@@ -192,7 +218,10 @@ export class ClientSpan {
     });
   }
 
-  /** Ends the span as failed. Only the error's type is recorded, because the error's message may quote a key or a value. */
+  /**
+   * Ends the span as failed. Only the error's type is recorded, because the error's message may quote a key
+   * or a value.
+   */
   fail(error: unknown): void {
     const errorType = ignoreErrors(() => {
       if (!(error instanceof QuorateError)) return error instanceof Error ? error.name : undefined;
@@ -216,7 +245,10 @@ export class ClientSpan {
   }
 }
 
-/** Returns only the frames of a stack trace. The error message is removed first, because it may itself have lines that look like frames. */
+/**
+ * Returns only the frames of a stack trace. The error message is removed first, because it may itself have
+ * lines that look like frames.
+ */
 function stackFrames(stack: string, message = ""): string {
   const lines = stack.replace(`: ${message}`, "").split("\n");
   return lines.filter((line) => line.startsWith("    at ")).join("\n");
@@ -263,5 +295,10 @@ function firstKeyOf({ kind, bytes }: BatchCall): Uint8Array | null | undefined {
       .key;
   const { compare, success } = TxnRequest.decode(bytes);
   const [firstOperation] = success;
-  return (compare[0] ?? firstOperation?.requestRange ?? firstOperation?.requestPut ?? firstOperation?.requestDeleteRange)?.key;
+  return (
+    compare[0] ??
+    firstOperation?.requestRange ??
+    firstOperation?.requestPut ??
+    firstOperation?.requestDeleteRange
+  )?.key;
 }

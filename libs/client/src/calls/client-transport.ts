@@ -11,15 +11,25 @@ export type WatchStream = Pick<
 >;
 
 export interface WatchListener {
-  /** Receives all watch items exactly once and in order. The listener must call `consumed(delivery)` on the stream, at once or later. */
+  /**
+   * Receives all watch items exactly once and in order. The listener must call `consumed(delivery)` on the
+   * stream, at once or later.
+   */
   readonly receive: (items: readonly WatchItem[], delivery: number, traces?: RevisionTraces) => void;
   /** Called once if the cluster rejects the watch. No further callback follows. */
   readonly failed: (error: Error) => void;
-  /** Called once if the store was restored or replaced, with the new store's revision. No further callback follows. */
+  /**
+   * Called once if the store was restored or replaced, with the new store's revision. No further callback
+   * follows.
+   */
   readonly restored: (revision: number) => void;
   /** Called when no server has served the watch for some seconds. The stream keeps retrying. */
   readonly interrupted?: (() => void) | undefined;
-  /** True if the listener treats a progress notification as proof that it has received all earlier events. Quorate's watch fan-outs always guarantee that. Over a direct connection the server may be an old etcd, for which the guarantee needs extra work. */
+  /**
+   * True if the listener treats a progress notification as proof that it has received all earlier events.
+   * Quorate's watch fan-outs always guarantee that. Over a direct connection the server may be an old etcd,
+   * for which the guarantee needs extra work.
+   */
   readonly needsReliableProgress?: boolean | undefined;
 }
 

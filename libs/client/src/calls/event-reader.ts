@@ -1,8 +1,14 @@
-/** Implements `next` of an async iterator over events. The object that owns this reader buffers the events, and calls `wake` when new events arrive. */
+/**
+ * Implements `next` of an async iterator over events. The object that owns this reader buffers the events,
+ * and calls `wake` when new events arrive.
+ */
 export class EventReader<T> {
   #pendingNext: PromiseWithResolvers<IteratorResult<T, undefined>> | undefined;
   #isEnded = false;
-  /** The error that ended the iteration. It is cleared once it has been thrown, so later calls of `next` report a normal end. */
+  /**
+   * The error that ended the iteration. It is cleared once it has been thrown, so later calls of `next`
+   * report a normal end.
+   */
   #error: Error | undefined;
 
   /** @param take Removes and returns the owner's next event, if there is one. */

@@ -21,7 +21,10 @@ const AUTH_FAILURE_CODES: readonly QuorateErrorCode[] = [
   "PERMISSION_DENIED",
 ];
 
-/** Returns a health check that renews a lease that doesn't exist. That request is a good probe, because only a leader with a quorum answers it, and no rate limit applies to it. */
+/**
+ * Returns a health check that renews a lease that doesn't exist. That request is a good probe, because only a
+ * leader with a quorum answers it, and no rate limit applies to it.
+ */
 export function createHealthCheck(
   { subjects, named: nameHeader }: HealthCheckOptions,
   login: RequestLogin | undefined,
@@ -30,8 +33,10 @@ export function createHealthCheck(
   return ({ checks: checkTransport, isPrivate }, { timeoutMs, waitsForLeader }, onResult) => {
     const session = (isPrivate() ? login?.session : undefined) ?? ANONYMOUS_SESSION;
     const headers = { ...requestHeaders(session, nameHeader), ...(!waitsForLeader && REQUIRE_LEADER_HEADER) };
-    sendAttempt(checkTransport, { subject, payload: EMPTY_KEEP_ALIVE_REQUEST, timeoutMs, headers }, (result) =>
-      onResult(result.kind === "ok" || AUTH_FAILURE_CODES.includes(result.code)),
+    sendAttempt(
+      checkTransport,
+      { subject, payload: EMPTY_KEEP_ALIVE_REQUEST, timeoutMs, headers },
+      (result) => onResult(result.kind === "ok" || AUTH_FAILURE_CODES.includes(result.code)),
     );
   };
 }

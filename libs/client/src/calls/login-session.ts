@@ -43,10 +43,15 @@ export interface RequestLogin {
   readonly session: LoginSession;
   /** False while requests must wait for `renew` to log in. */
   readonly isReady: boolean;
-  /** The maximum number of times that one request may log in again after its token was refused. Default: once. */
+  /**
+   * The maximum number of times that one request may log in again after its token was refused. Default: once.
+   */
   readonly renewalsMax?: number;
   /** Called when the cluster has served a request. */
   noteAccepted?(): void;
-  /** Logs in again, unless another login has already replaced the session `outdated`. If the login fails, the promise rejects with the error that the waiting requests should report. */
+  /**
+   * Logs in again, unless another login has already replaced the session `outdated`. If the login fails, the
+   * promise rejects with the error that the waiting requests should report.
+   */
   renew(outdated: LoginSession): Promise<void>;
 }

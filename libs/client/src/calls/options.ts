@@ -1,7 +1,10 @@
 /**
- * Declares the options of calls. Each option is written down once, with its validation and its documentation. The option's TypeScript type is derived from that declaration, so the compiler and the run-time check can't disagree.
+ * Declares the options of calls. Each option is written down once, with its validation and its documentation.
+ * The option's TypeScript type is derived from that declaration, so the compiler and the run-time check can't
+ * disagree.
  *
- * A call either honours an option or rejects it. Ignoring an option would silently drop a TTL, a delay, a limit or a condition.
+ * A call either honours an option or rejects it. Ignoring an option would silently drop a TTL, a delay, a
+ * limit or a condition.
  */
 import { invalidArgument } from "../errors";
 import { describeValue } from "../values/bytes";
@@ -14,7 +17,10 @@ export interface Option<T> {
   readonly accepts: (value: unknown) => value is T;
   /** Describes an invalid value for the error message, if the value's type alone doesn't show the mistake. */
   readonly describe?: (value: unknown) => string;
-  /** Set for an option that makes a write conditional. Passing `undefined` for such an option is rejected with this advice, because the write would silently become unconditional. */
+  /**
+   * Set for an option that makes a write conditional. Passing `undefined` for such an option is rejected with
+   * this advice, because the write would silently become unconditional.
+   */
   readonly ifUndefined?: string;
   readonly isRequired?: true;
 }
@@ -80,7 +86,10 @@ export const SECONDS = numberOption("a number of seconds above 0", (n) => n > 0 
 export const LEASE_SECONDS = numberOption("a number of seconds", (n) => n >= 0 && n < Infinity);
 export const MILLISECONDS = numberOption("a number of milliseconds", (n) => n >= 0);
 export const POSITIVE_MILLISECONDS = numberOption("a number of milliseconds above 0", (n) => n > 0);
-/** An option for a delay in milliseconds. Negative values are allowed, because a delay is often computed from a time that may already have passed. */
+/**
+ * An option for a delay in milliseconds. Negative values are allowed, because a delay is often computed from
+ * a time that may already have passed.
+ */
 export const DELAY = numberOption("a number of milliseconds", (n) => n < Infinity);
 export const SIGNAL = option<AbortSignal>("an AbortSignal, such as controller.signal", (value) => {
   const { aborted, addEventListener } = (value ?? {}) as Partial<AbortSignal>;
@@ -113,9 +122,15 @@ const OPTION_NAME_HINTS: ReadonlyMap<string, string> = new Map(
   }),
 );
 
-/** The fields by which a `KeyValue` or a `BucketEntry` is recognized. A program may pass such an object as the options of a write, to keep the key's `lease`. */
+/**
+ * The fields by which a `KeyValue` or a `BucketEntry` is recognized. A program may pass such an object as the
+ * options of a write, to keep the key's `lease`.
+ */
 const KEY_VALUE_FIELDS = ["key", "value", "createRevision", "version", "lease"];
-/** The data fields of a `KeyValue` or a `BucketEntry`. They are removed before such an object is validated as options. */
+/**
+ * The data fields of a `KeyValue` or a `BucketEntry`. They are removed before such an object is validated as
+ * options.
+ */
 const KEY_VALUE_DATA_FIELDS = ["key", "keyText", "value", "text", "createRevision", "modRevision", "version"];
 
 /** Declares which options one API call accepts, and validates them. */
@@ -125,7 +140,10 @@ export class CallDeclaration<Group extends OptionGroup> {
   readonly options: ReadonlyMap<string, Option<unknown>>;
   readonly #requiredNames: readonly string[];
 
-  /** @param advice Hints for error messages, keyed by the name of an unsupported option. Each hint says what to do instead. */
+  /**
+   * @param advice Hints for error messages, keyed by the name of an unsupported option. Each hint says what
+   *   to do instead.
+   */
   constructor(
     private readonly call: string,
     group: Group,
@@ -137,7 +155,8 @@ export class CallDeclaration<Group extends OptionGroup> {
   }
 
   /**
-   * Validates the caller's options. An option that is `undefined` counts as omitted, except that an option that makes a write conditional must not be `undefined`.
+   * Validates the caller's options. An option that is `undefined` counts as omitted, except that an option
+   * that makes a write conditional must not be `undefined`.
    *
    * @returns The options to use. If the caller passed a `KeyValue`, its data fields are removed.
    * @throws {QuorateError} INVALID_ARGUMENT
@@ -156,7 +175,8 @@ export class CallDeclaration<Group extends OptionGroup> {
   #checkOption(name: string, value: unknown): void {
     const declaredOption = this.options.get(name);
     if (value === undefined) {
-      // Reject `guard: undefined` even if the call has no such option, because the caller believes that the call is guarded.
+      // Reject `guard: undefined` even if the call has no such option, because the caller believes that the
+      // call is guarded.
       if (declaredOption === undefined && name === "guard") throw this.#unknownOptionError(name);
       if (declaredOption?.ifUndefined === undefined) return;
       throw invalidArgument(`The option ${name} is undefined: ${declaredOption.ifUndefined}`);
@@ -173,7 +193,8 @@ export class CallDeclaration<Group extends OptionGroup> {
     const advice = Object.hasOwn(this.advice, name)
       ? this.advice[name]
       : suggestion && `Give "${suggestion}".`;
-    const optionList = optionNames.length === 0 ? "It has no options" : `Its options are: ${optionNames.join(", ")}`;
+    const optionList =
+      optionNames.length === 0 ? "It has no options" : `Its options are: ${optionNames.join(", ")}`;
     return invalidArgument(
       [`${this.call} has no option "${name}".`, advice, optionList].filter(Boolean).join(" "),
     );
@@ -188,7 +209,10 @@ export class CallDeclaration<Group extends OptionGroup> {
   }
 }
 
-/** Returns a check that rejects any options, for a call that takes none. Only an object counts as options, because the call may be passed to `Array.map`, which adds an index argument. */
+/**
+ * Returns a check that rejects any options, for a call that takes none. Only an object counts as options,
+ * because the call may be passed to `Array.map`, which adds an index argument.
+ */
 export function rejectOptions(
   call: string,
   advice?: Readonly<Record<string, string>>,

@@ -2,10 +2,16 @@ import { messageOf, type Clock } from "@quorate/base";
 
 /** How long failures must last before a warning. A leader election or a reconnect takes less time. */
 const WARN_AFTER_MS = 10_000;
-/** The recently emitted warnings, for each clock. They deduplicate warnings, so that thousands of watches in one process give only one warning for each reason. */
+/**
+ * The recently emitted warnings, for each clock. They deduplicate warnings, so that thousands of watches in
+ * one process give only one warning for each reason.
+ */
 const lastWarnings = new WeakMap<Clock, { readonly at: number; readonly messages: Set<string> }>();
 
-/** Emits a process warning when an operation that retries forever has been failing for a while. Otherwise the user would never learn why the operation hangs. */
+/**
+ * Emits a process warning when an operation that retries forever has been failing for a while. Otherwise the
+ * user would never learn why the operation hangs.
+ */
 export class OutageWarning {
   #failingSince: number | undefined;
   #hasWarned = false;

@@ -13,16 +13,25 @@ import type { SequenceHeader, WriteSequencer } from "./write-sequencer";
 export const CALL_OPTIONS = {
   /** Milliseconds until the call fails with DEADLINE_EXCEEDED. Default: the client's `timeoutMs`. */
   timeoutMs: MILLISECONDS,
-  /** Cancels waiting for the response. A write that was already sent may still take effect: see the error's `outcome`. */
+  /**
+   * Cancels waiting for the response. A write that was already sent may still take effect: see the error's
+   * `outcome`.
+   */
   signal: SIGNAL,
-  /** Called with the header of the response, before the call resolves. If the call's result has a `header` field, it is the same header. */
+  /**
+   * Called with the header of the response, before the call resolves. If the call's result has a `header`
+   * field, it is the same header.
+   */
   onHeader: callback<(header: ResponseHeader) => void>(),
 };
 export type CallOptions = OptionsOf<typeof CALL_OPTIONS>;
 /** Validates the options of calls that take only the common call options. */
 export const PLAIN_CALL = new CallDeclaration("this call", CALL_OPTIONS);
 
-/** The result of one attempt of a call. The `payload` buffer may be reused, so it must be decoded or copied before `settle` returns. */
+/**
+ * The result of one attempt of a call. The `payload` buffer may be reused, so it must be decoded or copied
+ * before `settle` returns.
+ */
 export type AttemptResult =
   | { readonly kind: "ok"; readonly payload: Uint8Array }
   | {
@@ -37,17 +46,26 @@ export type AttemptResult =
       readonly cause?: unknown;
       /** The request has not left this process, so even a write may be sent again. */
       readonly isUnsent?: boolean;
-      /** True if the request was buffered while no gateway was available, and was never sent. The call is retried until its timeout, as when the cluster has no leader. */
+      /**
+       * True if the request was buffered while no gateway was available, and was never sent. The call is
+       * retried until its timeout, as when the cluster has no leader.
+       */
       readonly isHeld?: boolean | undefined;
     };
 
 type FailedAttempt = Extract<AttemptResult, { kind: "failed" }>;
 
 export interface PendingCallOptions<T> extends CallKind {
-  /** Whether the call may change data. Such a call is not retried once it may have been executed, so its outcome may be unknown after a failure. */
+  /**
+   * Whether the call may change data. Such a call is not retried once it may have been executed, so its
+   * outcome may be unknown after a failure.
+   */
   readonly writes: boolean;
   readonly timeoutMs: number;
-  /** For an internal call of a lock, queue or transaction: the milliseconds after which its request counts as lost, so that it can be retried. See `stepOptions` in policy/retries.ts. */
+  /**
+   * For an internal call of a lock, queue or transaction: the milliseconds after which its request counts as
+   * lost, so that it can be retried. See `stepOptions` in policy/retries.ts.
+   */
   readonly lostAfterMs?: number | undefined;
   readonly signal: AbortSignal | undefined;
   readonly decode: (payload: Uint8Array) => T;
@@ -67,15 +85,25 @@ export interface PendingCallDependencies {
 
 /** Error codes that come from the store itself, and so prove that a member executed the call. */
 const STORE_ERROR_CODES: ReadonlySet<QuorateErrorCode> = new Set(["NOT_FOUND", "OUT_OF_RANGE"]);
-/** The interval at which an internal call of a lock, queue or transaction checks whether its request counts as lost. */
+/**
+ * The interval at which an internal call of a lock, queue or transaction checks whether its request counts as
+ * lost.
+ */
 const LOST_REQUEST_CHECK_INTERVAL_MS = 250;
-/** The maximum number of times that a write is resent without a delay after the leader rejected it as stale. More rejections mean that gateways disagree about the leader. */
+/**
+ * The maximum number of times that a write is resent without a delay after the leader rejected it as stale.
+ * More rejections mean that gateways disagree about the leader.
+ */
 const IMMEDIATE_RESENDS_MAX = 3;
 
 /**
- * One call in progress. This class handles the call's deadline, its abort signal, the login that it needs, and its retries.
+ * One call in progress. This class handles the call's deadline, its abort signal, the login that it needs,
+ * and its retries.
  *
- * Reads are retried, but a write is normally sent only once. Repeating a write could apply it twice, and only the caller knows whether that is harmless. A write is resent only if it certainly had no effect: if its token was refused (after a new login), or if the leader rejected it as stale. A write that finds no connection or no leader waits until there is one.
+ * Reads are retried, but a write is normally sent only once. Repeating a write could apply it twice, and only
+ * the caller knows whether that is harmless. A write is resent only if it certainly had no effect: if its
+ * token was refused (after a new login), or if the leader rejected it as stale. A write that finds no
+ * connection or no leader waits until there is one.
  */
 export class PendingCall<T> {
   readonly promise: Promise<T>;
@@ -85,11 +113,17 @@ export class PendingCall<T> {
   #deadlineTimer: Timer;
   #retryTimer: Timer | undefined;
   #attempts = 0;
-  /** The failure that made the call wait for its next attempt. The message of a timeout error includes this failure. */
+  /**
+   * The failure that made the call wait for its next attempt. The message of a timeout error includes this
+   * failure.
+   */
   #retryReason: FailureReport | undefined;
   /** Why and when a read was last sent again. */
   #lastRetry: { readonly why: FailureReport; readonly at: number } | undefined;
-  /** The failure of a write attempt that found no connection. The failure is kept during the retry, to be reported if the retry runs into the deadline. */
+  /**
+   * The failure of a write attempt that found no connection. The failure is kept during the retry, to be
+   * reported if the retry runs into the deadline.
+   */
   #unsentReason: FailureReport | undefined;
   #isSent = false;
   /** The session of the last attempt. */
@@ -149,7 +183,10 @@ export class PendingCall<T> {
     this.#retryReason = { message: why };
   }
 
-  /** Must be called just before the request is sent. From then on, the outcome of a write is unknown until the response arrives. */
+  /**
+   * Must be called just before the request is sent. From then on, the outcome of a write is unknown until the
+   * response arrives.
+   */
   markSent(session: LoginSession = ANONYMOUS_SESSION, sequenceHeader?: SequenceHeader): void {
     this.#sequenceHeader = sequenceHeader;
     this.#isSent = true;
@@ -163,7 +200,10 @@ export class PendingCall<T> {
     this.#dependencies.transmit(this as PendingCall<unknown>);
   }
 
-  /** Ends the current attempt with its result, and then resolves, rejects or retries the call. Does nothing if the call has already ended. */
+  /**
+   * Ends the current attempt with its result, and then resolves, rejects or retries the call. Does nothing if
+   * the call has already ended.
+   */
   settle(result: AttemptResult): void {
     if (this.#isDone) return;
     if (result.kind === "failed" && result.name === "stale-write") return this.#resendStaleWrite(result);
@@ -267,7 +307,9 @@ export class PendingCall<T> {
     const remainingMs = this.#deadline - clock.now();
     const isBeforeDeadline = lostAfterMs !== undefined && remainingMs > 0;
     if (isBeforeDeadline && policy?.limiterFor(this.#options)?.isLost(this, lostAfterMs) === false) {
-      this.#deadlineTimer = clock.setTimer(Math.min(remainingMs, LOST_REQUEST_CHECK_INTERVAL_MS), () => this.#onTimer());
+      this.#deadlineTimer = clock.setTimer(Math.min(remainingMs, LOST_REQUEST_CHECK_INTERVAL_MS), () =>
+        this.#onTimer(),
+      );
       return;
     }
     policy?.attemptEnded(this, this.#options, isBeforeDeadline ? "other" : "overloaded");
@@ -276,7 +318,8 @@ export class PendingCall<T> {
 
   expire(): void {
     const unsentReason = this.#unsentReason;
-    if (unsentReason !== undefined) return this.#fail("UNAVAILABLE", unsentReason.message, this.#isSent, unsentReason);
+    if (unsentReason !== undefined)
+      return this.#fail("UNAVAILABLE", unsentReason.message, this.#isSent, unsentReason);
     const retryReason = this.whyRepeated;
     const message = `context deadline exceeded${retryReason === undefined ? "" : `: ${retryReason.message}`}`;
     const name = retryReason && identifyFailure(retryReason.name, retryReason.message);
@@ -290,7 +333,8 @@ export class PendingCall<T> {
     const delayMs = retryDelayMs(this.#attempts);
     this.#retryTimer = this.#dependencies.clock.setTimer(delayMs, () => {
       if (!this.#options.writes) this.#lastRetry = { why: reason, at: this.#dependencies.clock.now() };
-      // Don't resend a write just before its deadline, because it could then only end with an unknown outcome.
+      // Don't resend a write just before its deadline, because it could then only end with an unknown
+      // outcome.
       if (!this.#options.writes || this.remainingMs > BACK_OFF.firstMs) this.#startAttempt();
     });
   }
@@ -308,7 +352,8 @@ export class PendingCall<T> {
   ): void {
     if (this.#isDone) return;
     const outcome = this.#options.writes && unknownOutcome ? "unknown" : "definite";
-    // The write must be marked as abandoned before `#finish` is called, because `#finish` releases the next write of the same keys.
+    // The write must be marked as abandoned before `#finish` is called, because `#finish` releases the next
+    // write of the same keys.
     if (outcome === "unknown" && this.#sequenceHeader !== undefined)
       this.#dependencies.sequencer?.abandon(this.#sequenceHeader);
     this.#finish();

@@ -3,14 +3,20 @@ import { QuorateError } from "../errors";
 
 /** The call exceeds a quota. Nothing was changed, and the library doesn't retry the call. */
 export class QuotaError extends QuorateError {
-  /** The prefix whose quota is exceeded, including the client's namespace. `undefined` if a user's quota is exceeded. */
+  /**
+   * The prefix whose quota is exceeded, including the client's namespace. `undefined` if a user's quota is
+   * exceeded.
+   */
   readonly prefix: Uint8Array | undefined;
   readonly user: string | undefined;
   /** Which limit is reached. */
   readonly resource: "bytes" | "keys" | "historyBytes" | "writeRate" | "requestRate" | "leases" | "watchers";
   readonly limit: number;
   readonly used: number;
-  /** For a rate limit: the milliseconds after which the call may succeed. `undefined` for other limits, where waiting doesn't help. */
+  /**
+   * For a rate limit: the milliseconds after which the call may succeed. `undefined` for other limits, where
+   * waiting doesn't help.
+   */
   readonly retryMs: number | undefined;
 
   constructor(

@@ -14,7 +14,8 @@ export interface RetryOptions {
 }
 
 /**
- * Retries a call with exponential backoff while the cluster is unavailable or doesn't answer. Use this only for idempotent calls, because an earlier attempt with an unknown outcome may still take effect.
+ * Retries a call with exponential backoff while the cluster is unavailable or doesn't answer. Use this only
+ * for idempotent calls, because an earlier attempt with an unknown outcome may still take effect.
  *
  * @param call Gets the number of the attempt, counted from 1.
  * @throws {QuorateError} A failure that is not retried, or the last failure when the time limit is reached.
@@ -24,7 +25,8 @@ export async function retryWithBackoff<T>(
   { clock, signal, retryForMs = Infinity, shouldRetry = isTemporary }: RetryOptions,
 ): Promise<T> {
   const deadline = clock.now() + retryForMs;
-  const outageWarning = retryForMs === Infinity ? new OutageWarning("A lock, an election or a queue", clock) : undefined;
+  const outageWarning =
+    retryForMs === Infinity ? new OutageWarning("A lock, an election or a queue", clock) : undefined;
   for (let attempts = 1; ; attempts += 1) {
     try {
       return await call(attempts);

@@ -1,7 +1,9 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { rejectOptions } from "./options";
 
-// This module uses the application's own OpenTelemetry without importing it. Every copy of `@opentelemetry/api` 1.x uses these two symbols. The first holds the registered context manager and tracer provider on `globalThis`. The second is the key of the span within a context.
+// This module uses the application's own OpenTelemetry without importing it. Every copy of
+// `@opentelemetry/api` 1.x uses these two symbols. The first holds the registered context manager and tracer
+// provider on `globalThis`. The second is the key of the span within a context.
 const OTEL_API_KEY = Symbol.for("opentelemetry.js.api.1");
 const OTEL_SPAN_KEY = Symbol.for("OpenTelemetry Context Key SPAN");
 
@@ -27,7 +29,10 @@ export interface SpanStart {
   readonly name: string;
   readonly kind: "client" | "producer" | "consumer";
   readonly attributes: Attributes;
-  /** A trace context from another process. The new span gets this context as its parent, instead of the active span, and also as a span link. */
+  /**
+   * A trace context from another process. The new span gets this context as its parent, instead of the active
+   * span, and also as a span link.
+   */
   readonly cause?: string | undefined;
 }
 
@@ -67,7 +72,10 @@ export function traceIdOf(traceparent: string): string {
   return traceparent.slice(3, 35);
 }
 
-/** Calls a tracing function, and returns `undefined` if it throws. A fault in the application's tracer must not fail a call. */
+/**
+ * Calls a tracing function, and returns `undefined` if it throws. A fault in the application's tracer must
+ * not fail a call.
+ */
 export function ignoreErrors<T>(tracingCall: () => T): T | undefined {
   try {
     return tracingCall();
@@ -89,7 +97,10 @@ export function activeTraceparent(): string | undefined {
   return traceparentOf(otelGlobals()?.context?.active().getValue(OTEL_SPAN_KEY));
 }
 
-/** Returns a span's W3C trace context. Returns `undefined` for the placeholder span that OpenTelemetry creates while tracing is suppressed. */
+/**
+ * Returns a span's W3C trace context. Returns `undefined` for the placeholder span that OpenTelemetry creates
+ * while tracing is suppressed.
+ */
 export function traceparentOf(span: Span | undefined): string | undefined {
   if (span === undefined) return undefined;
   const { traceId, spanId, traceFlags } = span.spanContext();
@@ -120,26 +131,36 @@ function remoteContext(traceparent: string): SpanContext {
   return { traceId, spanId, traceFlags: Number(isSampled(traceparent)), isRemote: true };
 }
 
-/** Runs `work` in the trace of the write that caused an event, so that the spans and client calls of `work` continue that trace. Without OpenTelemetry, or if the write was not sampled, `work` simply runs. */
+/**
+ * Runs `work` in the trace of the write that caused an event, so that the spans and client calls of `work`
+ * continue that trace. Without OpenTelemetry, or if the write was not sampled, `work` simply runs.
+ */
 export function inTraceOf<T>({ traceparent }: Traced, work: () => T): T {
   return isSampled(traceparent) && TRACEPARENT.test(traceparent!) ? inTrace(traceparent!, work) : work();
 }
 
 const checkForEachOptions = rejectOptions("forEach", { signal: "Give it to the watch or the informer." });
 
-/** Calls `handler` for one event after the other, each in the trace of the write that caused the event. If the handler throws, the iteration ends. */
+/**
+ * Calls `handler` for one event after the other, each in the trace of the write that caused the event. If the
+ * handler throws, the iteration ends.
+ */
 export async function forEachInTrace<E extends Traced>(
   events: AsyncIterable<E>,
   handler: (event: E) => unknown,
   extraArgument?: unknown,
 ): Promise<void> {
   checkForEachOptions(extraArgument);
-  // Restore the caller's async context for each event. Otherwise a handler that calls `enterWith` would leak its context to the handler of the next event.
+  // Restore the caller's async context for each event. Otherwise a handler that calls `enterWith` would leak
+  // its context to the handler of the next event.
   const inCallersContext = AsyncLocalStorage.snapshot();
   for await (const event of events) await inCallersContext(() => inTraceOf(event, () => handler(event)));
 }
 
-/** Returns a non-recording span that stands for a span of another process. Like OpenTelemetry's `NonRecordingSpan`, it ignores all changes. */
+/**
+ * Returns a non-recording span that stands for a span of another process. Like OpenTelemetry's
+ * `NonRecordingSpan`, it ignores all changes.
+ */
 function remoteSpan(context: SpanContext): object {
   const returnSpan = (): object => span;
   const span = {

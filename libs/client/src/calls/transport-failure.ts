@@ -13,7 +13,10 @@ import type { FailureReport } from "./access-error";
 import type { AttemptResult } from "./pending-call";
 import type { SequenceHeader } from "./write-sequencer";
 
-/** Sends one request to a gateway. This function never throws: every failure is passed to `settle`, even if the request is too large to be sent. */
+/**
+ * Sends one request to a gateway. This function never throws: every failure is passed to `settle`, even if
+ * the request is too large to be sent.
+ */
 export function sendAttempt(
   transport: Pick<Transport, "request">,
   { subject, payload, timeoutMs, headers, isWrite = false, sequenceHeader }: AttemptRequest,
@@ -54,7 +57,10 @@ export function errorResult(code: QuorateErrorCode, message: string): RequestRes
 
 /** Sends requests to the cluster's services. */
 export interface Requests extends Pick<Transport, "request"> {
-  /** The number of this connection's subscriptions that the broker has refused because `max_subscriptions` was reached. */
+  /**
+   * The number of this connection's subscriptions that the broker has refused because `max_subscriptions` was
+   * reached.
+   */
   readonly refusedSubscriptions?: number;
   /** The reason why this connection can't receive all events of a watch, or `undefined` if it can. */
   readonly whyWatchesFail?: string | undefined;
@@ -80,7 +86,10 @@ const JETSTREAM_ACK_BYTES_MAX = 1024;
 /** The first byte of a JSON object. No protobuf message starts with it. */
 const OPENING_BRACE = 0x7b;
 
-/** Returns the name of the JetStream stream that answered a request in place of the cluster, if any. That happens if a stream's subjects cover the cluster's subjects or inboxes. */
+/**
+ * Returns the name of the JetStream stream that answered a request in place of the cluster, if any. That
+ * happens if a stream's subjects cover the cluster's subjects or inboxes.
+ */
 export function findInterceptingStream(result: RequestResult): string | undefined {
   if (result.kind !== "answer" || result.payload[0] !== OPENING_BRACE) return undefined;
   return JETSTREAM_ACK.exec(decodeUtf8(result.payload.subarray(0, JETSTREAM_ACK_BYTES_MAX)))?.[1];
@@ -91,7 +100,10 @@ export function toAttemptResult(result: RequestResult, subject?: string): Attemp
   const attemptResult = convertResult(result, subject);
   if (attemptResult.kind === "ok" || !("brokerError" in result)) return attemptResult;
   if (attemptResult.message.includes(result.brokerError)) return attemptResult;
-  return { ...attemptResult, message: `${attemptResult.message} (the broker's last error: ${result.brokerError})` };
+  return {
+    ...attemptResult,
+    message: `${attemptResult.message} (the broker's last error: ${result.brokerError})`,
+  };
 }
 
 function convertResult(result: RequestResult, subject: string | undefined): AttemptResult {
@@ -102,7 +114,8 @@ function convertResult(result: RequestResult, subject: string | undefined): Atte
         const message =
           `Cannot read the answer: the JetStream stream "${interceptingStream}" has answered first, because it covers the cluster's subjects or inboxes. ` +
           "Take those out of the stream's subjects";
-        return failedAttempt("INTERNAL", message, true); // the outcome is unknown, because the cluster has received the request too
+        // The outcome is unknown, because the cluster has received the request too.
+        return failedAttempt("INTERNAL", message, true);
       }
       const error = serviceErrorOf(result.headers);
       if (error === undefined) return { kind: "ok", payload: result.payload };

@@ -48,7 +48,10 @@ import {
 } from "./transport-failure";
 
 export interface WatchConnectionOptions {
-  /** Identifies the client and its connection. The fan-out's fair queue uses this pair to divide its capacity among clients. Only a gateway sets this option. */
+  /**
+   * Identifies the client and its connection. The fan-out's fair queue uses this pair to divide its capacity
+   * among clients. Only a gateway sets this option.
+   */
   readonly share?: readonly [string, string];
   /** The request header that carries the name of the client application. */
   readonly named?: Headers | undefined;
@@ -58,13 +61,19 @@ export interface WatchConnectionOptions {
   readonly nearOpenSubject?: string | undefined;
   /** Returns the subject for heartbeats and commands to the given fan-out, which serves this watch stream. */
   readonly controlSubject: (source: SourceId) => string;
-  /** The subject on which the fan-out delivers events. No other watch stream may use this subject. The subject may change after a reconnect. */
+  /**
+   * The subject on which the fan-out delivers events. No other watch stream may use this subject. The subject
+   * may change after a reconnect.
+   */
   readonly deliverSubject: string;
   /** The flow control window: the bytes of events that may be in flight or not consumed yet. */
   readonly windowBytes: number;
   /** The interval of heartbeats to the fan-out, in milliseconds. */
   readonly heartbeatMs: number;
-  /** Heartbeat times are rounded to a multiple of this many milliseconds, so that the heartbeats of many watch streams are sent together. Default: 1. */
+  /**
+   * Heartbeat times are rounded to a multiple of this many milliseconds, so that the heartbeats of many watch
+   * streams are sent together. Default: 1.
+   */
   readonly heartbeatGridMs?: number;
   /** The timeout of a heartbeat in milliseconds. After two missing responses another fan-out is used. */
   readonly answerMs: number;
@@ -74,11 +83,20 @@ export interface WatchConnectionDependencies {
   readonly transport: Transport;
   /** Sends the requests that open a stream, and fails those that the broker denies. Default: `transport`. */
   readonly requests?: Requests | undefined;
-  /** Returns a promise that settles when everything that the broker has sent so far has arrived. Omit this function if the link to the broker is fast. */
+  /**
+   * Returns a promise that settles when everything that the broker has sent so far has arrived. Omit this
+   * function if the link to the broker is fast.
+   */
   readonly drained?: (() => Promise<void>) | undefined;
-  /** Is notified of each failure to open a watch stream, and of each success, so that it can warn of an outage. */
+  /**
+   * Is notified of each failure to open a watch stream, and of each success, so that it can warn of an
+   * outage.
+   */
   readonly outage?: Pick<OutageWarning, "failed" | "succeeded"> | undefined;
-  /** Filters the deliveries of events. This function is called before each delivery is processed, with the fan-out's current revision. If it returns false, the delivery is dropped. */
+  /**
+   * Filters the deliveries of events. This function is called before each delivery is processed, with the
+   * fan-out's current revision. If it returns false, the delivery is dropped.
+   */
   readonly accepts?: (origin: WatchOrigin, revision: Revision) => boolean;
   /** Throttles the requests of all streams of a client. Default: requests are sent at once. */
   readonly pace?: WatchThrottles | undefined;
@@ -86,7 +104,10 @@ export interface WatchConnectionDependencies {
   readonly scheduler: Scheduler;
   /** Returns a random id, never the same twice. */
   readonly newStreamId: () => StreamId;
-  /** The callback that receives all watch items exactly once and in order. The callback must call `consumed(delivery)`, at once or later. Until then the items count against the flow control window. */
+  /**
+   * The callback that receives all watch items exactly once and in order. The callback must call
+   * `consumed(delivery)`, at once or later. Until then the items count against the flow control window.
+   */
   readonly consumer: (
     items: readonly WatchItem[],
     delivery: number,
@@ -114,9 +135,16 @@ const BACK_OFF = { firstMs: 50, maxMs: 1000 };
  * the quota until its fan-out notices the loss, and these attempts take longer than that.
  */
 const OVER_QUOTA_ATTEMPTS = 15;
-/** A watch stream that has never worked gives up after fan-outs have rejected it for this long. A limit on attempts is not enough: with thousands of streams, the throttled attempts may take minutes. Their load would delay the heartbeats of working streams, which would then lose their places to the new streams. */
+/**
+ * A watch stream that has never worked gives up after fan-outs have rejected it for this long. A limit on
+ * attempts is not enough: with thousands of streams, the throttled attempts may take minutes. Their load
+ * would delay the heartbeats of working streams, which would then lose their places to the new streams.
+ */
 const NEW_STREAM_REJECTION_TIMEOUT_MS = 10_000;
-/** The number of failed attempts to open a watch stream after which the `interrupted` callback is called. These attempts take 2 s if no fan-out runs, and 10 s if the fan-out hangs. */
+/**
+ * The number of failed attempts to open a watch stream after which the `interrupted` callback is called.
+ * These attempts take 2 s if no fan-out runs, and 10 s if the fan-out hangs.
+ */
 const ATTEMPTS_UNTIL_INTERRUPTED = 7;
 /** After this many consumed deliveries, an acknowledgement is sent without waiting for the next heartbeat. */
 const DELIVERIES_PER_ACK = 32;
@@ -148,13 +176,19 @@ export class WatchConnection {
    * another subject.
    */
   #hasReceivedDelivery = false;
-  /** A snapshot of the number of subscriptions that the broker has refused on this connection. The snapshot is taken when the delivery subscription is created, and whenever that subscription receives a message. */
+  /**
+   * A snapshot of the number of subscriptions that the broker has refused on this connection. The snapshot is
+   * taken when the delivery subscription is created, and whenever that subscription receives a message.
+   */
   #refusedSubscriptionsBefore = 0;
   #missedHeartbeats = 0;
   #reopenAttempts = 0;
   /** True if the next request to open the stream goes to any fan-out, because the near one has failed. */
   #skipsNearFanout = false;
-  /** The deliveries that the consumer hasn't finished with yet, including deliveries from before the stream was reopened. */
+  /**
+   * The deliveries that the consumer hasn't finished with yet, including deliveries from before the stream
+   * was reopened.
+   */
   readonly #unconsumedDeliveries = new Deque<{ readonly delivery: number; readonly bytes: number }>();
   #unconsumedBytes = 0;
   /** Bytes consumed since the last message to the fan-out. */
@@ -169,7 +203,8 @@ export class WatchConnection {
   ) {
     const { transport } = dependencies;
     this.#subscription = this.#subscribe();
-    // After a reconnect the client may be logged in as another user, to whom the broker would deny this subscription. So the subscription is renewed for each connection.
+    // After a reconnect the client may be logged in as another user, to whom the broker would deny this
+    // subscription. So the subscription is renewed for each connection.
     const inboxMayChange = transport.inboxPrefix !== undefined;
     if (inboxMayChange && transport.status !== "connected") this.#subscription.unsubscribe();
     this.#statusSubscription = transport.onStatus((status) => {
@@ -227,10 +262,16 @@ export class WatchConnection {
    * @param headers Headers of the request, such as a trace context.
    * @param seenRevision The newest state that the client has seen elsewhere.
    */
-  create(spec: WatcherSpec, startRevision: Revision, headers?: Headers, seenRevision?: SeenRevision): WatcherNumber {
+  create(
+    spec: WatcherSpec,
+    startRevision: Revision,
+    headers?: Headers,
+    seenRevision?: SeenRevision,
+  ): WatcherNumber {
     if (headers !== undefined) this.#nextRequestHeaders = headers;
     const watcher = this.#subscriber.create(spec, startRevision, seenRevision);
-    if (spec.mergeWithNext === true) return watcher; // this watcher must be sent in the same message as the next watcher
+    // This watcher must be sent in the same message as the next watcher.
+    if (spec.mergeWithNext === true) return watcher;
     if (this.#subscriber.stream === undefined) this.#open();
     else this.#sendCommandsSoon();
     return watcher;
@@ -242,7 +283,10 @@ export class WatchConnection {
     this.#sendCommandsSoon();
   }
 
-  /** Requests a progress notification for these watchers, or for all watchers if the list is empty. The notification may never come. */
+  /**
+   * Requests a progress notification for these watchers, or for all watchers if the list is empty. The
+   * notification may never come.
+   */
   progress(watchers: readonly WatcherNumber[]): void {
     this.#subscriber.progress(watchers);
     this.#sendCommandsSoon();
@@ -316,7 +360,11 @@ export class WatchConnection {
   }
 
   #freeWindowSpace(delivery: number): void {
-    for (let oldest = this.#unconsumedDeliveries.peek(); oldest !== undefined; oldest = this.#unconsumedDeliveries.peek()) {
+    for (
+      let oldest = this.#unconsumedDeliveries.peek();
+      oldest !== undefined;
+      oldest = this.#unconsumedDeliveries.peek()
+    ) {
       if (oldest.delivery > delivery) return;
       this.#unconsumedDeliveries.shift();
       this.#unconsumedBytes -= oldest.bytes;
@@ -325,7 +373,10 @@ export class WatchConnection {
     }
   }
 
-  /** Calls `send` when the throttle allows it. At most one request of each kind is queued. The request is built only when it is sent. */
+  /**
+   * Calls `send` when the throttle allows it. At most one request of each kind is queued. The request is
+   * built only when it is sent.
+   */
   #throttle(kind: keyof WatchThrottles, send: () => void): void {
     const throttle = this.dependencies.pace?.[kind];
     if (throttle === undefined) return send();
@@ -354,7 +405,14 @@ export class WatchConnection {
     const { deliverSubject, windowBytes, share, named } = this.options;
     const stream = newStreamId();
     const commands = this.#subscriber.begin(stream);
-    const openRequest = encodeWatchOpen({ stream, deliver: deliverSubject, windowBytes, commands, parts: true, share });
+    const openRequest = encodeWatchOpen({
+      stream,
+      deliver: deliverSubject,
+      windowBytes,
+      commands,
+      parts: true,
+      share,
+    });
     this.#missedHeartbeats = 0;
     this.#hasReceivedDelivery = false;
     this.#timer?.cancel();
@@ -367,7 +425,11 @@ export class WatchConnection {
       const watchFailureReason = this.dependencies.requests?.whyWatchesFail;
       if (watchFailureReason !== undefined)
         return this.#fail(
-          callError("FAILED_PRECONDITION", { message: `Cannot watch, because ${watchFailureReason}` }, "definite"),
+          callError(
+            "FAILED_PRECONDITION",
+            { message: `Cannot watch, because ${watchFailureReason}` },
+            "definite",
+          ),
         );
       if (this.#handleRejection(result, session)) return;
       this.#mayCountAgainstQuota ||= result.kind === "no-answer";
@@ -377,7 +439,8 @@ export class WatchConnection {
           outage?.failed(describeOpenFailure(result));
           return this.#reopen();
         }
-        // The response was lost, but a delivery has shown which fan-out serves the stream. That fan-out needs heartbeats, or it would close the stream after a while.
+        // The response was lost, but a delivery has shown which fan-out serves the stream. That fan-out needs
+        // heartbeats, or it would close the stream after a while.
         return this.#sendHeartbeat();
       }
       if (commands.length > 0) this.#scheduleHeartbeat();
@@ -386,7 +449,10 @@ export class WatchConnection {
     });
   }
 
-  /** Returns the subject for the next request to open the stream. Until a stream works, the requests alternate between the nearest fan-out and any fan-out. */
+  /**
+   * Returns the subject for the next request to open the stream. Until a stream works, the requests alternate
+   * between the nearest fan-out and any fan-out.
+   */
   #takeOpenSubject(): string {
     const { openSubject, nearOpenSubject } = this.options;
     const usesNearFanout = nearOpenSubject !== undefined && !this.#skipsNearFanout;
@@ -420,7 +486,11 @@ export class WatchConnection {
     return true;
   }
 
-  /** Returns whether to give up after a fan-out has rejected the stream. A rejection is normally retried, because another fan-out may have memory for the watchers. A rejection for the user's quota is different: every fan-out enforces the same quota. */
+  /**
+   * Returns whether to give up after a fan-out has rejected the stream. A rejection is normally retried,
+   * because another fan-out may have memory for the watchers. A rejection for the user's quota is different:
+   * every fan-out enforces the same quota.
+   */
   #isLastAttempt(refusal: QuorateError): boolean {
     const now = this.dependencies.clock.now();
     this.#firstRejectedAt ??= now;
@@ -477,7 +547,9 @@ export class WatchConnection {
     );
   }
 
-  /** Sends the pending commands at the end of this event loop turn, so that many commands share one message. */
+  /**
+   * Sends the pending commands at the end of this event loop turn, so that many commands share one message.
+   */
   #sendCommandsSoon(): void {
     if (this.#isCommandSendScheduled || this.#closed) return;
     this.#isCommandSendScheduled = true;
@@ -515,7 +587,8 @@ export class WatchConnection {
       if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
       if (this.#handleRejection(result, session)) return;
       if (result.kind === "answer") return this.#receive(result);
-      // The client is disconnected from the broker. The stream continues with the next heartbeat or after the reconnect.
+      // The client is disconnected from the broker. The stream continues with the next heartbeat or after the
+      // reconnect.
       if (result.kind === "not-sent") return;
       this.#missedHeartbeats += 1;
       if (result.kind === "no-responders") this.#reopen();
@@ -554,7 +627,8 @@ export class WatchConnection {
   #receive(inbound: InboundDelivery): void {
     if (this.#closed || this.#isReopening) return;
     const message = WATCH_DELIVERIES.unpack(inbound) ?? decodeDelivery(inbound);
-    if (message === undefined) return; // an undecodable message counts as lost, and the next delivery reveals the gap
+    // An undecodable message counts as lost, and the next delivery reveals the gap.
+    if (message === undefined) return;
     if (message.kind === "unknown") {
       if (this.#subscriber.bind(message.source, message.stream)) this.#reopen();
       return;

@@ -10,13 +10,19 @@
  */
 import { everyKey, rangeIncludes, type KeyRange } from "../values/key-range";
 
-/** The key or key range that a write changes, in the form that is sent to the cluster. The bytes must not change while the write is pending. */
+/**
+ * The key or key range that a write changes, in the form that is sent to the cluster. The bytes must not
+ * change while the write is pending.
+ */
 export interface WrittenKeys {
   readonly key?: Uint8Array | null;
   readonly rangeEnd?: Uint8Array | null;
 }
 
-/** The key of an internal call option that passes a write's `OrderedWrite` on to the functions that carry out the write. The key is a symbol, so that applications can't set this option. */
+/**
+ * The key of an internal call option that passes a write's `OrderedWrite` on to the functions that carry out
+ * the write. The key is a symbol, so that applications can't set this option.
+ */
 export const ORDERED_WRITE = Symbol("writePlace");
 
 export interface OrderOptions {
@@ -25,14 +31,21 @@ export interface OrderOptions {
 
 const EVERY_KEY: readonly WrittenKeys[] = [{ key: everyKey().start, rangeEnd: everyKey().end! }];
 const NO_KEYS: readonly WrittenKeys[] = [];
-/** The maximum number of pending range deletes that are tracked. The number is limited because each write is compared with all of them. At the limit, the next range delete is treated as a write of every key, and replaces the tracked deletes. */
+/**
+ * The maximum number of pending range deletes that are tracked. The number is limited because each write is
+ * compared with all of them. At the limit, the next range delete is treated as a write of every key, and
+ * replaces the tracked deletes.
+ */
 const RANGE_WRITES_MAX = 64;
 /** The list of writes is pruned when it holds this many more finished writes than pending writes. */
 const FINISHED_WRITES_MAX = 1024;
 
 /** A pending write, linked to the earlier and later writes of the same keys. */
 export class OrderedWrite {
-  /** Whether later writes of the same keys may be sent in the same message as this write. False if this write may have to be sent again after an ordinary response: later writes must then wait until it has finished. */
+  /**
+   * Whether later writes of the same keys may be sent in the same message as this write. False if this write
+   * may have to be sent again after an ordinary response: later writes must then wait until it has finished.
+   */
   mayShareMessage = true;
   /**
    * True if a later write of the same keys has or may have taken effect. This write must then not be sent
@@ -46,7 +59,10 @@ export class OrderedWrite {
   #laterWrites: OrderedWrite[] | undefined;
   /** True while the write is queued for the batch of this event loop turn. */
   #isQueued = false;
-  /** The number of earlier writes of the same keys that are not queued for the same batch. This write can't be sent until the number is 0. */
+  /**
+   * The number of earlier writes of the same keys that are not queued for the same batch. This write can't be
+   * sent until the number is 0.
+   */
   #blockerCount = 0;
   #hasEnded = false;
   #pendingSend: (() => void) | undefined;
@@ -99,7 +115,10 @@ export class OrderedWrite {
     return true;
   }
 
-  /** Marks the earlier writes of the same keys as superseded. Called if this write, or a later write in the same message, has or may have taken effect. */
+  /**
+   * Marks the earlier writes of the same keys as superseded. Called if this write, or a later write in the
+   * same message, has or may have taken effect.
+   */
   supersedePredecessors(): void {
     for (const earlier of this.#earlierWrites ?? []) earlier.isSuperseded = true;
   }
@@ -138,7 +157,10 @@ export class OrderedWrite {
     }
   }
 
-  /** The writes that wait to be woken. Waking one write may wake the next, so a queue is used: thousands of nested calls would overflow the stack. */
+  /**
+   * The writes that wait to be woken. Waking one write may wake the next, so a queue is used: thousands of
+   * nested calls would overflow the stack.
+   */
   static #wakeQueue: OrderedWrite[] | undefined;
 
   #wakeLaterWrites(): void {
@@ -179,7 +201,8 @@ export class WriteOrder {
    */
   enter(writtenKeys: readonly WrittenKeys[], blocksLaterWrites = true): OrderedWrite {
     const hasRange = writtenKeys.some(isRange);
-    const replacesAllTrackedWrites = blocksLaterWrites && hasRange && this.#rangeWrites.size >= RANGE_WRITES_MAX;
+    const replacesAllTrackedWrites =
+      blocksLaterWrites && hasRange && this.#rangeWrites.size >= RANGE_WRITES_MAX;
     const write = new OrderedWrite(replacesAllTrackedWrites ? EVERY_KEY : writtenKeys, this.#untrack);
     if (hasRange || this.#rangeWrites.size > 0)
       for (const earlier of hasRange ? this.#writes : this.#rangeWrites)

@@ -7,7 +7,10 @@ export interface SequenceHeader {
   readonly text: string;
 }
 
-/** Assigns sequence numbers to a client's writes, so that a write with an unknown outcome can't take effect after a later write. `WriteSequence` explains the protocol. */
+/**
+ * Assigns sequence numbers to a client's writes, so that a write with an unknown outcome can't take effect
+ * after a later write. `WriteSequence` explains the protocol.
+ */
 export class WriteSequencer {
   readonly #clientId = randomInt(2 ** 47, 2 ** 48);
   #sequence = 0;

@@ -18,13 +18,21 @@ export interface ApplicationLinkOptions {
   readonly inboxPrefix: string;
   /** Called with each subject that the broker doesn't let this connection use. */
   readonly onDenied: (subject: string) => void;
-  /** Called with the text of any other error that the broker reports. The error may concern the application's own messages. */
+  /**
+   * Called with the text of any other error that the broker reports. The error may concern the application's
+   * own messages.
+   */
   readonly onError: (text: string) => void;
 }
 
 const NO_RESPONDERS = 503;
 
-/** The broker link of a client that uses the application's NATS connection. Closing the link ends only the link's own subscriptions. The link uses only the connection's public methods, so any version of the NATS client works. But those methods report a lost connection late. A request made before that report may be sent after the reconnect, and ends with an unknown outcome. */
+/**
+ * The broker link of a client that uses the application's NATS connection. Closing the link ends only the
+ * link's own subscriptions. The link uses only the connection's public methods, so any version of the NATS
+ * client works. But those methods report a lost connection late. A request made before that report may be
+ * sent after the reconnect, and ends with an unknown outcome.
+ */
 export class ApplicationLink implements BrokerLink {
   readonly inbox: string;
   readonly #options: ApplicationLinkOptions;
@@ -67,7 +75,8 @@ export class ApplicationLink implements BrokerLink {
   ): boolean {
     if (!this.connected || !isSendable(subject, reply)) return false;
     try {
-      // The payload is copied, because the connection keeps a reference to it until the end of the event loop turn.
+      // The payload is copied, because the connection keeps a reference to it until the end of the event loop
+      // turn.
       this.#connection.publish(subject, Buffer.from(payload), {
         ...(reply !== undefined && { reply }),
         ...(headers !== undefined && { headers: toNatsHeaders(headers) }),
@@ -82,7 +91,8 @@ export class ApplicationLink implements BrokerLink {
 
   subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription {
     if (this.#status === "closed") throw new TransportClosedError(`subscribe to ${subject}`);
-    if (this.#connection.isDraining?.() === true) return { unsubscribe: () => undefined }; // a draining connection closes soon
+    // A draining connection closes soon.
+    if (this.#connection.isDraining?.() === true) return { unsubscribe: () => undefined };
     const subscription = this.#connection.subscribe(subject, {
       ...(queue !== undefined && { queue }),
       callback: (error, message) => {
@@ -143,7 +153,10 @@ function isConnected(connection: NatsConnectionLike): boolean {
   return !connection.isClosed() && protocol?.connected !== false;
 }
 
-/** Returns the subject that the broker denied, from an error event. The package `nats` has the subject in `permissionContext`, and `@nats-io/transport-node` in `error`. */
+/**
+ * Returns the subject that the broker denied, from an error event. The package `nats` has the subject in
+ * `permissionContext`, and `@nats-io/transport-node` in `error`.
+ */
 function deniedSubject(event: object): string | undefined {
   const { permissionContext, error } = event as Readonly<Record<string, { readonly subject?: unknown }>>;
   const subject = permissionContext?.subject ?? error?.subject;
@@ -151,8 +164,8 @@ function deniedSubject(event: object): string | undefined {
 }
 
 /**
- * Returns the message of an error event. `@nats-io/transport-node` has the error in the event. `nats` has only a code there, and keeps the error in
- * the connection.
+ * Returns the message of an error event. `@nats-io/transport-node` has the error in the event. `nats` has
+ * only a code there, and keeps the error in the connection.
  */
 function errorText(event: object, connection: NatsConnectionLike): string {
   const { error, data } = event as { readonly error?: unknown; readonly data?: unknown };

@@ -1,7 +1,10 @@
 import { groupSubjectOf, type RequestResult, type Transport } from "@quorate/transport";
 import { errorResult, SUBSCRIPTION_LIMIT_TEXT } from "../calls/transport-failure";
 
-/** The pending requests to a subject from which no response has ever come, and the number of permission denials that the broker has sent for that subject. */
+/**
+ * The pending requests to a subject from which no response has ever come, and the number of permission
+ * denials that the broker has sent for that subject.
+ */
 interface PendingRequests {
   readonly callbacks: Set<(result: RequestResult) => void>;
   denials: number;
@@ -17,18 +20,28 @@ export class BrokerDenials {
    * application didn't make those requests.
    */
   deniedDuringDiscovery: Set<string> | undefined;
-  /** The explanation that is added to the errors of failing calls. `connect` sets it if only other clusters than the configured one responded on the broker. The explanation is used until the configured cluster has responded. */
+  /**
+   * The explanation that is added to the errors of failing calls. `connect` sets it if only other clusters
+   * than the configured one responded on the broker. The explanation is used until the configured cluster has
+   * responded.
+   */
   missingClusterMessage: string | undefined;
   /** Why the last login has failed. */
   loginError: string | undefined;
-  /** Returns true if a permission denial concerns one of the library's own probe requests. Such a denial is not reported to the application. */
+  /**
+   * Returns true if a permission denial concerns one of the library's own probe requests. Such a denial is
+   * not reported to the application.
+   */
   handleProbeDenial: ((subject: string) => boolean) | undefined;
   /**
    * The broker's last error that names no subject, such as an exceeded limit. It is cleared by the next
    * response or connection.
    */
   brokerError: string | undefined;
-  /** Counts the subscriptions that the broker has refused because of its subscription limit. The broker doesn't say which subscriptions it refused. */
+  /**
+   * Counts the subscriptions that the broker has refused because of its subscription limit. The broker
+   * doesn't say which subscriptions it refused.
+   */
   refusedSubscriptions = 0;
   readonly #respondedSubjects = new Set<string>();
   readonly #pendingBySubject = new Map<string, PendingRequests>();
@@ -50,7 +63,8 @@ export class BrokerDenials {
       this.#respondedSubjects.size === 0 && this.missingClusterMessage
         ? `. ${this.missingClusterMessage}`
         : "";
-    for (const finishRequest of [...pending.callbacks]) finishRequest(errorResult("PERMISSION_DENIED", message + hint));
+    for (const finishRequest of [...pending.callbacks])
+      finishRequest(errorResult("PERMISSION_DENIED", message + hint));
   };
 
   readonly handleBrokerError = (text: string): void => {
@@ -75,11 +89,15 @@ export class BrokerDenials {
         };
         transport.request(subject, payload, options, (result) => {
           if (result.kind === "answer") this.#respondedSubjects.add(subject);
-          // The denials counted so far may belong to this failed request, so they must not count against the other requests.
+          // The denials counted so far may belong to this failed request, so they must not count against the
+          // other requests.
           else pending.denials = 0;
-          const missingClusterMessage = this.#respondedSubjects.size === 0 ? this.missingClusterMessage : undefined;
+          const missingClusterMessage =
+            this.#respondedSubjects.size === 0 ? this.missingClusterMessage : undefined;
           finishRequest(
-            result.kind === "no-responders" && missingClusterMessage !== undefined ? errorResult("UNAVAILABLE", missingClusterMessage) : result,
+            result.kind === "no-responders" && missingClusterMessage !== undefined
+              ? errorResult("UNAVAILABLE", missingClusterMessage)
+              : result,
           );
         });
         pending.callbacks.add(finishRequest);

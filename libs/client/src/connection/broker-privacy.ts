@@ -6,7 +6,10 @@ export interface BrokerServerInfo {
   readonly server_name?: string | undefined;
   readonly cluster?: string | undefined;
   readonly auth_required?: boolean | undefined;
-  /** A broker sends a nonce if some of its users have nkeys, even if the broker also accepts clients without an nkey. */
+  /**
+   * A broker sends a nonce if some of its users have nkeys, even if the broker also accepts clients without
+   * an nkey.
+   */
   readonly nonce?: string | undefined;
 }
 

@@ -19,7 +19,12 @@ export async function closedConnectionError(
     return undefined;
   const causeSuffix = cause == null ? "" : `: ${messageOf(cause)}`;
   const advice = sharedConnection === undefined ? "Connect again" : "Open it with maxReconnectAttempts: -1";
-  return new QuorateError("UNAVAILABLE", `The NATS connection has given up${causeSuffix}. ${advice}`, "definite", {
-    cause,
-  });
+  return new QuorateError(
+    "UNAVAILABLE",
+    `The NATS connection has given up${causeSuffix}. ${advice}`,
+    "definite",
+    {
+      cause,
+    },
+  );
 }

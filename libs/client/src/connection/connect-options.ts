@@ -30,14 +30,19 @@ export const CLIENT_OPTIONS = {
   name: STRING,
   /** The default timeout of a call in milliseconds. Default: 5000. */
   timeoutMs: POSITIVE_MILLISECONDS,
-  /** The maximum number of pending calls. Further calls are rejected with RESOURCE_EXHAUSTED. Default: 65,536. */
+  /**
+   * The maximum number of pending calls. Further calls are rejected with RESOURCE_EXHAUSTED. Default: 65,536.
+   */
   pendingCallsMax: LIMIT,
   /**
    * Returns the W3C trace context of the code that makes a call. The cluster follows its sampling decision.
    * Default: the client uses the application's OpenTelemetry, and makes spans with it.
    */
   traceparent: callback<() => string | undefined>(),
-  /** Whether the client's tracing spans record the first key of each call, and the job ids that the application chose. Default: false. */
+  /**
+   * Whether the client's tracing spans record the first key of each call, and the job ids that the
+   * application chose. Default: false.
+   */
   traceKeys: BOOLEAN,
   /**
    * Puts the error message of a failed job into its span. A message may quote the payload. Default: false.
@@ -60,7 +65,10 @@ export type ClientOptions = {
 export const CLUSTER_OPTIONS = {
   /** The cluster's name. Default: the only cluster on the broker, which must be running. */
   cluster: STRING,
-  /** What to do if only other clusters respond on the broker. If true, `connect` fails. If false, `connect` doesn't check. By default `connect` succeeds, and the errors of failing calls list the other clusters. */
+  /**
+   * What to do if only other clusters respond on the broker. If true, `connect` fails. If false, `connect`
+   * doesn't check. By default `connect` succeeds, and the errors of failing calls list the other clusters.
+   */
   checkCluster: BOOLEAN,
 };
 /** The options that select one of the clusters on the broker. */
@@ -77,7 +85,10 @@ export const TLS_OPTIONS = {
 export type TlsOptions = OptionsOf<typeof TLS_OPTIONS>;
 
 export const BROKER_OPTIONS = {
-  /** The brokers' addresses: `nats://127.0.0.1:4222`, or `nats://user:password@127.0.0.1:4222`. Give several addresses as an array, or separated by commas. */
+  /**
+   * The brokers' addresses: `nats://127.0.0.1:4222`, or `nats://user:password@127.0.0.1:4222`. Give several
+   * addresses as an array, or separated by commas.
+   */
   servers: required(option<string | readonly string[]>("the brokers' addresses", isAddressList)),
   /** The name of the application's service. The name also appears in the broker's monitoring. */
   name: STRING,

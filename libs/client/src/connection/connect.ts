@@ -30,7 +30,10 @@ export interface OpenConnection {
   readonly inboxPrefix: string;
   readonly secrecy: PrivacyCheck;
   readonly denials: BrokerDenials;
-  /** Chooses the broker, and moves the connection to another broker if needed. `undefined` if the client uses the application's own connection. */
+  /**
+   * Chooses the broker, and moves the connection to another broker if needed. `undefined` if the client uses
+   * the application's own connection.
+   */
   readonly choice?: LeaderSearch;
   /**
    * Returns the inbox prefix that this client would use in the given cluster, or while the cluster is
@@ -99,7 +102,9 @@ async function connectToBroker(
   const inboxPrefixForCluster = (cluster: string | undefined): string =>
     userInboxPrefix(cluster, login ?? anonymousUser(options), ANONYMOUS_INBOX);
   let inboxPrefix = inboxPrefixForCluster(options.cluster);
-  // The broker that a member runs is named after the member's cluster, so the inbox prefix can be guessed from the server info. The guess is needed because that broker would deny the default inbox to a logged-in user, and log an error.
+  // The broker that a member runs is named after the member's cluster, so the inbox prefix can be guessed
+  // from the server info. The guess is needed because that broker would deny the default inbox to a logged-in
+  // user, and log an error.
   const guessInboxPrefix = (broker: BrokerServerInfo | undefined): string => {
     if (broker?.server_name?.endsWith(PRIVATE_BROKER_SUFFIX) === true)
       inboxPrefix = inboxPrefixForCluster(natsClusterName(broker));
@@ -155,7 +160,8 @@ async function connectToBroker(
     addresses: (): string[] => knownBrokers.failoverOrder(brokerChoice.current.transport.broker?.()?.address),
     dial: async (address: string, needsDifferentBroker: boolean): Promise<DialedConnection> => {
       const broker = knownBrokers.get(address)!;
-      // Read the server info over a separate connection, before any secret is sent. This also detects a paused broker, at which the `nats` package would leave its socket open.
+      // Read the server info over a separate connection, before any secret is sent. This also detects a
+      // paused broker, at which the `nats` package would leave its socket open.
       const { name, cluster, isHandshakeFirst } = await fetchBrokerInfo(
         broker.url,
         SERVER_INFO_TIMEOUT_MS,
@@ -189,12 +195,18 @@ async function connectToBroker(
   };
 }
 
-/** Splits a list of broker addresses at commas, as the command line does. A text with exactly one `@` is a single address with a login, whose password may contain commas. */
+/**
+ * Splits a list of broker addresses at commas, as the command line does. A text with exactly one `@` is a
+ * single address with a login, whose password may contain commas.
+ */
 function splitAddresses(servers: string): string[] {
   return servers.split("@").length === 2 ? [servers] : servers.split(",").map((address) => address.trim());
 }
 
-/** The space that is reserved for a message's headers, which count towards the broker's limit on the message size. */
+/**
+ * The space that is reserved for a message's headers, which count towards the broker's limit on the message
+ * size.
+ */
 const HEADER_BYTES_MAX = 4096;
 
 /** Uses a connection of the application. Disposing of the transport leaves it open. */
@@ -232,7 +244,10 @@ function shareConnection(
   };
 }
 
-/** Defaults the option `name` to the name of the application's connection. Both NATS packages keep that name in the connection's `options`. */
+/**
+ * Defaults the option `name` to the name of the application's connection. Both NATS packages keep that name
+ * in the connection's `options`.
+ */
 export function withDefaultName<Options extends { readonly name?: string | undefined }>(
   options: Options,
 ): Options {

@@ -5,7 +5,10 @@ import { invalidArgument, QuorateError } from "../errors";
 import { discoverClusterNames, infoSubject } from "./discover-cluster-names";
 import { openConnection, type AnyConnectOptions, type OpenConnection } from "./connect";
 
-/** Thrown when `connect` can't determine which cluster to use. The code is NOT_FOUND for a wrong cluster name, and INVALID_ARGUMENT for a missing name. */
+/**
+ * Thrown when `connect` can't determine which cluster to use. The code is NOT_FOUND for a wrong cluster name,
+ * and INVALID_ARGUMENT for a missing name.
+ */
 export class UnknownClusterError extends QuorateError {
   constructor(
     code: "NOT_FOUND" | "INVALID_ARGUMENT",
@@ -17,7 +20,10 @@ export class UnknownClusterError extends QuorateError {
   }
 }
 
-/** The timeout of a probe that checks whether a subject has subscribers. If the probe times out, the cluster is assumed to exist. */
+/**
+ * The timeout of a probe that checks whether a subject has subscribers. If the probe times out, the cluster
+ * is assumed to exist.
+ */
 const PROBE_TIMEOUT_MS = 1000;
 /** How long one round of service discovery collects responses. The number of responders is unknown. */
 const DISCOVERY_LISTEN_MS = 250;
@@ -26,11 +32,16 @@ const DISCOVERY_LISTEN_MS = 250;
  * so it waits longer for a busy gateway.
  */
 const DISCOVERY_ROUNDS = { named: 2, nameless: 12 };
-/** The services whose responses reveal a cluster. Fan-outs are included, because a fan-out may be up before any gateway is. */
+/**
+ * The services whose responses reveal a cluster. Fan-outs are included, because a fan-out may be up before
+ * any gateway is.
+ */
 const DISCOVERY_SERVICES = [SERVICE_NAME.gateway, SERVICE_NAME.fanout];
 
 /**
- * Connects to the broker, and discovers the cluster's name or checks the configured name. Any name is accepted unless `checkCluster` is true, because the cluster may start later. Until it starts, the errors of failing calls list the clusters that exist.
+ * Connects to the broker, and discovers the cluster's name or checks the configured name. Any name is
+ * accepted unless `checkCluster` is true, because the cluster may start later. Until it starts, the errors of
+ * failing calls list the clusters that exist.
  *
  * @throws {UnknownClusterError}
  */
@@ -78,7 +89,9 @@ class ClusterSearch {
   /** True if the broker has refused the subscription for responses. */
   get isInboxDenied(): boolean {
     const inboxSubjectPrefix = `${this.connected.inboxPrefix}.`;
-    return [...this.#deniedSubjects].some((subject) => subject.startsWith(inboxSubjectPrefix) && subject.endsWith(".*.*"));
+    return [...this.#deniedSubjects].some(
+      (subject) => subject.startsWith(inboxSubjectPrefix) && subject.endsWith(".*.*"),
+    );
   }
 
   /** Returns the name of the only cluster. */
@@ -118,12 +131,14 @@ class ClusterSearch {
     };
     if (clusters.length > 0 && !clusters.includes(cluster))
       reportMissing(`There were: ${clusters.join(", ")}`);
-    // A cluster in another NATS account sends its responses only to inboxes that contain its name, so such clusters can't be discovered.
+    // A cluster in another NATS account sends its responses only to inboxes that contain its name, so such
+    // clusters can't be discovered.
     const mayBeInOtherAccount = clusters.length === 0 && this.#hasGateway && this.#deniedSubjects.size === 0;
     if (mayBeInOtherAccount && (await this.#hasOnlyOtherGateways(batchSubject)))
       reportMissing("There was another, whose name this account can't ask for");
     const { inboxPrefix, secrecy, denials } = this.connected;
-    // If the broker isn't private enough for the client's password, the client's first call reports that problem and its remedy.
+    // If the broker isn't private enough for the client's password, the client's first call reports that
+    // problem and its remedy.
     if (!this.isInboxDenied || (credentials !== undefined && secrecy() !== undefined)) return cluster;
     throw invalidArgument(
       `The broker doesn't let this connection receive answers at ${inboxPrefix}.>. Is "${cluster}" the cluster's name? ` +
@@ -131,14 +146,23 @@ class ClusterSearch {
     );
   }
 
-  /** Returns true if the broker has gateways, but none of this cluster. Both subjects are probed again, because the cluster's own gateway may have started or stopped in the meantime. */
+  /**
+   * Returns true if the broker has gateways, but none of this cluster. Both subjects are probed again,
+   * because the cluster's own gateway may have started or stopped in the meantime.
+   */
   async #hasOnlyOtherGateways(batchSubject: string): Promise<boolean> {
     const subjects = [batchSubject, infoSubject(SERVICE_NAME.gateway)];
-    const [hasOwnGateway, hasAnyGateway] = await Promise.all(subjects.map((subject) => this.#mayHaveSubscriber(subject)));
+    const [hasOwnGateway, hasAnyGateway] = await Promise.all(
+      subjects.map((subject) => this.#mayHaveSubscriber(subject)),
+    );
     return hasAnyGateway === true && hasOwnGateway === false;
   }
 
-  /** Discovers clusters when no name is configured. A logged-in client guesses its inbox from the broker's server info. The guess is wrong if the broker only looks like one that a member runs, so the default inbox is tried too. */
+  /**
+   * Discovers clusters when no name is configured. A logged-in client guesses its inbox from the broker's
+   * server info. The guess is wrong if the broker only looks like one that a member runs, so the default
+   * inbox is tried too.
+   */
   async #discoverWithoutName(): Promise<string[]> {
     const defaultInbox = this.connected.inboxPrefixForCluster(undefined);
     if (defaultInbox !== this.connected.inboxPrefix) {
@@ -159,7 +183,8 @@ class ClusterSearch {
     this.#hasGateway = services.includes(SERVICE_NAME.gateway);
     let inboxPrefix = otherInbox ?? this.connected.inboxPrefix;
     if (otherInbox === undefined && this.isInboxDenied) {
-      // A broker that a member runs is named after the cluster, and lets a user receive only at an inbox with that name.
+      // A broker that a member runs is named after the cluster, and lets a user receive only at an inbox with
+      // that name.
       const guessedInboxPrefix = inboxPrefixForCluster(brokerCluster());
       if (guessedInboxPrefix === inboxPrefix) return [];
       inboxPrefix = guessedInboxPrefix;
@@ -173,13 +198,18 @@ class ClusterSearch {
     return [];
   }
 
-  /** Returns false if the broker denies the subject or has no subscriber for it. This probe waits only for the broker, and services ignore it. So the result is the same if the cluster is busy, has no majority or requires authentication. */
+  /**
+   * Returns false if the broker denies the subject or has no subscriber for it. This probe waits only for the
+   * broker, and services ignore it. So the result is the same if the cluster is busy, has no majority or
+   * requires authentication.
+   */
   async #mayHaveSubscriber(subject: string): Promise<boolean> {
     const { transport } = this.connected;
     const result = Promise.withResolvers<string>();
     const options = { timeoutMs: PROBE_TIMEOUT_MS, headers: IGNORED_HEADERS };
     transport.request(subject, EMPTY_BYTES, options, ({ kind }) => result.resolve(kind));
-    // The broker's denial arrives before the first flush ends, but the connection reports the denial some event loop turns later. So flush twice.
+    // The broker's denial arrives before the first flush ends, but the connection reports the denial some
+    // event loop turns later. So flush twice.
     const flushed = transport.flush().then(() => transport.flush());
     const kind = await Promise.race([result.promise, flushed.catch(() => undefined)]);
     return kind !== "no-responders" && !this.#deniedSubjects.has(subject);

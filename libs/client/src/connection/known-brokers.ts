@@ -1,7 +1,10 @@
 import type { Clock } from "@quorate/base";
 import type { BrokerAddress } from "@quorate/transport-nats";
 
-/** How long a broker's address is kept after the brokers stop announcing it. Later the address may belong to another Kubernetes pod. */
+/**
+ * How long a broker's address is kept after the brokers stop announcing it. Later the address may belong to
+ * another Kubernetes pod.
+ */
 const WITHDRAWN_RETENTION_MS = 10 * 60_000;
 
 export interface KnownBroker extends BrokerAddress {
@@ -11,7 +14,10 @@ export interface KnownBroker extends BrokerAddress {
   readonly rank: number;
 }
 
-/** The brokers that the client may fail over to. Brokers that are no longer announced are kept for a while, because a partitioned broker stops announcing the other brokers just when the client needs their addresses. */
+/**
+ * The brokers that the client may fail over to. Brokers that are no longer announced are kept for a while,
+ * because a partitioned broker stops announcing the other brokers just when the client needs their addresses.
+ */
 export class KnownBrokers {
   /** The known brokers, keyed by address. */
   readonly #brokers = new Map<string, KnownBroker>();
@@ -26,7 +32,10 @@ export class KnownBrokers {
   update(brokers: readonly BrokerAddress[]): void {
     const now = this.clock.now();
     for (const knownBroker of this.#pruneAndList())
-      this.#brokers.set(knownBroker.address, { ...knownBroker, withdrawnAt: Math.min(knownBroker.withdrawnAt, now) });
+      this.#brokers.set(knownBroker.address, {
+        ...knownBroker,
+        withdrawnAt: Math.min(knownBroker.withdrawnAt, now),
+      });
     for (const broker of brokers) {
       const { tlsName = "", rank = Math.random() } = this.#brokers.get(broker.address) ?? {};
       this.#brokers.set(broker.address, {

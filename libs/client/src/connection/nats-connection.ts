@@ -16,7 +16,10 @@ export interface NatsSubscriptionLike {
   isClosed(): boolean;
 }
 
-/** The parts of a NATS connection that the library uses. The connections of both the `nats` package and the newer `@nats-io/transport-node` package have these parts. */
+/**
+ * The parts of a NATS connection that the library uses. The connections of both the `nats` package and the
+ * newer `@nats-io/transport-node` package have these parts.
+ */
 export interface NatsConnectionLike {
   readonly info?:
     | {

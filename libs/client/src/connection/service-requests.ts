@@ -11,7 +11,10 @@ import { SUBSCRIPTION_REFUSED, type Requests } from "../calls/transport-failure"
 import { warnOnce } from "../warnings";
 import type { OpenConnection } from "./connect";
 
-/** How long a request is buffered while no gateway responds. The request then fails as not sent, and its call retries. So a call that times out while buffered is known to have had no effect. */
+/**
+ * How long a request is buffered while no gateway responds. The request then fails as not sent, and its call
+ * retries. So a call that times out while buffered is known to have had no effect.
+ */
 const BUFFER_TIMEOUT_MS = 1000;
 
 /**
@@ -29,7 +32,10 @@ export class ServiceRequests implements Requests {
   /** The inbox prefix at which a response has arrived. The next login may use another one. */
   #verifiedInbox: string | undefined;
   #hasBufferTimedOut = false;
-  /** True if the response to the last probe shows that this NATS account imports the cluster as a service, and not as streams. */
+  /**
+   * True if the response to the last probe shows that this NATS account imports the cluster as a service, and
+   * not as streams.
+   */
   #isImportedAsService = false;
 
   constructor(
@@ -97,7 +103,10 @@ export class ServiceRequests implements Requests {
     return this.#verifiedInbox === this.#inboxPrefix;
   }
 
-  /** Adds the broker's last error to a failed result. The broker doesn't say which message it has refused, so an unknown outcome stays unknown. */
+  /**
+   * Adds the broker's last error to a failed result. The broker doesn't say which message it has refused, so
+   * an unknown outcome stays unknown.
+   */
   #withBrokerError(result: RequestResult): RequestResult {
     const { denials } = this.connected;
     if (result.kind === "answer") denials.brokerError = undefined;

@@ -8,7 +8,10 @@ import { withJson } from "../json";
 
 export const DELETED_KEYS_OPTIONS = {
   ...HISTORY_OPTIONS,
-  /** If true, the results omit `previous`, so that no values are read. To get such a value later, call `get` at the revision before the deletion. Default: false. */
+  /**
+   * If true, the results omit `previous`, so that no values are read. To get such a value later, call `get`
+   * at the revision before the deletion. Default: false.
+   */
   keysOnly: BOOLEAN,
   /**
    * Only the deletions after this revision count. The older history is not read, which is faster. Default: 0.
@@ -24,7 +27,10 @@ export interface DeletedKey {
   readonly revision: number;
   /** The approximate time of the deletion. Only with the option `times`, and if it is known. */
   readonly time?: RevisionTime;
-  /** The key-value before the deletion. `undefined` if that version was compacted, or if the call had `keysOnly`. */
+  /**
+   * The key-value before the deletion. `undefined` if that version was compacted, or if the call had
+   * `keysOnly`.
+   */
   readonly previous: KeyValue | undefined;
 }
 
@@ -51,7 +57,10 @@ export async function readDeletedKeys(
 ): Promise<DeletedKeys> {
   /** The deleted keys, ordered by their last deletion. */
   const deletions = new Map<string, DeletedKey>();
-  /** Yields the keys of `deletions`, oldest first. One iterator serves all evictions, because a new iterator would have to skip the slots of all removed keys again. */
+  /**
+   * Yields the keys of `deletions`, oldest first. One iterator serves all evictions, because a new iterator
+   * would have to skip the slots of all removed keys again.
+   */
   let oldestKeys: Iterator<string, undefined> | undefined;
   let lastRevision = 0;
   let compactRevision = 0;
@@ -106,7 +115,8 @@ async function filterStillDeleted(
   keys: readonly DeletedKey[],
   range: HistorySource["range"],
 ): Promise<readonly DeletedKey[]> {
-  const countKeys = async (keyRange: KeyRange): Promise<number> => (await range(keyRange, { countOnly: true })).count;
+  const countKeys = async (keyRange: KeyRange): Promise<number> =>
+    (await range(keyRange, { countOnly: true })).count;
   // After a range delete, one request can show that all its keys are still absent.
   if (keys.length > 1 && (await countKeys(between(keys[0]!.key, successorOf(keys.at(-1)!.key)))) === 0)
     return keys;

@@ -9,7 +9,9 @@ export interface EventSpan {
 }
 
 /**
- * Yields the past events of a range in order, with their previous values. Only one flow control window of the underlying watch is in memory. The remaining events stay in the store for as long as the caller takes. So there is no time limit, and only `signal` ends the read early.
+ * Yields the past events of a range in order, with their previous values. Only one flow control window of the
+ * underlying watch is in memory. The remaining events stay in the store for as long as the caller takes. So
+ * there is no time limit, and only `signal` ends the read early.
  *
  * @throws {WatchCompactedError} After the events before the compaction.
  */

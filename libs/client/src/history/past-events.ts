@@ -34,7 +34,10 @@ export interface PastEventsReceiver {
    * @param signal Ends requests when the read ends.
    */
   readonly compacted: (revision: number, signal: AbortSignal) => Promise<void>;
-  /** Called after the events of each delivery. Further deliveries wait in the store until the receiver calls `consumed`. Default: each delivery counts as consumed at once. */
+  /**
+   * Called after the events of each delivery. Further deliveries wait in the store until the receiver calls
+   * `consumed`. Default: each delivery counts as consumed at once.
+   */
   readonly delivered?: (consumed: () => void) => void;
 }
 
@@ -52,7 +55,10 @@ const PROGRESS_INTERVAL_MS = 100;
  * range from the oldest available revision up to the current one.
  */
 export class PastEventsReader implements AsyncDisposable {
-  /** Resolves after the last event. The value is the store's revision when the read began, or the compaction revision if that is later. */
+  /**
+   * Resolves after the last event. The value is the store's revision when the read began, or the compaction
+   * revision if that is later.
+   */
   readonly revision: Promise<number>;
   readonly #completion = Promise.withResolvers<number>();
   readonly #connection: WatchStream;
@@ -149,13 +155,17 @@ export class PastEventsReader implements AsyncDisposable {
     try {
       await this.receiver.compacted(compactRevision, this.#endController.signal);
     } catch (error) {
-      // OUT_OF_RANGE means that the store was compacted again. The new watcher will report the new compaction revision.
+      // OUT_OF_RANGE means that the store was compacted again. The new watcher will report the new compaction
+      // revision.
       if (!(error instanceof QuorateError && error.code === "OUT_OF_RANGE")) return this.#fail(error);
     }
     this.#watch(compactRevision + 1);
   }
 
-  /** Requests a progress notification, and repeats the request periodically, because a fan-out that is down or lagging doesn't respond. */
+  /**
+   * Requests a progress notification, and repeats the request periodically, because a fan-out that is down or
+   * lagging doesn't respond.
+   */
   #requestProgress(): void {
     if (this.isEnded) return;
     if (this.#watcher !== undefined && !this.#connection.hasUnsentCommands)

@@ -3,7 +3,10 @@ import type { ClusterInspection } from "../admin/cluster-inspection";
 import { QuorateError } from "../errors";
 import { withJson } from "../json";
 
-/** The timeout for reading the timestamps of revisions. A gateway may wait one second for a member that hangs, and this timeout allows for that. */
+/**
+ * The timeout for reading the timestamps of revisions. A gateway may wait one second for a member that hangs,
+ * and this timeout allows for that.
+ */
 const REVISION_TIMES_TIMEOUT_MS = 3000;
 
 /**

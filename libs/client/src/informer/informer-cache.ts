@@ -45,7 +45,10 @@ export class InformerCache<T> {
     return { key, before, after: undefined, revision };
   }
 
-  /** Called after the store was restored from a backup. Until the next `replace`, equal revisions of a key don't imply equal values. */
+  /**
+   * Called after the store was restored from a backup. Until the next `replace`, equal revisions of a key
+   * don't imply equal values.
+   */
   markRestored(): void {
     this.#canCompareRevisions = false;
   }
@@ -75,12 +78,18 @@ export class InformerCache<T> {
     return changes;
   }
 
-  /** Decodes one page of a range read into `listedEntries`, which the caller later passes to `replace`. Unchanged values aren't decoded again. */
+  /**
+   * Decodes one page of a range read into `listedEntries`, which the caller later passes to `replace`.
+   * Unchanged values aren't decoded again.
+   */
   collect(keyValues: readonly KeyValue[], listedEntries: Map<string, AnyEntry<T>>): void {
     for (const keyValue of keyValues) {
       const binaryKey = binaryString(keyValue.key);
       const cached = this.#canCompareRevisions ? this.#entries.get(binaryKey) : undefined;
-      listedEntries.set(binaryKey, cached?.modRevision === keyValue.modRevision ? cached : this.#decodeEntry(keyValue));
+      listedEntries.set(
+        binaryKey,
+        cached?.modRevision === keyValue.modRevision ? cached : this.#decodeEntry(keyValue),
+      );
     }
   }
 

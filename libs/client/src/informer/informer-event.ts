@@ -7,7 +7,11 @@ interface EventHead extends Traced {
   readonly key: Uint8Array;
   /** The key read as UTF-8. */
   readonly keyText: string;
-  /** The revision of the change. If a deletion was found only by reading the range again, its exact revision is unknown, and this is the latest possible one. The events of one key have increasing revisions. Events of different keys may be out of revision order. */
+  /**
+   * The revision of the change. If a deletion was found only by reading the range again, its exact revision
+   * is unknown, and this is the latest possible one. The events of one key have increasing revisions. Events
+   * of different keys may be out of revision order.
+   */
   readonly revision: number;
 }
 
@@ -34,7 +38,10 @@ export interface Change<T> extends Traced {
   readonly revision: number;
 }
 
-/** Converts a change to informer events. Returns no event if nothing differs, and two events if the key was deleted and created again. */
+/**
+ * Converts a change to informer events. Returns no event if nothing differs, and two events if the key was
+ * deleted and created again.
+ */
 export function toInformerEvents<T>(change: Change<T>): InformerEvent<T>[] {
   return diffToEvents(change).map(withJson);
 }
@@ -47,7 +54,8 @@ function diffToEvents<T>({ key, before, after, revision, traceparent }: Change<T
   }
   if (before === undefined) return [putEvent(undefined, after, { ...commonFields, revision })];
   if (before === after) return [];
-  if (before.createRevision === after.createRevision) return [putEvent(oldEntry, after, { ...commonFields, revision })];
+  if (before.createRevision === after.createRevision)
+    return [putEvent(oldEntry, after, { ...commonFields, revision })];
   return [
     { ...commonFields, revision: after.createRevision - 1, type: "deleted", old: oldEntry },
     putEvent(undefined, after, { ...commonFields, revision }),

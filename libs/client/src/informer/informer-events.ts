@@ -4,7 +4,10 @@ import { toInformerEvents, type Change, type InformerEvent } from "./informer-ev
 import { EventReader } from "../calls/event-reader";
 
 export interface InformerEventsOptions {
-  /** The maximum number of changes that are buffered individually. Beyond that, changes of the same key are coalesced. */
+  /**
+   * The maximum number of changes that are buffered individually. Beyond that, changes of the same key are
+   * coalesced.
+   */
   readonly pendingMax: number;
 }
 
@@ -42,7 +45,10 @@ export class InformerEvents<T>
     return this.#reader.next();
   }
 
-  /** Calls `handler` for each event in turn, in the trace context of the write that caused the event. Resolves when the events end. If the handler throws, the iteration ends. */
+  /**
+   * Calls `handler` for each event in turn, in the trace context of the write that caused the event. Resolves
+   * when the events end. If the handler throws, the iteration ends.
+   */
   forEach(handler: (event: InformerEvent<T>) => unknown): Promise<void>;
   forEach(handler: (event: InformerEvent<T>) => unknown, unexpectedOptions?: unknown): Promise<void> {
     return forEachInTrace(this, handler, unexpectedOptions);
@@ -70,7 +76,10 @@ export class InformerEvents<T>
     this.#reader.wake();
   }
 
-  /** Ends the iteration once the buffered events have been read. Only the informer may call this method. Idempotent. */
+  /**
+   * Ends the iteration once the buffered events have been read. Only the informer may call this method.
+   * Idempotent.
+   */
   finish(error: Error | undefined): void {
     if (this.#reader.isEnded) return;
     this.#reader.end(error);

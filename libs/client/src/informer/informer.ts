@@ -37,11 +37,20 @@ const DECODE_OPTION = {
 
 export const INFORMER_OPTIONS = {
   decode: required(DECODE_OPTION),
-  /** The page size for reading the range, in keys. Default: 500. The page size is halved after each timeout, down to 16. */
+  /**
+   * The page size for reading the range, in keys. Default: 500. The page size is halved after each timeout,
+   * down to 16.
+   */
   pageKeys: POSITIVE_INTEGER,
-  /** The maximum number of keys to cache. If the range has more, the informer ends with {@link InformerFullError}. Default: 1,000,000. */
+  /**
+   * The maximum number of keys to cache. If the range has more, the informer ends with
+   * {@link InformerFullError}. Default: 1,000,000.
+   */
   keysMax: POSITIVE_INTEGER,
-  /** The maximum number of changes that are buffered individually for a listener. Beyond that, changes of the same key are coalesced. Default: 10,000. */
+  /**
+   * The maximum number of changes that are buffered individually for a listener. Beyond that, changes of the
+   * same key are coalesced. Default: 10,000.
+   */
   pendingMax: POSITIVE_INTEGER,
   /** Ends the informer as `close` does. */
   signal: SIGNAL,
@@ -111,7 +120,10 @@ export class Informer<T> implements AsyncDisposable {
   /** The trace contexts of the pending events. */
   #traces: RevisionTraces | undefined;
   #revision = 0;
-  /** Counts how often the store was restored from a backup. If a read of the range started before a restore, its result is discarded. */
+  /**
+   * Counts how often the store was restored from a backup. If a read of the range started before a restore,
+   * its result is discarded.
+   */
   #restoreCount = 0;
   #progressTimer: Timer | undefined;
   /** The error that ended the informer, if it wasn't closed. */
@@ -131,7 +143,8 @@ export class Informer<T> implements AsyncDisposable {
       this.#watchedRange = toKeyRange(watched);
       this.#connection = this.#connect();
     } catch (error) {
-      // The constructor doesn't throw. Like every other failure, this error is thrown where the caller awaits the informer.
+      // The constructor doesn't throw. Like every other failure, this error is thrown where the caller awaits
+      // the informer.
       this.#watchedRange = everyKey();
       this.#connection = NO_STREAM;
       this.#finish(error as Error);
@@ -147,7 +160,10 @@ export class Informer<T> implements AsyncDisposable {
     return this.#closeController.signal.aborted;
   }
 
-  /** The revision of the cached state. The revision is 0 until the range has been read, and again after a restore until the range has been read again. */
+  /**
+   * The revision of the cached state. The revision is 0 until the range has been read, and again after a
+   * restore until the range has been read again.
+   */
   get revision(): number {
     return this.#revision;
   }
@@ -198,7 +214,9 @@ export class Informer<T> implements AsyncDisposable {
   }
 
   /**
-   * Waits until the cache includes `revision`, such as the revision of a write just made. The write may be to any key. The wait takes about as long as the delivery of an event. Only `signal` and `timeoutMs` limit the wait, even for a revision that doesn't exist yet.
+   * Waits until the cache includes `revision`, such as the revision of a write just made. The write may be to
+   * any key. The wait takes about as long as the delivery of an event. Only `signal` and `timeoutMs` limit
+   * the wait, even for a revision that doesn't exist yet.
    *
    * @throws The signal's reason, or the error that ended the informer.
    */
@@ -337,7 +355,10 @@ export class Informer<T> implements AsyncDisposable {
     this.#revisionWaiters.resolveUpTo(revision);
   }
 
-  /** Requests progress notifications while a caller waits for a revision. The request is repeated periodically, because a fan-out that is down or lagging doesn't respond. */
+  /**
+   * Requests progress notifications while a caller waits for a revision. The request is repeated
+   * periodically, because a fan-out that is down or lagging doesn't respond.
+   */
   #requestProgress(): void {
     this.#progressTimer = undefined;
     if (this.#revisionWaiters.size === 0 || this.isEnded) return;

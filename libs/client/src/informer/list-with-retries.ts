@@ -11,7 +11,10 @@ export interface ListRetryOptions {
   readonly signal: AbortSignal;
 }
 
-/** The minimum page size. The page size is reduced because a page of large values may take longer than the timeout, or exceed the size of one message. */
+/**
+ * The minimum page size. The page size is reduced because a page of large values may take longer than the
+ * timeout, or exceed the size of one message.
+ */
 const PAGE_KEYS_MIN = 16;
 
 /** The error codes that a retry would get again. */
@@ -24,7 +27,8 @@ const NON_RETRYABLE_CODES: ReadonlySet<QuorateErrorCode> = new Set<QuorateErrorC
 ]);
 
 /**
- * Repeats `list` with growing delays until it succeeds. The retries continue through a long outage, and after a compaction between two pages.
+ * Repeats `list` with growing delays until it succeeds. The retries continue through a long outage, and after
+ * a compaction between two pages.
  *
  * @throws The error of `list` if it is not retryable. CANCELLED if the signal is aborted.
  */

@@ -12,7 +12,10 @@ export class RevisionWaiters {
     return this.#waiters.size;
   }
 
-  /** Resolves when `revision` is reached. Rejects with the signal's reason, or with the error passed to `rejectAll`. */
+  /**
+   * Resolves when `revision` is reached. Rejects with the signal's reason, or with the error passed to
+   * `rejectAll`.
+   */
   wait(revision: number, signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
       const cleanUpAndSettle = (settle: () => void): void => {

@@ -1,4 +1,7 @@
-/** The conditions of a write to one key or range: an expected revision, and a guard (such as that a lock is still held). A conditional write is sent as a transaction. */
+/**
+ * The conditions of a write to one key or range: an expected revision, and a guard (such as that a lock is
+ * still held). A conditional write is sent as a transaction.
+ */
 import { decodeUtf8 } from "@quorate/base";
 import { toBytes, copyIfBytes, type Bytes } from "../values/bytes";
 import { KeyConflictError } from "../errors";
@@ -14,7 +17,10 @@ export interface WriteConditions {
   readonly key: Bytes;
   /** The revision that the key's last change must have. 0: the key must not exist. Default: any. */
   readonly revision?: number | undefined;
-  /** A further condition, such as that a lock is still held. Its key must include the namespace prefix, as `absoluteGuard` returns it. */
+  /**
+   * A further condition, such as that a lock is still held. Its key must include the namespace prefix, as
+   * `absoluteGuard` returns it.
+   */
   readonly guard?: Condition | undefined;
   /** The name of the operation, for error messages. */
   readonly verb: "put" | "create" | "update" | "delete";
@@ -51,13 +57,20 @@ export async function putIf(
   conditions: WriteConditions,
   callerValue: Bytes,
   options: PutOptions & TimeToLiveOptions & CallOptions & OrderOptions,
-  { client, expiring: expiringLeases }: { readonly client: TransactionClient; readonly expiring: Pick<ExpiringLeases, "write"> },
+  {
+    client,
+    expiring: expiringLeases,
+  }: { readonly client: TransactionClient; readonly expiring: Pick<ExpiringLeases, "write"> },
 ): Promise<PutResult> {
   const { ttlSeconds, keepTtl, lease, previous, ignoreValue, ignoreLease, ...callOptions } = options;
   if (ttlSeconds !== undefined) rejectLeaseWithTtl(lease);
   const key = copyIfBytes(conditions.key);
   const value = copyIfBytes(callerValue);
-  const put = (leaseOptions: PutOptions, hasLease: boolean | undefined, attemptOptions: CallOptions = callOptions) => {
+  const put = (
+    leaseOptions: PutOptions,
+    hasLease: boolean | undefined,
+    attemptOptions: CallOptions = callOptions,
+  ) => {
     const write = operation.put(key, value, { previous, ignoreValue, ...leaseOptions });
     return tryConditionalWrite({ ...conditions, key, write, hasLease }, attemptOptions, client) as Promise<
       PutResult | undefined
@@ -66,15 +79,19 @@ export async function putIf(
   const putWithRequestedLease = (hasLease?: false): Promise<PutResult | undefined> =>
     ttlSeconds === undefined
       ? put({ lease, ignoreLease }, hasLease)
-      : expiringLeases.write({ ...callOptions, lease, ttlSeconds }, ({ lease: sharedLease, ...attemptOptions }) =>
-          put({ lease: sharedLease, ignoreLease }, hasLease, attemptOptions),
+      : expiringLeases.write(
+          { ...callOptions, lease, ttlSeconds },
+          ({ lease: sharedLease, ...attemptOptions }) =>
+            put({ lease: sharedLease, ignoreLease }, hasLease, attemptOptions),
         );
   // The expected revision shows whether the key exists, so `ignoreLease` is safe: an existing key keeps its
   // lease, or its lack of one.
   if (conditions.revision !== undefined && ttlSeconds === undefined && lease === undefined)
     return (await put({ ignoreLease: conditions.revision > 0 && keepTtl !== false }, undefined))!;
   if (keepTtl !== true) return (await putWithRequestedLease())!;
-  // The key either has a lease, which it keeps, or has none and gets the requested lease. Try the two cases in separate transactions, because a transaction with both branches would carry the value twice. The loop is needed because another client may attach a lease between the two transactions.
+  // The key either has a lease, which it keeps, or has none and gets the requested lease. Try the two cases
+  // in separate transactions, because a transaction with both branches would carry the value twice. The loop
+  // is needed because another client may attach a lease between the two transactions.
   options[ORDERED_WRITE]!.mayShareMessage = false;
   for (;;) {
     const result = (await put({ ignoreLease: true }, true)) ?? (await putWithRequestedLease(false));
@@ -102,7 +119,8 @@ async function tryConditionalWrite(
     .txn()
     .if(...keyConditions, ...(guard === undefined ? [] : [guard]))
     .then(write)
-    // Read the key only if a condition needs it, because a user may be allowed to write a key but not to read it.
+    // Read the key only if a condition needs it, because a user may be allowed to write a key but not to read
+    // it.
     .else(...(keyConditions.length === 0 ? [] : [operation.get(key, { keysOnly: true })]))
     .commit(options);
   const [result] = results;

@@ -7,9 +7,17 @@ import { untilAborted, withDeadline } from "../calls/abort";
 import { BOOLEAN, SECONDS, type OptionsOf } from "../calls/options";
 
 export const TTL_OPTIONS = {
-  /** Deletes the key after this time, unless the key is written again. The key may live a tenth longer, rounded up to whole seconds, but at most a minute longer. The library provides the lease, so `lease` must not be given. */
+  /**
+   * Deletes the key after this time, unless the key is written again. The key may live a tenth longer,
+   * rounded up to whole seconds, but at most a minute longer. The library provides the lease, so `lease` must
+   * not be given.
+   */
   ttlSeconds: SECONDS,
-  /** If true, a key that already has a TTL or a lease keeps it, and so expires at its original time. `ttlSeconds` or `lease` then applies only if the key has neither. Default: true for `update`, and for a key that the function of `transact` has read, unless `ttlSeconds` or `lease` is given. */
+  /**
+   * If true, a key that already has a TTL or a lease keeps it, and so expires at its original time.
+   * `ttlSeconds` or `lease` then applies only if the key has neither. Default: true for `update`, and for a
+   * key that the function of `transact` has read, unless `ttlSeconds` or `lease` is given.
+   */
   keepTtl: BOOLEAN,
 };
 export type TimeToLiveOptions = OptionsOf<typeof TTL_OPTIONS>;
@@ -32,11 +40,15 @@ export function keepsTtl({ keepTtl, ttlSeconds, lease }: TimeToLiveOptions & Lea
   return keepTtl ?? (ttlSeconds === undefined && lease === undefined);
 }
 
-/** The upper 32 bits of the id of every lease that keys with `ttlSeconds` share: "QTTL" in ASCII. A random id from the cluster has the same bits with a chance of one in two billion. */
+/**
+ * The upper 32 bits of the id of every lease that keys with `ttlSeconds` share: "QTTL" in ASCII. A random id
+ * from the cluster has the same bits with a chance of one in two billion.
+ */
 const SHARED_LEASE_ID_PREFIX = 0x5154_544cn;
 
 /**
- * Rejects the renewal or revocation of a lease that keys with `ttlSeconds` share, because the call would also change when the other keys expire.
+ * Rejects the renewal or revocation of a lease that keys with `ttlSeconds` share, because the call would also
+ * change when the other keys expire.
  *
  * @throws {QuorateError} INVALID_ARGUMENT
  */
@@ -48,7 +60,11 @@ export function rejectSharedLease(id: bigint, verb: "renew" | "revoke"): void {
   );
 }
 
-/** Returns whether a put may have failed because of the lease that it shares with other keys. The lease may be gone, because it was revoked or this process was suspended. Or the lease is attached to a key that the user may no longer write. */
+/**
+ * Returns whether a put may have failed because of the lease that it shares with other keys. The lease may be
+ * gone, because it was revoked or this process was suspended. Or the lease is attached to a key that the user
+ * may no longer write.
+ */
 export function mayBeDueToLease(error: unknown): boolean {
   return (
     (error instanceof QuorateError && error.code === "NOT_FOUND") || isRefusal(error, "permission-denied")
@@ -62,15 +78,21 @@ interface SharedLease {
   keyCount: number;
 }
 
-/** The maximum number of keys per shared lease. The number is limited because the cluster deletes all keys of a lease at once. */
+/**
+ * The maximum number of keys per shared lease. The number is limited because the cluster deletes all keys of
+ * a lease at once.
+ */
 const LEASE_KEYS_MAX = 1000;
 /** The longest time for which new keys are attached to the same shared lease. */
 const ATTACH_WINDOW_SECONDS_MAX = 60;
 
 /**
- * Provides leases for keys with a time to live. Keys with the same TTL that are written shortly after each other share a lease, as in Kubernetes. So a busy client needs only a few leases, and not one for each write.
+ * Provides leases for keys with a time to live. Keys with the same TTL that are written shortly after each
+ * other share a lease, as in Kubernetes. So a busy client needs only a few leases, and not one for each
+ * write.
  *
- * Nobody renews these leases. So each lease expires by itself, even if the client dies, the write fails, or the keys are deleted.
+ * Nobody renews these leases. So each lease expires by itself, even if the client dies, the write fails, or
+ * the keys are deleted.
  */
 export class ExpiringLeases {
   /** For each TTL in seconds, the lease to which new keys are attached. */
@@ -84,7 +106,8 @@ export class ExpiringLeases {
   ) {}
 
   /**
-   * Calls `write` with a lease that lives for at least `ttlSeconds`. The timeout covers both the lease grant and the write.
+   * Calls `write` with a lease that lives for at least `ttlSeconds`. The timeout covers both the lease grant
+   * and the write.
    *
    * @throws {QuorateError} The error of `write`. If there is no lease, nothing was written, and the outcome
    *   is definite.
@@ -120,7 +143,11 @@ export class ExpiringLeases {
   leaseFor(seconds: number): Promise<bigint> {
     const ttlSeconds = Math.ceil(seconds);
     const currentLease = this.#currentLeaseByTtl.get(ttlSeconds);
-    if (currentLease !== undefined && this.clock.now() <= currentLease.joinUntil && currentLease.keyCount < LEASE_KEYS_MAX) {
+    if (
+      currentLease !== undefined &&
+      this.clock.now() <= currentLease.joinUntil &&
+      currentLease.keyCount < LEASE_KEYS_MAX
+    ) {
       currentLease.keyCount += 1;
       return currentLease.id;
     }
@@ -137,7 +164,11 @@ export class ExpiringLeases {
         });
       },
     );
-    this.#currentLeaseByTtl.set(ttlSeconds, { id, joinUntil: this.clock.now() + attachWindowSeconds * 1000, keyCount: 1 });
+    this.#currentLeaseByTtl.set(ttlSeconds, {
+      id,
+      joinUntil: this.clock.now() + attachWindowSeconds * 1000,
+      keyCount: 1,
+    });
     return id;
   }
 

@@ -34,7 +34,10 @@ export class GuardError extends QuorateError {
   }
 }
 
-/** Maps each guard condition to the namespace of its key. A lock or a job may belong to another namespace than the write that it guards. */
+/**
+ * Maps each guard condition to the namespace of its key. A lock or a job may belong to another namespace than
+ * the write that it guards.
+ */
 const GUARD_NAMESPACES = new WeakMap<Condition, KeySpace>();
 
 /** Records the namespace to which the key of a guard belongs, and returns the guard. */
@@ -51,10 +54,16 @@ export function bindGuardToNamespace(keySpace: KeySpace | undefined, guard: Cond
 export function absoluteGuard(guard: Condition | undefined, keySpace: KeySpace): Condition | undefined {
   if (guard === undefined) return undefined;
   if (guard.isOutsideNamespace === true) return guard;
-  return { message: (GUARD_NAMESPACES.get(guard) ?? keySpace).request(guard.message), isOutsideNamespace: true };
+  return {
+    message: (GUARD_NAMESPACES.get(guard) ?? keySpace).request(guard.message),
+    isOutsideNamespace: true,
+  };
 }
 
-/** Adds namespace prefixes to those conditions of a transaction that are guards of a lock or job. Each guard gets the prefix of its own namespace. */
+/**
+ * Adds namespace prefixes to those conditions of a transaction that are guards of a lock or job. Each guard
+ * gets the prefix of its own namespace.
+ */
 export function withAbsoluteGuards(plan: TransactionPlan): TransactionPlan {
   if (!plan.conditions.some((condition) => GUARD_NAMESPACES.has(condition))) return plan;
   const conditions = plan.conditions.map((condition) =>

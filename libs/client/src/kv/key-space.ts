@@ -47,7 +47,8 @@ export class KeySpace {
    * @throws {QuorateError} INVALID_ARGUMENT: the namespace would hold every key, or those of its neighbours.
    */
   within(nestedPrefix: Bytes): KeySpace {
-    // Only strings are checked, because a prefix of bytes may be an id of a fixed length, which needs no separator.
+    // Only strings are checked, because a prefix of bytes may be an id of a fixed length, which needs no
+    // separator.
     if (typeof nestedPrefix === "string" && /[\p{L}\p{M}\p{N}]$/u.test(nestedPrefix)) {
       const quoted = JSON.stringify(nestedPrefix);
       const neighbour = JSON.stringify(`${nestedPrefix}0`);
@@ -82,8 +83,12 @@ export class KeySpace {
       return key && { start: key };
     }
     const relativeStart = compareBytes(start, this.prefix) <= 0 ? Uint8Array.of(0) : this.ownKey(start);
-    if (relativeStart === undefined || (!isUnbounded(end) && compareBytes(end, this.prefix) <= 0)) return undefined;
-    return { start: relativeStart, end: (isUnbounded(end) ? undefined : this.ownKey(end)) ?? Uint8Array.of(0) };
+    if (relativeStart === undefined || (!isUnbounded(end) && compareBytes(end, this.prefix) <= 0))
+      return undefined;
+    return {
+      start: relativeStart,
+      end: (isUnbounded(end) ? undefined : this.ownKey(end)) ?? Uint8Array.of(0),
+    };
   }
 
   /** Removes the prefix from an absolute key. Returns `undefined` if the key lies outside this namespace. */
@@ -102,7 +107,10 @@ export class KeySpace {
     return rangeEnd == null ? prefixed : { ...prefixed, rangeEnd: this.#prefixRangeEnd(rangeEnd) };
   }
 
-  /** Adds the prefix to all keys of a transaction, except for keys that are marked as absolute (`isOutsideNamespace`). */
+  /**
+   * Adds the prefix to all keys of a transaction, except for keys that are marked as absolute
+   * (`isOutsideNamespace`).
+   */
   plan(plan: TransactionPlan): TransactionPlan {
     if (this.prefix.length === 0) return plan;
     const prefixOperations = (steps: TransactionPlan["then"]): TransactionPlan["then"] =>

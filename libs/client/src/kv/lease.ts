@@ -33,9 +33,12 @@ export class LeaseLostError extends JsonError {
 const RETRY_MS_MAX = 500;
 
 /**
- * A lease that is renewed every third of its TTL until it is disposed of. Disposing of the lease revokes it and deletes its keys.
+ * A lease that is renewed every third of its TTL until it is disposed of. Disposing of the lease revokes it
+ * and deletes its keys.
  *
- * The lease counts as lost when the cluster reports that it is gone, or when no renewal was acknowledged for one TTL. That time counts from when the last acknowledged renewal was *sent*, so the client never notices the loss later than the cluster. After a loss, stop the work that the lease protects.
+ * The lease counts as lost when the cluster reports that it is gone, or when no renewal was acknowledged for
+ * one TTL. That time counts from when the last acknowledged renewal was *sent*, so the client never notices
+ * the loss later than the cluster. After a loss, stop the work that the lease protects.
  */
 export class Lease implements AsyncDisposable {
   readonly id: bigint;
@@ -64,7 +67,10 @@ export class Lease implements AsyncDisposable {
     return toJsonValue({ id: this.id, ttlSeconds: this.ttlSeconds });
   }
 
-  /** A signal that is aborted with a {@link LeaseLostError} when the lease is lost. Disposing of the lease doesn't abort the signal. */
+  /**
+   * A signal that is aborted with a {@link LeaseLostError} when the lease is lost. Disposing of the lease
+   * doesn't abort the signal.
+   */
   get lost(): AbortSignal {
     return this.#lostController.signal;
   }
@@ -119,7 +125,8 @@ export class Lease implements AsyncDisposable {
       if (error.code === "CANCELLED") return this.#markLost("the client was closed");
     }
     if (this.#hasEnded) return;
-    if (renewal === undefined) return this.#scheduleRenewal(Math.min(RETRY_MS_MAX, this.#renewalIntervalMs / 3));
+    if (renewal === undefined)
+      return this.#scheduleRenewal(Math.min(RETRY_MS_MAX, this.#renewalIntervalMs / 3));
     if (renewal.ttlSeconds === 0) return this.#markLost("it has expired or was revoked");
     this.#aliveUntil = Math.max(this.#aliveUntil, sentAt + renewal.ttlSeconds * 1000);
     this.#scheduleRenewal(sentAt + this.#renewalIntervalMs - this.#clock.now());

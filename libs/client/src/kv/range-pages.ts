@@ -32,7 +32,9 @@ const PAGE_KEYS_MAX = 1000;
 const PAGE_BYTES = 1024 * 1024;
 
 /**
- * Reads a range in pages, all at one revision. By default this is the revision of the first page, which is a linearizable read. So the pages include every write that was acknowledged before. The next page is read when the caller asks for it.
+ * Reads a range in pages, all at one revision. By default this is the revision of the first page, which is a
+ * linearizable read. So the pages include every write that was acknowledged before. The next page is read
+ * when the caller asks for it.
  *
  * @returns Pages that all have the same `revision`. To miss no change, watch from the following revision.
  * @throws {QuorateError} OUT_OF_RANGE: the revision was compacted before the last page. Start again.

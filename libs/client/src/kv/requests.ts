@@ -37,7 +37,10 @@ export const RANGE_OPTIONS = {
   /** The field to sort by. Default: by key, ascending. */
   sortBy: oneOf<SortTarget>("key", "version", "create", "mod", "value"),
   order: oneOf("ascending", "descending"),
-  /** This option and the next three return only keys whose revisions lie within the given inclusive bounds. Default: no bounds. */
+  /**
+   * This option and the next three return only keys whose revisions lie within the given inclusive bounds.
+   * Default: no bounds.
+   */
   minModRevision: REVISION,
   maxModRevision: REVISION,
   minCreateRevision: REVISION,
@@ -45,7 +48,11 @@ export const RANGE_OPTIONS = {
 };
 export type RangeOptions = ReadOptions & OptionsOf<typeof RANGE_OPTIONS>;
 
-/** The key of an internal option that marks a range request as a queue worker's request for jobs, so that the server offers different jobs to different workers. The key is a symbol, so that applications can't set this option. */
+/**
+ * The key of an internal option that marks a range request as a queue worker's request for jobs, so that the
+ * server offers different jobs to different workers. The key is a symbol, so that applications can't set this
+ * option.
+ */
 export const OFFER = Symbol("offer");
 
 export interface OfferOptions {
@@ -82,7 +89,10 @@ export const DELETE_OPTIONS = {
 export type DeleteOptions = OptionsOf<typeof DELETE_OPTIONS>;
 
 export const IF_REVISION_OPTIONS = {
-  /** Deletes the key only if this is the revision of its last change. `undefined` is rejected, so that the delete doesn't become unconditional by mistake. */
+  /**
+   * Deletes the key only if this is the revision of its last change. `undefined` is rejected, so that the
+   * delete doesn't become unconditional by mistake.
+   */
   revision: EXPECTED_REVISION,
 };
 

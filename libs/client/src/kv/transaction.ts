@@ -40,7 +40,10 @@ export interface Operation {
   readonly isOutsideNamespace?: boolean;
 }
 
-/** The conditions and operations of a transaction. A plan can also be nested as an operation of another transaction. */
+/**
+ * The conditions and operations of a transaction. A plan can also be nested as an operation of another
+ * transaction.
+ */
 export interface TransactionPlan {
   readonly conditions: readonly Condition[];
   readonly then: readonly Operation[];
@@ -147,7 +150,8 @@ export class TransactionBuilder<Options, Result> {
   }
 
   /**
-   * Adds the operations that run if all conditions are met. This method isn't the `then` of a promise, so a builder can't be awaited.
+   * Adds the operations that run if all conditions are met. This method isn't the `then` of a promise, so a
+   * builder can't be awaited.
    *
    * @throws {TypeError} It was called with functions, as `await` does in untyped code.
    */

@@ -41,7 +41,12 @@ export type CredentialsSource = Credentials | (() => Credentials | Promise<Crede
 /** A valid token: printable ASCII, because it is sent in a header line. */
 const TOKEN_PATTERN = /^[ -~]+$/;
 
-/** How many times in a row a request may renew its token. An operator often makes several changes in a row that each invalidate all tokens, such as a new password and a new token key. With JSON Web Tokens, every change of a user or role invalidates all tokens. So a new token can become invalid before its first use, and that must not end a watch or a worker. */
+/**
+ * How many times in a row a request may renew its token. An operator often makes several changes in a row
+ * that each invalidate all tokens, such as a new password and a new token key. With JSON Web Tokens, every
+ * change of a user or role invalidates all tokens. So a new token can become invalid before its first use,
+ * and that must not end a watch or a worker.
+ */
 const TOKEN_RENEWALS_MAX = 10;
 
 function hasToken(credentials: Credentials): credentials is { readonly token: string } {
@@ -49,7 +54,10 @@ function hasToken(credentials: Credentials): credentials is { readonly token: st
   return typeof token === "string" && TOKEN_PATTERN.test(token);
 }
 
-/** Returns the user name in a token. A simple token has four dot-separated parts, and the first is the user name. A JWT has three parts, and the user name is a claim in the second. */
+/**
+ * Returns the user name in a token. A simple token has four dot-separated parts, and the first is the user
+ * name. A JWT has three parts, and the user name is a claim in the second.
+ */
 function userOfToken(token: string): string | undefined {
   const parts = token.split(".").map((part) => Buffer.from(part, "base64url").toString());
   if (parts.length === 4) return parts[0];
@@ -120,7 +128,10 @@ export class Login implements RequestLogin {
     return this.secrecy?.() === undefined ? this.#session : ANONYMOUS_SESSION;
   }
 
-  /** The user name in the newest token. `undefined` if there is no token, or if the token has an unknown format. */
+  /**
+   * The user name in the newest token. `undefined` if there is no token, or if the token has an unknown
+   * format.
+   */
   get user(): string | undefined {
     return userOfToken(this.#session.token ?? "");
   }
@@ -141,7 +152,10 @@ export class Login implements RequestLogin {
     return this.#authenticateCall?.isDone === false ? this.#authenticateCall.whyRepeated : undefined;
   }
 
-  /** How many times in a row a request may renew its token. The limit is 1 if no token has ever been accepted, or if the token is fixed, because more logins would not help. */
+  /**
+   * How many times in a row a request may renew its token. The limit is 1 if no token has ever been accepted,
+   * or if the token is fixed, because more logins would not help.
+   */
   get renewalsMax(): number {
     const { credentials } = this.options;
     return this.#hasTokenBeenAccepted && (typeof credentials === "function" || !hasToken(credentials))
@@ -198,7 +212,8 @@ export class Login implements RequestLogin {
       named,
       traceparent?.(),
     );
-    // This call bypasses the limit `pendingCallsMax`, because all the calls that count against the limit may be waiting for this login.
+    // This call bypasses the limit `pendingCallsMax`, because all the calls that count against the limit may
+    // be waiting for this login.
     const call = new PendingCall<string>(
       {
         writes: false,

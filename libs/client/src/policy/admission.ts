@@ -13,13 +13,18 @@ import type { Clock, Timer } from "@quorate/base";
 import { cancelledError, QuorateError, unsentTimeoutError } from "../errors";
 import type { Lane } from "./lane";
 
-/** The key of an internal option with which a caller passes `transact` an admission control permit that the caller has already acquired. The key is a symbol, so that applications can't set this option. */
+/**
+ * The key of an internal option with which a caller passes `transact` an admission control permit that the
+ * caller has already acquired. The key is a symbol, so that applications can't set this option.
+ */
 export const PLACE = Symbol("place");
 
 export interface AdmissionRequest {
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
-  /** True if the transaction runs no application code. The permit of such a transaction is never reclaimed. */
+  /**
+   * True if the transaction runs no application code. The permit of such a transaction is never reclaimed.
+   */
   readonly keepsPlace?: boolean;
 }
 
@@ -52,11 +57,17 @@ export class Admission {
   ) {}
 
   /**
-   * Acquires a permit, synchronously if one is free. Dispose of the permit when the transaction ends, or when the transaction waits for something other than the cluster.
+   * Acquires a permit, synchronously if one is free. Dispose of the permit when the transaction ends, or when
+   * the transaction waits for something other than the cluster.
    *
-   * @throws {QuorateError} The transaction has not begun: it has timed out, its signal was aborted, or too many transactions are waiting.
+   * @throws {QuorateError} The transaction has not begun: it has timed out, its signal was aborted, or too
+   *   many transactions are waiting.
    */
-  enter({ timeoutMs, signal, keepsPlace: keepsPermit = false }: AdmissionRequest): Disposable | Promise<Disposable> {
+  enter({
+    timeoutMs,
+    signal,
+    keepsPlace: keepsPermit = false,
+  }: AdmissionRequest): Disposable | Promise<Disposable> {
     if (this.#waiters.size === 0 && this.#tryFreePermit()) return this.#acquirePermit(keepsPermit);
     if (signal?.aborted === true) throw cancelledError(signal);
     if (this.#waiters.size >= this.waitersMax) {
@@ -89,7 +100,10 @@ export class Admission {
     });
   }
 
-  /** Removes the limit and admits all waiting transactions, because the client is being closed. Each transaction learns of the close from its first call. */
+  /**
+   * Removes the limit and admits all waiting transactions, because the client is being closed. Each
+   * transaction learns of the close from its first call.
+   */
   open(): void {
     this.#isUnlimited = true;
     for (const waiter of this.#waiters) waiter.admit();
@@ -99,7 +113,11 @@ export class Admission {
     return ROUND_TRIPS_PER_TRANSACTION * (this.lanes.reads.latencyMs + this.lanes.writes.latencyMs);
   }
 
-  /** Returns whether a permit is free. If none is, the oldest permit is reclaimed if its holder is idle. A transaction has about two calls in flight, so the number of permits is half the concurrency limit for calls. */
+  /**
+   * Returns whether a permit is free. If none is, the oldest permit is reclaimed if its holder is idle. A
+   * transaction has about two calls in flight, so the number of permits is half the concurrency limit for
+   * calls.
+   */
   #tryFreePermit(): boolean {
     const { reads, writes } = this.lanes;
     const limit = Math.min(reads.limit, writes.limit) / 2;
@@ -109,9 +127,14 @@ export class Admission {
     if (this.#permits.size + this.#pinnedPermits.size < limit) return true;
     if (this.#pinnedPermits.size >= limit) return false;
     const [oldestPermit, takenAt] = this.#permits.entries().next().value!;
-    // Many transactions may be waiting for one internal call, such as the grant of a lease that they share. So while any internal call is pending, a permit may be held for longer.
+    // Many transactions may be waiting for one internal call, such as the grant of a lease that they share.
+    // So while any internal call is pending, a permit may be held for longer.
     const holdMs = Math.max(PERMIT_HOLD_MS_MIN, internalCallCount === 0 ? 0 : this.#typicalDurationMs);
-    return 2 * internalCallCount < limit && this.clock.now() - takenAt >= holdMs && this.#permits.delete(oldestPermit);
+    return (
+      2 * internalCallCount < limit &&
+      this.clock.now() - takenAt >= holdMs &&
+      this.#permits.delete(oldestPermit)
+    );
   }
 
   #acquirePermit(isPinned: boolean): Disposable {
@@ -125,7 +148,10 @@ export class Admission {
     return permit;
   }
 
-  /** Admits waiting transactions while permits are free. Transactions with too little time left fail at once, as in the concurrency limiter (`Lane`). Otherwise no transaction would succeed under lasting overload. */
+  /**
+   * Admits waiting transactions while permits are free. Transactions with too little time left fail at once,
+   * as in the concurrency limiter (`Lane`). Otherwise no transaction would succeed under lasting overload.
+   */
   #admitWaiting(): void {
     for (const waiter of this.#waiters) {
       const neededMs = Math.min(this.#typicalDurationMs, waiter.timeoutMs / 2);

@@ -17,24 +17,36 @@ import { MovingTransport } from "./moving-transport";
 /** A connection to one broker. It reconnects by itself when its socket breaks. */
 export interface BrokerConnection {
   readonly transport: Transport;
-  /** Sends health checks to a responsive gateway. If a check went to a gateway that hangs, a healthy broker would look bad. */
+  /**
+   * Sends health checks to a responsive gateway. If a check went to a gateway that hangs, a healthy broker
+   * would look bad.
+   */
   readonly checks: Pick<Transport, "request">;
-  /** Returns whether an auth token may be sent through this broker, because other clients can't read it there. */
+  /**
+   * Returns whether an auth token may be sent through this broker, because other clients can't read it there.
+   */
   readonly isPrivate: () => boolean;
 }
 
 export interface Brokers<Connection extends BrokerConnection> {
-  /** Returns the broker addresses that are worth trying. An address may lead to several brokers, as a load balancer's address does. */
+  /**
+   * Returns the broker addresses that are worth trying. An address may lead to several brokers, as a load
+   * balancer's address does.
+   */
   readonly addresses: () => readonly string[];
   /**
    * Connects to a broker at this address. Rejects if no suitable broker responds there.
    *
-   * @param needsDifferentBroker True if the current broker is of no use, so that the address must lead to another broker. A second connection to the same broker helps only if the first connection is dead.
+   * @param needsDifferentBroker True if the current broker is of no use, so that the address must lead to
+   *   another broker. A second connection to the same broker helps only if the first connection is dead.
    */
   readonly dial: (address: string, needsDifferentBroker: boolean) => Promise<Connection>;
 }
 
-/** Checks that a leader can be reached through a connection, and calls `done` once. Without `waitsForLeader`, the check fails at once if the member knows of no leader. */
+/**
+ * Checks that a leader can be reached through a connection, and calls `done` once. Without `waitsForLeader`,
+ * the check fails at once if the member knows of no leader.
+ */
 export type HealthCheck = (
   connection: BrokerConnection,
   options: { readonly timeoutMs: number; readonly waitsForLeader: boolean },
@@ -57,11 +69,17 @@ interface Candidate<Connection> {
   readonly since: number;
 }
 
-/** The state of a search for a better broker. A search begins when the current broker is first suspected. It ends when a leader responds again, or when no call is waiting any more. */
+/**
+ * The state of a search for a better broker. A search begins when the current broker is first suspected. It
+ * ends when a leader responds again, or when no call is waiting any more.
+ */
 interface Search<Connection> {
   /** When a call last needed the search. */
   lastNeededAt: number;
-  /** When the current broker responded to a ping. Until then, a pending health check may only be stuck behind large messages. */
+  /**
+   * When the current broker responded to a ping. Until then, a pending health check may only be stuck behind
+   * large messages.
+   */
   pongAt?: number;
   isPinging: boolean;
   isUnresponsive: boolean;
@@ -91,14 +109,23 @@ const MOVE_DELAY_MS = 100;
  */
 const CANDIDATE_LIFETIME = { firstMs: 5000, maxMs: 60_000 };
 const REDIAL_BACKOFF = { firstMs: 250, maxMs: 5000 };
-/** A broker search ends when no call has needed it for this long. This time is longer than a gateway works on a call, so a call that is still waiting has renewed the search by then. */
+/**
+ * A broker search ends when no call has needed it for this long. This time is longer than a gateway works on
+ * a call, so a call that is still waiting has renewed the search by then.
+ */
 const SEARCH_IDLE_MS = 10_000;
-/** After a move to another broker, the former broker has this long to pass a health check. If it passes, the writes in flight there may still get their responses. */
+/**
+ * After a move to another broker, the former broker has this long to pass a health check. If it passes, the
+ * writes in flight there may still get their responses.
+ */
 const DRAIN_MS = 2000;
 
 export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection> {
   readonly transport: MovingTransport;
-  /** The health check and its callbacks. If they are not set, the client leaves a broker only when that broker is unresponsive. */
+  /**
+   * The health check and its callbacks. If they are not set, the client leaves a broker only when that broker
+   * is unresponsive.
+   */
   health: Health | undefined;
   #current: Connection;
   #search: Search<Connection> | undefined;
@@ -271,7 +298,8 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     const oldConnection = this.transport.moveTo(this.#current.transport);
     this.health?.moved();
     if (oldConnection.isClosed || this.health === undefined) return oldConnection.giveUp();
-    // If the former broker reaches a leader after all, its connection stays open until the writes in flight there have ended or timed out.
+    // If the former broker reaches a leader after all, its connection stays open until the writes in flight
+    // there have ended or timed out.
     this.health.check(formerConnection, { timeoutMs: DRAIN_MS, waitsForLeader: false }, (isServing) => {
       if (!isServing) oldConnection.giveUp();
     });

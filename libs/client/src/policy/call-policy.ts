@@ -18,7 +18,10 @@ import type { BrokerChoice, HealthCheck } from "./broker-choice";
 import { Lane, type AttemptEnd, type LaneCall } from "./lane";
 import { RequestThrottle } from "./request-throttle";
 
-/** What a call waits for in the cluster. "itself" means that the call is slow because of its own work, such as reading a large range. */
+/**
+ * What a call waits for in the cluster. "itself" means that the call is slow because of its own work, such as
+ * reading a large range.
+ */
 export type WaitsFor = "one member" | "read index" | "log" | "itself";
 
 /**
@@ -45,7 +48,10 @@ export interface CallPolicyOptions {
   readonly pendingCallsMax: number;
 }
 
-/** The maximum time for which a watch heartbeat is throttled when a fan-out can't keep up. A fan-out closes a stream after 6 s without a heartbeat. */
+/**
+ * The maximum time for which a watch heartbeat is throttled when a fan-out can't keep up. A fan-out closes a
+ * stream after 6 s without a heartbeat.
+ */
 const HEARTBEAT_WAIT_MS_MAX = 3000;
 
 export function newWatchThrottles(clock: Clock): WatchThrottles {
@@ -61,7 +67,9 @@ export class CallPolicy {
    */
   readonly #limiters: Readonly<Record<Exclude<WaitsFor, "itself">, Lane>>;
 
-  /** @param choice `undefined` if the client can't choose its broker, or must stay with its current broker. */
+  /**
+   * @param choice `undefined` if the client can't choose its broker, or must stay with its current broker.
+   */
   constructor(
     options: CallPolicyOptions,
     private readonly choice: LeaderSearch | undefined,
@@ -84,7 +92,10 @@ export class CallPolicy {
     return waitsFor === undefined || waitsFor === "itself" ? undefined : this.#limiters[waitsFor];
   }
 
-  /** Returns whether a gateway without a leader should reject the call at once. The call then waits in the client, and can still go to another broker. */
+  /**
+   * Returns whether a gateway without a leader should reject the call at once. The call then waits in the
+   * client, and can still go to another broker.
+   */
   waitsForLeaderInClient({ waitsFor }: CallKind): boolean {
     return waitsFor === "log" && this.choice !== undefined;
   }

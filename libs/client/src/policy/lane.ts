@@ -26,12 +26,19 @@ export interface LaneCall {
 export interface LaneEntry {
   readonly call: LaneCall;
   readonly bytes: number;
-  /** True for a "step": an internal call that the library makes within a larger operation, such as a transaction. See `stepOptions` in retries.ts. */
+  /**
+   * True for a "step": an internal call that the library makes within a larger operation, such as a
+   * transaction. See `stepOptions` in retries.ts.
+   */
   readonly isStep: boolean;
   readonly send: () => void;
 }
 
-/** How an attempt of a call has ended. "overloaded": the attempt timed out, or the cluster rejected it because of load. "aborted": the call's signal was aborted, possibly by a deadline. "stale": the gateway and the client disagree on who the leader is. */
+/**
+ * How an attempt of a call has ended. "overloaded": the attempt timed out, or the cluster rejected it because
+ * of load. "aborted": the call's signal was aborted, possibly by a deadline. "stale": the gateway and the
+ * client disagree on who the leader is.
+ */
 export type AttemptEnd = "answered" | "overloaded" | "aborted" | "no-leader" | "stale" | "other";
 
 interface InFlightCall {
@@ -44,13 +51,22 @@ interface InFlightCall {
 const CONCURRENCY_LIMIT_MAX = 2048;
 const CONCURRENCY_LIMIT_MIN = 128;
 const BYTES_IN_FLIGHT_MAX = 16 * 1024 * 1024;
-/** A response counts as slow if it takes longer than this time, and also more than twice the best latency. A response that takes more than a third of the call's timeout always counts as slow. */
+/**
+ * A response counts as slow if it takes longer than this time, and also more than twice the best latency. A
+ * response that takes more than a third of the call's timeout always counts as slow.
+ */
 const SLOW_RESPONSE_MS = 500;
-/** The upper bound for the estimate of the best (unloaded) latency. No network link is slower than this, so a longer latency must come from the load of other clients. */
+/**
+ * The upper bound for the estimate of the best (unloaded) latency. No network link is slower than this, so a
+ * longer latency must come from the load of other clients.
+ */
 const BEST_LATENCY_MS_MAX = 400;
 /** With at most this many calls in flight, this client causes no queueing in the cluster. */
 const LIGHT_LOAD_CALLS_MAX = 8;
-/** The amount by which each fast response raises the concurrency limit. So the limit grows by a quarter per round trip. */
+/**
+ * The amount by which each fast response raises the concurrency limit. So the limit grows by a quarter per
+ * round trip.
+ */
 const LIMIT_INCREMENT = 1 / 4;
 /** The weight of one response in the moving average of the latency. */
 const LATENCY_WEIGHT = 1 / 8;
@@ -63,7 +79,10 @@ const PRUNE_THRESHOLD = 1024;
 
 /** The adaptive concurrency limiter for one kind of call. Calls beyond the limit are queued. */
 export class Lane {
-  /** The queue for steps, which are the library's internal calls. The application's calls have a separate queue. The two queues take turns, so that a flood of one kind doesn't starve the other. */
+  /**
+   * The queue for steps, which are the library's internal calls. The application's calls have a separate
+   * queue. The two queues take turns, so that a flood of one kind doesn't starve the other.
+   */
   readonly #stepQueue = new Deque<LaneEntry>();
   readonly #applicationQueue = new Deque<LaneEntry>();
   /** The calls in flight, in the order in which they were sent. */
@@ -76,7 +95,10 @@ export class Lane {
   #lastSequence = 0;
   #lastSentAt = -Infinity;
   #highestRespondedSequence = 0;
-  /** The sequence number of the last call that was sent before the limit was reduced. The latency of calls up to this number says nothing about the new limit. */
+  /**
+   * The sequence number of the last call that was sent before the limit was reduced. The latency of calls up
+   * to this number says nothing about the new limit.
+   */
   #lastSequenceBeforeReduction = 0;
   #lastAbandonedAt = -Infinity;
   #latencyMs: number | undefined;
@@ -129,16 +151,22 @@ export class Lane {
     this.#waitingSteps.delete(call);
     const inFlightCall = this.#inFlight.get(call);
     if (inFlightCall === undefined) return;
-    const isLate = attemptEnd === "overloaded" || (attemptEnd === "aborted" && this.clock.now() - inFlightCall.sentAt > SLOW_RESPONSE_MS);
+    const isLate =
+      attemptEnd === "overloaded" ||
+      (attemptEnd === "aborted" && this.clock.now() - inFlightCall.sentAt > SLOW_RESPONSE_MS);
     if (attemptEnd === "answered" || isLate) this.#adjustLimit(call, inFlightCall, isLate);
     if (attemptEnd === "answered")
       this.#highestRespondedSequence = Math.max(this.#highestRespondedSequence, inFlightCall.sequence);
-    if (attemptEnd === "answered" || attemptEnd === "stale" || attemptEnd === "no-leader") this.#isPaused = attemptEnd === "no-leader";
+    if (attemptEnd === "answered" || attemptEnd === "stale" || attemptEnd === "no-leader")
+      this.#isPaused = attemptEnd === "no-leader";
     this.#removeInFlightCall(call, inFlightCall);
     this.#sendWaiting();
   }
 
-  /** Returns whether a step (an internal call) that has waited for `lostAfterMs` should be abandoned now, so that the operation that made the call can retry. */
+  /**
+   * Returns whether a step (an internal call) that has waited for `lostAfterMs` should be abandoned now, so
+   * that the operation that made the call can retry.
+   */
   isLost(call: LaneCall, lostAfterMs: number): boolean {
     const inFlightCall = this.#inFlight.get(call);
     if (inFlightCall === undefined) return this.#isPaused || !this.#waitingSteps.has(call);
@@ -175,7 +203,10 @@ export class Lane {
     this.#sendWaiting();
   }
 
-  /** Removes the limit, so that all queued and later calls are sent. Called when the client is being closed, because calls made before the close must still be sent. */
+  /**
+   * Removes the limit, so that all queued and later calls are sent. Called when the client is being closed,
+   * because calls made before the close must still be sent.
+   */
   open(): void {
     this.#isUnlimited = true;
     this.#sendWaiting();
@@ -222,7 +253,11 @@ export class Lane {
     this.#timer = undefined;
   }
 
-  /** Sends the next queued call, and returns whether there was such a call. Calls whose response would come too late are failed instead. Under lasting overload the oldest call is always about to time out, so without this rule no call would succeed. */
+  /**
+   * Sends the next queued call, and returns whether there was such a call. Calls whose response would come
+   * too late are failed instead. Under lasting overload the oldest call is always about to time out, so
+   * without this rule no call would succeed.
+   */
   #sendNext(): boolean {
     const [preferredQueue, otherQueue] = this.#prefersStepNext
       ? [this.#stepQueue, this.#applicationQueue]
@@ -241,11 +276,7 @@ export class Lane {
     return false;
   }
 
-  #adjustLimit(
-    { timeoutMs }: LaneCall,
-    { sequence, sentAt }: InFlightCall,
-    isOverloaded: boolean,
-  ): void {
+  #adjustLimit({ timeoutMs }: LaneCall, { sequence, sentAt }: InFlightCall, isOverloaded: boolean): void {
     const latencyMs = this.clock.now() - sentAt;
     this.#latencyMs =
       this.#latencyMs === undefined
@@ -273,7 +304,10 @@ export class Lane {
       // Lost calls stay pending until their deadlines, but must not use up the limit while other gateways
       // work.
       for (const [call, inFlightCall] of this.#inFlight) {
-        if (inFlightCall.sequence > this.#highestRespondedSequence || now - inFlightCall.sentAt < LOST_AFTER_MS_MIN)
+        if (
+          inFlightCall.sequence > this.#highestRespondedSequence ||
+          now - inFlightCall.sentAt < LOST_AFTER_MS_MIN
+        )
           break;
         this.#removeInFlightCall(call, inFlightCall);
       }
@@ -283,7 +317,10 @@ export class Lane {
     });
   }
 
-  /** Removes the calls that have ended while they were queued. In a long outage, nothing else would remove them. */
+  /**
+   * Removes the calls that have ended while they were queued. In a long outage, nothing else would remove
+   * them.
+   */
   #prune(): void {
     for (const queue of [this.#stepQueue, this.#applicationQueue])
       for (const entry of queue.drain()) if (!entry.call.isDone) queue.push(entry);

@@ -25,7 +25,8 @@ class TrackedConnection {
   /**
    * Registers a request in flight.
    *
-   * @returns A function that ends the request, and passes the result to `callback` if there is a result. Only the first call of that function has an effect.
+   * @returns A function that ends the request, and passes the result to `callback` if there is a result. Only
+   *   the first call of that function has an effect.
    */
   track(isWrite: boolean, callback: PendingRequest["end"]): (result?: RequestResult) => void {
     const end = (result?: RequestResult): void => {
@@ -38,7 +39,10 @@ class TrackedConnection {
     return end;
   }
 
-  /** Starts to drain the connection: fails the reads in flight, and closes the connection when the last write has ended. */
+  /**
+   * Starts to drain the connection: fails the reads in flight, and closes the connection when the last write
+   * has ended.
+   */
   leave(): void {
     this.#isDraining = true;
     for (const request of [...this.#pendingRequests]) if (!request.isWrite) request.end(DISCONNECTED);
@@ -54,7 +58,10 @@ class TrackedConnection {
   }
 }
 
-/** A connection to a broker that the client has moved away from. The connection stays open for the responses to its writes. */
+/**
+ * A connection to a broker that the client has moved away from. The connection stays open for the responses
+ * to its writes.
+ */
 export type LeftConnection = Readonly<Pick<TrackedConnection, "isClosed" | "giveUp">>;
 
 const DISCONNECTED: RequestResult = { kind: "no-answer", why: "disconnected" };
@@ -91,7 +98,10 @@ export class MovingTransport implements Transport {
     return this.#currentTransport.inboxPrefix?.() ?? ANONYMOUS_INBOX;
   }
 
-  /** Sends all further messages over the transport `next`. Reads in flight fail at once, so that their callers retry them over the new transport. */
+  /**
+   * Sends all further messages over the transport `next`. Reads in flight fail at once, so that their callers
+   * retry them over the new transport.
+   */
   moveTo(next: Transport): LeftConnection {
     const oldConnection = this.#currentConnection;
     this.#statusSubscription.unsubscribe();
@@ -99,7 +109,10 @@ export class MovingTransport implements Transport {
     if (oldConnection.transport.status === "connected") this.#notifyListeners("disconnected");
     this.#isMoving = false;
     this.#currentConnection = new TrackedConnection(next);
-    this.#drainingConnections = [...this.#drainingConnections.filter(({ isClosed }) => !isClosed), oldConnection];
+    this.#drainingConnections = [
+      ...this.#drainingConnections.filter(({ isClosed }) => !isClosed),
+      oldConnection,
+    ];
     this.#statusSubscription = next.onStatus(this.#notifyListeners);
     this.moves += 1;
     oldConnection.leave();

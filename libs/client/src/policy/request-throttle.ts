@@ -7,7 +7,11 @@ const IN_FLIGHT_MAX = 128;
  */
 const SLOT_TIMEOUT_MS = 50;
 
-/** Limits how many requests are in flight at once. If tens of thousands of watches sent their requests together, the responses would come after the timeout. Every watch would then retry, and none would ever be served. */
+/**
+ * Limits how many requests are in flight at once. If tens of thousands of watches sent their requests
+ * together, the responses would come after the timeout. Every watch would then retry, and none would ever be
+ * served.
+ */
 export class RequestThrottle {
   readonly #queuedRequests = new Deque<{ readonly send: () => void; readonly dueAt: number }>();
   readonly #slots = new Set<object>();
@@ -19,7 +23,10 @@ export class RequestThrottle {
     private readonly waitMsMax = Infinity,
   ) {}
 
-  /** Calls `send` when a slot is free, possibly at once. `send` calls {@link acquireSlot} if it sends a request. */
+  /**
+   * Calls `send` when a slot is free, possibly at once. `send` calls {@link acquireSlot} if it sends a
+   * request.
+   */
   whenFree(send: () => void): void {
     this.#queuedRequests.push({ send, dueAt: this.clock.now() + this.waitMsMax });
     this.#sendWaiting();

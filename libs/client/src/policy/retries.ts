@@ -7,7 +7,10 @@ export function retryDelayMs(attempts: number): number {
   return backOffMs(BACK_OFF, attempts);
 }
 
-/** The key of an internal call option: the time after which a step (one of the library's internal calls) may count as lost. The key is a symbol, so that applications can't set this option. */
+/**
+ * The key of an internal call option: the time after which a step (one of the library's internal calls) may
+ * count as lost. The key is a symbol, so that applications can't set this option.
+ */
 export const LOST_AFTER_MS = Symbol("lostAfterMs");
 
 export interface StepOptions {
@@ -18,7 +21,10 @@ export interface StepOptions {
 /** No call counts as lost before this time. */
 export const LOST_AFTER_MS_MIN = 1000;
 const LOST_AFTER_MS_MAX = 5000;
-/** The default timeout of a step (one of the library's internal calls). This timeout is longer than a gateway works on a call. */
+/**
+ * The default timeout of a step (one of the library's internal calls). This timeout is longer than a gateway
+ * works on a call.
+ */
 const STEP_TIMEOUT_MS = 10_000;
 
 /**

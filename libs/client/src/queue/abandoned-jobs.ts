@@ -8,7 +8,10 @@ import { readReadyKeyBeforeTake, asTraceparent } from "./job-trace";
 import type { QueueContext } from "./queue-context";
 import { rangeCount, toReadResult, rangeOperation } from "./queue-keys";
 
-/** Returns how many jobs are neither ready nor taken by a worker. The arguments are the results of counting the queue's keys under `jobs/`, `ready/` and `taken/`. */
+/**
+ * Returns how many jobs are neither ready nor taken by a worker. The arguments are the results of counting
+ * the queue's keys under `jobs/`, `ready/` and `taken/`.
+ */
 export function countAbandoned([jobs, ready, taken]: readonly OperationResult[]): number {
   return rangeCount(jobs) - rangeCount(ready) - rangeCount(taken);
 }

@@ -30,9 +30,16 @@ function describeInvalidId(id: unknown): string | undefined {
 }
 
 export const JOB_OPTIONS = {
-  /** The job's id. Until the job is finished or dead, and for at least an hour, a second `add` with the same id adds nothing. So an `add` with an id is safe to repeat. Default: a generated id. */
+  /**
+   * The job's id. Until the job is finished or dead, and for at least an hour, a second `add` with the same
+   * id adds nothing. So an `add` with an id is safe to repeat. Default: a generated id.
+   */
   id: JOB_ID,
-  /** Makes the `id` available again as soon as a worker has taken the job, for example to keep one waiting job per user. The next job with that id starts when this job is finished or dead. A repeated `add` may then add the job again. Default: false. */
+  /**
+   * Makes the `id` available again as soon as a worker has taken the job, for example to keep one waiting job
+   * per user. The next job with that id starts when this job is finished or dead. A repeated `add` may then
+   * add the job again. Default: false.
+   */
   reuseId: BOOLEAN,
   /** Milliseconds before which no worker takes the job. A negative delay means now. */
   delayMs: DELAY,
@@ -46,7 +53,10 @@ export interface AddResult {
   readonly added: boolean;
 }
 
-/** Thrown when `add` has failed with an unknown outcome: the job may have been added, or may still be. The `add` is safe to repeat only if the caller had chosen an `id`, without `reuseId`. */
+/**
+ * Thrown when `add` has failed with an unknown outcome: the job may have been added, or may still be. The
+ * `add` is safe to repeat only if the caller had chosen an `id`, without `reuseId`.
+ */
 export class UnknownAddError extends QuorateError {
   /** @internal */
   constructor(
@@ -94,9 +104,11 @@ export class JobAdder {
     const { client, clock, admission, expiring, commits, markers } = this.context;
     const { timeoutMs = DEFAULT_ADD_TIMEOUT_MS, id, guard } = options;
     const deadline = clock.now() + timeoutMs;
-    // Under overload most calls never get a permit from admission control. So all expensive work is done after the wait for a permit. Only the job's position in the queue is reserved before.
+    // Under overload most calls never get a permit from admission control. So all expensive work is done
+    // after the wait for a permit. Only the job's position in the queue is reserved before.
     using ticket = this.#ids.ticket(size);
-    // Validate the payload before taking a permit: a schema is the application's code, which may itself wait for a permit.
+    // Validate the payload before taking a permit: a schema is the application's code, which may itself wait
+    // for a permit.
     const value =
       bytes instanceof Promise
         ? await withDeadline({ timeoutMs, signal: options.signal }, this.context, (signal) =>
@@ -133,7 +145,9 @@ export class JobAdder {
       const added = await withDeadline(limits, this.context, async (signal) => {
         const guessedId = ticket.guessedId();
         const addedWithGuessedId =
-          guessedId === undefined ? undefined : await writeJob(guessedId, true, signal).catch(rethrowUnlessGuessFailed);
+          guessedId === undefined
+            ? undefined
+            : await writeJob(guessedId, true, signal).catch(rethrowUnlessGuessFailed);
         return addedWithGuessedId ?? writeJob(await untilAborted(ticket.id(), signal), false, signal);
       });
       markers.keepReady();
@@ -157,7 +171,11 @@ export class JobAdder {
     return { id: options.id ?? storedId, added };
   }
 
-  /** Returns the lease for the key that remembers a caller-chosen job id, or `undefined` if the store is full. A full store grants no lease, but workers must continue. The id is then reserved only as long as its job exists. */
+  /**
+   * Returns the lease for the key that remembers a caller-chosen job id, or `undefined` if the store is full.
+   * A full store grants no lease, but workers must continue. The id is then reserved only as long as its job
+   * exists.
+   */
   async #leaseForId(options: JobOptions): Promise<bigint | undefined> {
     try {
       return await this.context.expiring.write({ ttlSeconds: idRetentionSeconds(options) }, ({ lease }) =>
@@ -200,13 +218,18 @@ export class JobAdder {
       if (lease !== undefined) tx.put(keys.of("ids", id), storedId, { lease });
     }
     spans.nameJob(span, storedId, id ?? storedId);
-    this.storedJobs.write(tx, storedId, value, { delayMs, after: precedingJobId, traceparent: span?.traceparent });
+    this.storedJobs.write(tx, storedId, value, {
+      delayMs,
+      after: precedingJobId,
+      traceparent: span?.traceparent,
+    });
     return true;
   }
 }
 
 /**
- * Handles the failure of an add whose job id was based on a guessed revision. A permission denial is retried, because only a guess needs permission to read the dead jobs.
+ * Handles the failure of an add whose job id was based on a guessed revision. A permission denial is retried,
+ * because only a guess needs permission to read the dead jobs.
  *
  * @returns `undefined` if the add should be retried without a guess.
  * @throws Any failure that an add without a guess would get too.

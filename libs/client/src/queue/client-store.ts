@@ -31,7 +31,8 @@ export function createQueueStore(
       const plan = keys.copy(from, to);
       const conditions = [...plan.conditions, ...(guard ? [guard] : [])];
       const { succeeded } = await commitPlan(client, { ...plan, conditions }, options);
-      // The copy of the payload is the commit point of the change. So the guard isn't checked again in the step that completes the change.
+      // The copy of the payload is the commit point of the change. So the guard isn't checked again in the
+      // step that completes the change.
       if (succeeded) guard = undefined;
       if (guard) await checkGuard(guard, options, client);
       return succeeded;

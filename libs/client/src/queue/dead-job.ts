@@ -9,7 +9,9 @@ import { StoredJob } from "./job";
 export class DeadJob extends StoredJob {
   /** Why the job's last attempt failed. */
   declare readonly reason?: string;
-  /** The stack trace of the last attempt's error, up to 4,000 characters. Missing if no `Error` was thrown. */
+  /**
+   * The stack trace of the last attempt's error, up to 4,000 characters. Missing if no `Error` was thrown.
+   */
   declare readonly stack?: string;
   /** When the job was given up, by the clock of the worker that gave it up. */
   declare readonly time?: Date;
@@ -27,7 +29,10 @@ export class DeadJob extends StoredJob {
     Object.assign(this, { reason, time: new Date(time), attempts }, stack !== undefined && { stack });
   }
 
-  /** An id that identifies only this job, for use in `get`, `retry` and `deleteDead`. In contrast, several dead jobs may have the same caller-chosen `id`. */
+  /**
+   * An id that identifies only this job, for use in `get`, `retry` and `deleteDead`. In contrast, several
+   * dead jobs may have the same caller-chosen `id`.
+   */
   get uniqueId(): string {
     return this.#uniqueId;
   }

@@ -12,19 +12,28 @@ import type { DeadChange, DeadKeys, StoredJobs } from "./stored-jobs";
 export interface AllDeadOptions {
   /** The timeout of each request, in milliseconds. */
   readonly timeoutMs: number;
-  /** Stops the operation. No further batch starts, and the call returns when the running batches have been reported to `onChanged`. */
+  /**
+   * Stops the operation. No further batch starts, and the call returns when the running batches have been
+   * reported to `onChanged`.
+   */
   readonly signal?: AbortSignal;
   /** Called with the number of jobs that each batch has changed. */
   readonly onChanged: (jobs: number) => void;
 }
 
-/** The maximum number of jobs in one transaction. A job with a caller-chosen id needs up to five writes, and as many conditions. */
+/**
+ * The maximum number of jobs in one transaction. A job with a caller-chosen id needs up to five writes, and
+ * as many conditions.
+ */
 const BATCH_JOBS_MAX = Math.floor(WRITES_MAX / 5);
 const BATCH_BYTES_MAX = 256 * 1024;
 /** How long a request is retried while a rate limit rejects it. */
 const RETRY_WHILE_BUSY_MS = 30_000;
 
-/** Reads the dead jobs and their causes of failure in pages. All pages are read at the revision of the first page. */
+/**
+ * Reads the dead jobs and their causes of failure in pages. All pages are read at the revision of the first
+ * page.
+ */
 export async function* readDeadJobPages(
   keys: QueueKeys,
   options: CallOptions & { readonly keysOnly?: boolean },
@@ -43,7 +52,10 @@ export async function* readDeadJobPages(
   }
 }
 
-/** Retries or deletes the jobs that are dead now, many in each transaction. A job that dies meanwhile is left alone, so that no job is retried forever. */
+/**
+ * Retries or deletes the jobs that are dead now, many in each transaction. A job that dies meanwhile is left
+ * alone, so that no job is retried forever.
+ */
 export async function changeAllDead(
   change: DeadChange,
   { timeoutMs, signal, onChanged }: AllDeadOptions,
@@ -67,7 +79,8 @@ export async function changeAllDead(
     // One of the jobs has changed, or the batch was too large for the cluster. Fall back to one job at a
     // time.
     for (const { id } of jobs)
-      if (!isStopped() && (await retryWhileBusy(() => storedJobs.jobs({ timeoutMs })[change](id)))) onChanged(1);
+      if (!isStopped() && (await retryWhileBusy(() => storedJobs.jobs({ timeoutMs })[change](id))))
+        onChanged(1);
   };
   // Read each page at the current revision, because a compaction may come before the last page.
   const range: RangeCall = (keyRange, options) =>

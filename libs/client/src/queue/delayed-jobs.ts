@@ -22,7 +22,8 @@ export async function wakeDueJobs(
   const wake = (key: KeyValue): Promise<unknown> => {
     const { id } = keys.delayOf(key);
     const deleteDelay = operation.delete(key.key);
-    // The job's keys in `delayedKeys` and `taken` were written together. If their revisions differ, another worker has woken the job first, or somebody has deleted a part of the job.
+    // The job's keys in `delayedKeys` and `taken` were written together. If their revisions differ, another
+    // worker has woken the job first, or somebody has deleted a part of the job.
     const conditions = [keys.isTaken(id, key.modRevision)];
     const deleteIfStale = {
       conditions: [compare.modRevision(key.key, "=", key.modRevision)],

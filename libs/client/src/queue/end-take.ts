@@ -13,7 +13,10 @@ export interface EndTakeOptions {
   readonly mayKeep?: () => boolean;
 }
 
-/** The retry delay for a job that can't be moved to the dead jobs, because the size limit of requests was lowered below the job's size after the job was added. */
+/**
+ * The retry delay for a job that can't be moved to the dead jobs, because the size limit of requests was
+ * lowered below the job's size after the job was added.
+ */
 const TOO_LARGE_DELAY_MS = 3_600_000;
 
 /**
@@ -62,7 +65,8 @@ export async function endTake(
       if (writes?.deadAfterAttempts !== undefined) died(take.id, writes.deadAfterAttempts);
       return true;
     } catch (error) {
-      const mustShrinkRequest = isExhausted(error) || (isRefusal(error, "too-large") && mustCopyPayload && !isCopyingPayload);
+      const mustShrinkRequest =
+        isExhausted(error) || (isRefusal(error, "too-large") && mustCopyPayload && !isCopyingPayload);
       if (
         mustShrinkRequest &&
         writes?.deadAfterAttempts !== undefined &&
@@ -88,7 +92,8 @@ export async function endTake(
       }
       if (isQuotaFull || !isExhausted(error)) throw error;
       if (take.traceparent !== undefined) {
-        // Drop the trace context first, so that there may be space to store the job's delay, or the record that this attempt doesn't count.
+        // Drop the trace context first, so that there may be space to store the job's delay, or the record
+        // that this attempt doesn't count.
         take = { id: take.id, revision: take.revision };
         continue;
       }

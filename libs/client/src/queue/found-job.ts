@@ -5,7 +5,10 @@ import { StoredJob } from "./job";
 /** A job as `Queue.get` or `Queue.list` has found it. */
 export class FoundJob extends StoredJob {
   declare readonly state: JobState;
-  /** The number of attempts that the job has used, including a running attempt. Missing for a dead job without a `reason`. */
+  /**
+   * The number of attempts that the job has used, including a running attempt. Missing for a dead job without
+   * a `reason`.
+   */
   declare readonly attempts?: number;
   /** When a delayed job is due. */
   declare readonly dueTime?: Date;
@@ -33,7 +36,10 @@ export class FoundJob extends StoredJob {
     Object.assign(this, fields);
   }
 
-  /** An id that identifies only this job, for use in every call that takes an id. In contrast, several jobs may have the same caller-chosen `id`. */
+  /**
+   * An id that identifies only this job, for use in every call that takes an id. In contrast, several jobs
+   * may have the same caller-chosen `id`.
+   */
   get uniqueId(): string {
     return this.#uniqueId;
   }

@@ -29,15 +29,28 @@ import { TakeBatchSize } from "./take-batch-size";
 import { takeJob } from "./take-job";
 import { WorkerLease } from "./worker-lease";
 
-/** A read of the ready jobs fetches this many more jobs than the worker wants to take, so that a few surplus jobs don't look like a backlog. */
+/**
+ * A read of the ready jobs fetches this many more jobs than the worker wants to take, so that a few surplus
+ * jobs don't look like a backlog.
+ */
 const SPARE_JOBS = 8;
-/** After losing a race for a job, a worker asks the leader to offer it jobs that no other worker is about to take. The worker does so for this many rounds, even if it already knows the ready jobs. */
+/**
+ * After losing a race for a job, a worker asks the leader to offer it jobs that no other worker is about to
+ * take. The worker does so for this many rounds, even if it already knows the ready jobs.
+ */
 const CONTENDED_ROUNDS = 16;
 /** How long a worker pauses when the leader has offered all ready jobs to other workers. */
 const ALL_OFFERED_PAUSE_MS = 20;
-/** A crash suspect is a job that may have crashed its previous worker. `work` doesn't start a second suspect until the handler of the first has run for this long. The wait is limited, because a handler may need the result of another job. */
+/**
+ * A crash suspect is a job that may have crashed its previous worker. `work` doesn't start a second suspect
+ * until the handler of the first has run for this long. The wait is limited, because a handler may need the
+ * result of another job.
+ */
 const SUSPECT_ISOLATION_MS = 60_000;
-/** The grace period after an outage. During it, other workers can release their jobs without losing an attempt, before those jobs count as abandoned. */
+/**
+ * The grace period after an outage. During it, other workers can release their jobs without losing an
+ * attempt, before those jobs count as abandoned.
+ */
 const OUTAGE_GRACE_MS = 5000;
 
 /** The backoff for a job that must wait because an earlier job with the same id has not ended yet. */
@@ -54,9 +67,11 @@ interface TakeRequest extends PromiseWithResolvers<Job | undefined> {
 }
 
 /**
- * Dispatches jobs to the waiting `take`, `tryTake` and `work` calls of one `Queue` object. These calls share reads, a watch and a lease, and are served in order.
+ * Dispatches jobs to the waiting `take`, `tryTake` and `work` calls of one `Queue` object. These calls share
+ * reads, a watch and a lease, and are served in order.
  *
- * Each round takes jobs that the leader has offered to this worker alone. A worker that has just read or watched the ready jobs doesn't request offers, as long as no other worker competes with it.
+ * Each round takes jobs that the leader has offered to this worker alone. A worker that has just read or
+ * watched the ready jobs doesn't request offers, as long as no other worker competes with it.
  */
 export class JobDispatcher {
   readonly #takeRequests = new Set<TakeRequest>();
@@ -67,9 +82,15 @@ export class JobDispatcher {
   #isIdle = false;
   /** Whether the last wait ended because a job was ready. */
   #expectsJob = false;
-  /** The crash suspects (jobs that may have crashed an earlier worker) that handlers of `work` are running, with their start times. */
+  /**
+   * The crash suspects (jobs that may have crashed an earlier worker) that handlers of `work` are running,
+   * with their start times.
+   */
   readonly #runningSuspects = new Map<Job, number>();
-  /** How many of the ready jobs in the last read may have crashed an earlier worker. These jobs precede the other ready jobs. */
+  /**
+   * How many of the ready jobs in the last read may have crashed an earlier worker. These jobs precede the
+   * other ready jobs.
+   */
   #readySuspectCount = 0;
   #waitsForSuspect = false;
   readonly #offers: OfferedJobs;
@@ -102,7 +123,8 @@ export class JobDispatcher {
   }
 
   /**
-   * Requeues a job if an earlier job with the same id still exists, because the two jobs must neither run at once nor overtake each other.
+   * Requeues a job if an earlier job with the same id still exists, because the two jobs must neither run at
+   * once nor overtake each other.
    *
    * @returns False if the job may start.
    */
@@ -142,8 +164,10 @@ export class JobDispatcher {
     };
     signal?.addEventListener("abort", abort, { once: true });
     this.#takeRequests.add(request);
-    if (this.#roundController === undefined) void this.context.spans.inBackground(() => this.#serveTakeRequests());
-    else if ((this.#isIdle && !mayWait) || (this.#waitsForSuspect && kind !== "work")) this.#roundController.abort();
+    if (this.#roundController === undefined)
+      void this.context.spans.inBackground(() => this.#serveTakeRequests());
+    else if ((this.#isIdle && !mayWait) || (this.#waitsForSuspect && kind !== "work"))
+      this.#roundController.abort();
     try {
       return await request.promise;
     } finally {
@@ -192,10 +216,12 @@ export class JobDispatcher {
   }
 
   async #takeOrWait(signal: AbortSignal): Promise<void> {
-    // Snapshot the waiting calls. A call that arrives later must not be told, on the basis of this read, that the queue is empty.
+    // Snapshot the waiting calls. A call that arrives later must not be told, on the basis of this read, that
+    // the queue is empty.
     const requests = [...this.#takeRequests];
     const takeCount = Math.min(this.#batchSize.jobsMax, requests.length);
-    const readyJobsView = this.#readyWatch.cachedJobs() ?? (await this.#readReady(2 * takeCount + SPARE_JOBS, signal));
+    const readyJobsView =
+      this.#readyWatch.cachedJobs() ?? (await this.#readReady(2 * takeCount + SPARE_JOBS, signal));
     if (readyJobsView !== "backlog" && "pausedAt" in readyJobsView)
       return this.#waitWhilePaused(readyJobsView.pausedAt, requests, signal);
     const msUntilNextSuspect = this.#msUntilNextSuspect();
@@ -228,7 +254,8 @@ export class JobDispatcher {
     this.#isIdle = true;
     this.#waitsForSuspect = ready.length > 0;
     const waitMs = this.#waitsForSuspect ? Math.min(dueInMs, msUntilNextSuspect) : dueInMs;
-    // Get the lease now, so that the next job doesn't have to wait for it. A failure is ignored here, because taking the next job will report it.
+    // Get the lease now, so that the next job doesn't have to wait for it. A failure is ignored here, because
+    // taking the next job will report it.
     this.context.markers.keepReady();
     using _leaseUse = (await this.#ensureLease(signal).catch(() => undefined))?.use();
     this.#expectsJob = await this.#readyWatch
@@ -247,7 +274,10 @@ export class JobDispatcher {
     return this.#takeRequests.size > 0 && this.#takeRequests.values().every(({ mayWait }) => mayWait);
   }
 
-  /** Waits until the queue is resumed. Jobs that are added meanwhile cause no load on this worker, because it watches only the key that marks the queue as paused. */
+  /**
+   * Waits until the queue is resumed. Jobs that are added meanwhile cause no load on this worker, because it
+   * watches only the key that marks the queue as paused.
+   */
   async #waitWhilePaused(
     pausedRevision: number,
     requests: readonly TakeRequest[],
@@ -264,7 +294,8 @@ export class JobDispatcher {
 
   #needsOffers(readyJobsView: ReadyJobs | "backlog", takeableCount: number): boolean {
     if (readyJobsView === "backlog") return true;
-    // With a backlog, this worker may compete with others without ever losing a race. So request offers even if no race was lost.
+    // With a backlog, this worker may compete with others without ever losing a race. So request offers even
+    // if no race was lost.
     if (!readyJobsView.isComplete && !this.#hasTakeCaller) return takeableCount > 0;
     return this.#contendedRoundsLeft > 0 && takeableCount > 1;
   }
@@ -276,7 +307,10 @@ export class JobDispatcher {
     return delay(this.context.clock, ALL_OFFERED_PAUSE_MS, signal);
   }
 
-  /** Reads the oldest ready jobs. Before that, it requeues the abandoned jobs and the delayed jobs that are due. */
+  /**
+   * Reads the oldest ready jobs. Before that, it requeues the abandoned jobs and the delayed jobs that are
+   * due.
+   */
   async #readReady(limit: number, signal: AbortSignal): Promise<ReadyJobs | { readonly pausedAt: number }> {
     const { clock, keys, wallClock } = this.context;
     let response = await this.#readQueueState(limit, signal);
@@ -284,7 +318,8 @@ export class JobDispatcher {
     try {
       if (await wakeDueJobs(keysRead(response.results[3]), this.context, signal))
         response = await this.#readQueueState(limit, signal);
-      // Repeat until no job is abandoned: another worker may die meanwhile, and the watch begins only after the last read.
+      // Repeat until no job is abandoned: another worker may die meanwhile, and the watch begins only after
+      // the last read.
       const nestedCount = (): number => keys.nestedCountOf(toReadResult(response.results[4]));
       while (this.#shouldRequeueAbandoned(countAbandoned(response.results) - nestedCount())) {
         await requeueAbandonedJobs(nestedCount() > 0, this.context, signal);
@@ -333,7 +368,10 @@ export class JobDispatcher {
     return undefined;
   }
 
-  /** Reads the state of the queue. If all the ready jobs that were read may have crashed an earlier worker, the read is repeated with a higher limit, so that these jobs don't hide the others. */
+  /**
+   * Reads the state of the queue. If all the ready jobs that were read may have crashed an earlier worker,
+   * the read is repeated with a higher limit, so that these jobs don't hide the others.
+   */
   async #readQueueState(limit: number, signal: AbortSignal): Promise<TransactionResult> {
     const { client, clock, keys, ttlSeconds } = this.context;
     const readDelayed = operation.range(keys.delays, { limit: DELAYED_PAGE_JOBS });
@@ -360,7 +398,11 @@ export class JobDispatcher {
     }
   }
 
-  /** Returns whether abandoned jobs should be requeued now. If this worker has seen an outage, the other workers have probably lost their leases too. They get a grace period to release their jobs, so that those jobs aren't suspected of having crashed a worker. */
+  /**
+   * Returns whether abandoned jobs should be requeued now. If this worker has seen an outage, the other
+   * workers have probably lost their leases too. They get a grace period to release their jobs, so that those
+   * jobs aren't suspected of having crashed a worker.
+   */
   #shouldRequeueAbandoned(abandonedCount: number): boolean {
     const now = this.context.clock.now();
     if (now - this.#lastOutageAt < OUTAGE_GRACE_MS) this.#graceUntil ??= now + OUTAGE_GRACE_MS;
@@ -369,7 +411,11 @@ export class JobDispatcher {
     return abandonedCount > 0;
   }
 
-  /** Returns the jobs that may be taken. Crash suspects (jobs that may have crashed a worker) run one at a time, because the crashes of one suspect could use up all attempts of another. Only `work` follows this rule, because callers of `take` may hold jobs while they wait for more. */
+  /**
+   * Returns the jobs that may be taken. Crash suspects (jobs that may have crashed a worker) run one at a
+   * time, because the crashes of one suspect could use up all attempts of another. Only `work` follows this
+   * rule, because callers of `take` may hold jobs while they wait for more.
+   */
   #filterTakeable(ready: readonly ReadyJob[], isSuspectRunning: boolean): ReadyJob[] {
     const hasTakeCaller = this.#hasTakeCaller;
     const nextSuspect = isSuspectRunning ? undefined : ready.find(isSuspect);
@@ -383,13 +429,18 @@ export class JobDispatcher {
 
   /** Returns the time until `work` may start another job that is suspected of crashing workers. */
   #msUntilNextSuspect(): number {
-    return maxOf([-Infinity, ...this.#runningSuspects.values()]) + SUSPECT_ISOLATION_MS - this.context.clock.now();
+    return (
+      maxOf([-Infinity, ...this.#runningSuspects.values()]) + SUSPECT_ISOLATION_MS - this.context.clock.now()
+    );
   }
 
   async #ensureLease(signal: AbortSignal): Promise<WorkerLease> {
     if (this.#lease?.isAlive === true) return this.#lease;
     // The grant is safe to repeat: a lease whose response was lost has no keys and expires.
-    const grantedLease = await this.context.client.lease(this.context.ttlSeconds, { signal, ...stepOptions() });
+    const grantedLease = await this.context.client.lease(this.context.ttlSeconds, {
+      signal,
+      ...stepOptions(),
+    });
     grantedLease.lost.addEventListener("abort", this.#recordOutage);
     return (this.#lease = new WorkerLease(grantedLease, this.context));
   }

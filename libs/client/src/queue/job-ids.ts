@@ -21,10 +21,16 @@ const REVISION_DIGITS = 16;
 const PRODUCER_DIGITS = 14;
 const COUNT_DIGITS = 8;
 const READ_RETRY_MS = 10_000;
-/** The cap of the backoff after a wrongly guessed revision: at most this many adds read the revision before an add guesses again. */
+/**
+ * The cap of the backoff after a wrongly guessed revision: at most this many adds read the revision before an
+ * add guesses again.
+ */
 const READS_BEFORE_GUESS_MAX = 64;
 
-/** Reserves the position of one `add` call in the order of the queue. Dispose of the ticket when the call ends. */
+/**
+ * Reserves the position of one `add` call in the order of the queue. Dispose of the ticket when the call
+ * ends.
+ */
 export interface JobTicket extends Disposable {
   /** Returns an id based on a cached revision, or `undefined` if this call must not guess. */
   guessedId(): string | undefined;
@@ -42,7 +48,10 @@ export class JobIdGenerator {
   #producerId: string | undefined;
   #generatedIdCount = 0;
   #openTickets = 0;
-  /** The `add` call that may guess the revision instead of reading it. If the guess fails, the call uses the first read that was sent after the call began. So its job stays ahead of the jobs of later calls. */
+  /**
+   * The `add` call that may guess the revision instead of reading it. If the guess fails, the call uses the
+   * first read that was sent after the call began. So its job stays ahead of the jobs of later calls.
+   */
   #guessingCall: { read?: Promise<number> } | undefined;
   #readsUntilNextGuess = 0;
   #readsAfterWrongGuess = 1;
@@ -84,7 +93,10 @@ export class JobIdGenerator {
     };
   }
 
-  /** Returns the conditions under which an id with a guessed revision is valid. Call this method each time the commit is sent: if the store was restored meanwhile, the guessed revision may be higher than the store's. */
+  /**
+   * Returns the conditions under which an id with a guessed revision is valid. Call this method each time the
+   * commit is sent: if the store was restored meanwhile, the guessed revision may be higher than the store's.
+   */
   conditionsOfGuess(id: string): Condition[] {
     const { keys, markers } = this.context;
     const isRevisionInPast = Number(id.slice(0, REVISION_DIGITS)) <= (markers.recentRevision ?? 0);
@@ -105,7 +117,10 @@ export class JobIdGenerator {
     return this.#unsentRevisionRead;
   }
 
-  /** Reads the store's revision. Only one read runs at a time, so that a later call never gets a lower revision. */
+  /**
+   * Reads the store's revision. Only one read runs at a time, so that a later call never gets a lower
+   * revision.
+   */
   #readRevision(): Promise<number> {
     const { client, clock, keys } = this.context;
     const read = this.#lastRead.then(async () => {

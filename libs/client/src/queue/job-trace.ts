@@ -15,7 +15,11 @@ export function asTraceparent(value: unknown): string | undefined {
   return typeof value === "string" && TRACEPARENT.test(value) ? value : undefined;
 }
 
-/** Reads the job's key in `ready` as it was before a worker took the job and deleted that key. Returns `undefined` on any failure, such as a compaction, because the job must go on even without its trace context. */
+/**
+ * Reads the job's key in `ready` as it was before a worker took the job and deleted that key. Returns
+ * `undefined` on any failure, such as a compaction, because the job must go on even without its trace
+ * context.
+ */
 export function readReadyKeyBeforeTake(
   { id, revision }: Take,
   keys: QueueKeys,

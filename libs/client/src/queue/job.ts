@@ -66,7 +66,10 @@ export class StoredJob {
 
 inspectWithGetters(StoredJob.prototype);
 
-/** Maps the transaction of each `job.finish` to the key of the job that is being finished. That transaction may add the next job with the same id, and the finishing job must not block it. */
+/**
+ * Maps the transaction of each `job.finish` to the key of the job that is being finished. That transaction
+ * may add the next job with the same id, and the finishing job must not block it.
+ */
 export const JOB_KEY_BY_FINISH_TX = new WeakMap<Transaction, string>();
 
 const WRITE_NO_RESULT = (): undefined => undefined;
@@ -75,27 +78,45 @@ const WRITE_NO_RESULT = (): undefined => undefined;
 export interface TakenKeys {
   readonly job: KeyValue;
   readonly excused: KeyValue | undefined;
-  /** The job's key in `names`, which maps a caller-chosen id to the stored id. Missing if the job has no chosen id, or if the response to the transaction that took the job was lost. */
+  /**
+   * The job's key in `names`, which maps a caller-chosen id to the stored id. Missing if the job has no
+   * chosen id, or if the response to the transaction that took the job was lost.
+   */
   readonly name?: KeyValue | undefined;
   /** The value of the job's key in `ready`: a trace context, `CRASH_SUSPECT`, or empty. */
   readonly mark: string;
 }
 
 /**
- * A job that this worker has taken. The worker holds the job until it is finished, given back or lost. Disposing of the job gives it back.
+ * A job that this worker has taken. The worker holds the job until it is finished, given back or lost.
+ * Disposing of the job gives it back.
  *
- * A job is finished once, but it may be worked on more than once. So write its result in the transaction of `finish`. Give other systems `id`, so that they can reject a repetition, or `fencingToken`, so that they can reject an earlier attempt.
+ * A job is finished once, but it may be worked on more than once. So write its result in the transaction of
+ * `finish`. Give other systems `id`, so that they can reject a repetition, or `fencingToken`, so that they
+ * can reject an earlier attempt.
  */
 export class Job extends StoredJob implements AsyncDisposable {
-  /** The number of this attempt: 1, plus the number of earlier attempts that have failed. Stopping the worker, an outage and `release` use up no attempt. */
+  /**
+   * The number of this attempt: 1, plus the number of earlier attempts that have failed. Stopping the worker,
+   * an outage and `release` use up no attempt.
+   */
   readonly attempt: number;
-  /** The revision at which the job was taken. No other taken job has the same token, and every later attempt has a higher token. */
+  /**
+   * The revision at which the job was taken. No other taken job has the same token, and every later attempt
+   * has a higher token.
+   */
   readonly fencingToken: number;
-  /** The W3C trace context of the `add` call, if that trace was sampled. `work` continues the trace by itself. After `take`, use `inTraceOf` to continue it. */
+  /**
+   * The W3C trace context of the `add` call, if that trace was sampled. `work` continues the trace by itself.
+   * After `take`, use `inTraceOf` to continue it.
+   */
   declare readonly traceparent?: string | undefined;
   /** The job's internal id, which its keys contain. */
   readonly #storedId: string;
-  /** True if the key in `names`, which maps a caller-chosen id to a job, pointed to this job when the job was taken. A later job that is added with the same id takes that key over. */
+  /**
+   * True if the key in `names`, which maps a caller-chosen id to a job, pointed to this job when the job was
+   * taken. A later job that is added with the same id takes that key over.
+   */
   readonly #ownedNameKey: boolean;
   /** The job's record in `excused`, which counts the takes that used up no attempt. */
   readonly #excusedRecord: Excused;
@@ -112,7 +133,10 @@ export class Job extends StoredJob implements AsyncDisposable {
   readonly #lostController = new AbortController();
   readonly #timedOut = Promise.withResolvers<void>();
   #state: "held" | "finished" | "given back" | "lost" = "held";
-  /** True once `finish` was called. A handler may catch a failure of `finish`, and `work` must then not finish the job without the handler's result. */
+  /**
+   * True once `finish` was called. A handler may catch a failure of `finish`, and `work` must then not finish
+   * the job without the handler's result.
+   */
   #hasTriedToFinish = false;
   /** The error of the last `finish`, if an outage has caused it. */
   #outageError: QuorateError | undefined;
@@ -129,11 +153,18 @@ export class Job extends StoredJob implements AsyncDisposable {
    * `undefined` outside `finish`.
    */
   #finishWaitsFor: Transaction | "cluster" | undefined;
-  /** The last call of `finish`, `fail` or a similar method. These calls run one after the other, so that no call mistakes the effect of another for the loss of the job. */
+  /**
+   * The last call of `finish`, `fail` or a similar method. These calls run one after the other, so that no
+   * call mistakes the effect of another for the loss of the job.
+   */
   #lastOperation: Promise<unknown> = Promise.resolve();
 
   /** @internal */
-  constructor({ job: stored, excused, name, mark: readyValue }: TakenKeys, lease: WorkerLease, context: QueueContext) {
+  constructor(
+    { job: stored, excused, name, mark: readyValue }: TakenKeys,
+    lease: WorkerLease,
+    context: QueueContext,
+  ) {
     const storedId = context.keys.idOf("jobs", stored)!;
     super(toPublicId(storedId), stored);
     this.#storedId = storedId;
@@ -183,7 +214,10 @@ export class Job extends StoredJob implements AsyncDisposable {
    */
   finish(): Promise<void>;
   finish<T>(run: (tx: Transaction) => T | Promise<T>, options?: TransactOptions): Promise<T>;
-  async finish(run: (tx: Transaction) => unknown = WRITE_NO_RESULT, options?: TransactOptions): Promise<unknown> {
+  async finish(
+    run: (tx: Transaction) => unknown = WRITE_NO_RESULT,
+    options?: TransactOptions,
+  ): Promise<unknown> {
     if (typeof run !== "function")
       throw invalidArgument(
         "finish needs a function that writes the result: finish((tx) => tx.put(key, value))",
@@ -197,11 +231,13 @@ export class Job extends StoredJob implements AsyncDisposable {
     const nameKey = keys.nameOf(this.#storedId);
     const metadataKeys = [keys.of("excused", this.#storedId), nameKey ?? []].flat();
     const sharing = { commits, ownConditionsMax: 1 };
-    // The value of the key in `names` may be assumed instead of read. A wrong assumption costs an attempt of the transaction, so assume it only if the caller has set no `attemptsMax`.
+    // The value of the key in `names` may be assumed instead of read. A wrong assumption costs an attempt of
+    // the transaction, so assume it only if the caller has set no `attemptsMax`.
     let isNameKeyAssumed = this.#ownedNameKey && options?.attemptsMax === undefined;
     let deletesMetadata = true;
     let isCallerFunctionRunning = false;
-    // The caller's function must not run for a job that is lost, so the key in `taken` is read first. If the caller gave no function, the first attempt can skip that read.
+    // The caller's function must not run for a job that is lost, so the key in `taken` is read first. If the
+    // caller gave no function, the first attempt can skip that read.
     let isTakenKeyAssumed = run === WRITE_NO_RESULT && options === undefined;
     const finishInTransaction = async (tx: Transaction): Promise<unknown> => {
       this.#assertHeld();
@@ -221,7 +257,8 @@ export class Job extends StoredJob implements AsyncDisposable {
       this.#finishWaitsFor = "cluster";
       tx.delete(takenKey);
       tx.delete(keys.of("jobs", this.#storedId));
-      // If `run` has cancelled the next job with this id, the key in `names` points to this job again, and must be deleted with it.
+      // If `run` has cancelled the next job with this id, the key in `names` points to this job again, and
+      // must be deleted with it.
       if (nameKey !== undefined && writtenValue(tx, nameKey) === this.#storedId) tx.delete(nameKey);
       const deletesNameKey = nameKey !== undefined && !hasWritten(tx, nameKey);
       deletesMetadata = (!deletesNameKey || isNameKeyAssumed) && canWriteMore(tx, metadataKeys.length);
@@ -238,11 +275,13 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#serialize(async () => {
       this.#hasTriedToFinish = true;
       this.#finishWaitsFor = "cluster";
-      const commit = (): Promise<unknown> => client.transact(finishInTransaction, { ...options, [SHARING]: sharing });
+      const commit = (): Promise<unknown> =>
+        client.transact(finishInTransaction, { ...options, [SHARING]: sharing });
       const result = await this.#retryUntilSpace(commit, () => isCommitting && !hasCallerSetLimit)
         .catch((error: unknown) => {
           // A timeout inside the caller's function `run` counts as a failure of the job, not as an outage.
-          this.#outageError = isTemporary(error) && !isCallerFunctionRunning ? (error as QuorateError) : undefined;
+          this.#outageError =
+            isTemporary(error) && !isCallerFunctionRunning ? (error as QuorateError) : undefined;
           throw error;
         })
         .finally(() => (this.#finishWaitsFor = undefined));
@@ -253,7 +292,11 @@ export class Job extends StoredJob implements AsyncDisposable {
     });
   }
 
-  /** Ends this attempt as a failure. The job is requeued at its old position, or becomes dead if this was its last attempt. While `work` is being stopped, the call uses up no attempt, like `release`. Does nothing if the job isn't held any more. */
+  /**
+   * Ends this attempt as a failure. The job is requeued at its old position, or becomes dead if this was its
+   * last attempt. While `work` is being stopped, the call uses up no attempt, like `release`. Does nothing if
+   * the job isn't held any more.
+   */
   giveBack(): Promise<void>;
   async giveBack(unexpectedOptions?: unknown): Promise<void> {
     checkGiveBackOptions(unexpectedOptions);
@@ -262,7 +305,8 @@ export class Job extends StoredJob implements AsyncDisposable {
   }
 
   /**
-   * Requeues the job at its old position, without using up an attempt. Does nothing if the job isn't held any more.
+   * Requeues the job at its old position, without using up an attempt. Does nothing if the job isn't held any
+   * more.
    *
    * @param options.delayMs Milliseconds before which no worker takes the job. Default: 0.
    * @throws {QuorateError} RESOURCE_EXHAUSTED: a quota leaves no space to store the delay. The job is still
@@ -281,7 +325,8 @@ export class Job extends StoredJob implements AsyncDisposable {
   }
 
   /**
-   * Moves the job to the dead jobs now, even if it has attempts left. Does nothing if the job isn't held any more.
+   * Moves the job to the dead jobs now, even if it has attempts left. Does nothing if the job isn't held any
+   * more.
    *
    * @param reason A text or an error.
    */
@@ -299,7 +344,10 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#isCrashSuspect;
   }
 
-  /** @internal The earlier job with the same id that must end before this job starts, and how often this job was requeued without using an attempt. */
+  /**
+   * @internal The earlier job with the same id that must end before this job starts, and how often this job
+   *   was requeued without using an attempt.
+   */
   get predecessor(): { readonly id: string; readonly waits: number } | undefined {
     const { after: precedingJobId, takes } = this.#excusedRecord;
     return precedingJobId === undefined ? undefined : { id: precedingJobId, waits: Math.max(0, takes) };
@@ -357,7 +405,10 @@ export class Job extends StoredJob implements AsyncDisposable {
     return error !== undefined && error === this.#outageError;
   }
 
-  /** @internal True while a write waits for space in the store. The value stays true if the stop signal has ended that wait. */
+  /**
+   * @internal True while a write waits for space in the store. The value stays true if the stop signal has
+   *   ended that wait.
+   */
   get waitsForRoom(): boolean {
     return this.#waitsForSpace;
   }
@@ -380,7 +431,8 @@ export class Job extends StoredJob implements AsyncDisposable {
   }
 
   /**
-   * @internal Ends this attempt as a failure. The job becomes dead if this was its last attempt, and is otherwise retried after the delay.
+   * @internal Ends this attempt as a failure. The job becomes dead if this was its last attempt, and is
+   *   otherwise retried after the delay.
    * @returns False if the cluster has no space to store the delay. The job is then still held.
    */
   fail(thrown: unknown, delayMs: number): Promise<boolean> {
@@ -413,7 +465,10 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#state === "held" && this.lost.aborted;
   }
 
-  /** Ends this worker's hold on the job without finishing the job. Waits until the outcome is written or the lease has ended. If the lease ends first, the write continues in the background. */
+  /**
+   * Ends this worker's hold on the job without finishing the job. Waits until the outcome is written or the
+   * lease has ended. If the lease ends first, the write continues in the background.
+   */
   #endTake(outcome: TakeOutcome): Promise<boolean> {
     if (this.#state === "held" && outcome.kind !== "excused") this.#failure = outcome;
     return this.#serialize(async () => {
@@ -437,7 +492,8 @@ export class Job extends StoredJob implements AsyncDisposable {
   #writeOutcome(outcome: TakeOutcome): Promise<boolean> {
     const { looseEnds: pendingOperations, closingClient: client, clock, spans, ttlSeconds } = this.#context;
     const store = new RetryingStore(pendingOperations.closed, { client, clock });
-    // Retry a write that a rate limit rejects, even if the worker is being stopped. Otherwise the job would be suspected of having crashed its worker.
+    // Retry a write that a rate limit rejects, even if the worker is being stopped. Otherwise the job would
+    // be suspected of having crashed its worker.
     const retryOptions: RetryOptions = {
       clock,
       signal: pendingOperations.closed,
@@ -513,15 +569,27 @@ export class Job extends StoredJob implements AsyncDisposable {
       this.#end("lost");
       const mayHaveCausedClose = this.#isHandedOut && this.#mayHaveCausedClose;
       const isJobToBlame =
-        (mayHaveCausedClose && this.#excusedRecord.wasClosed === true) || (this.#isHandedOut && this.#lease.hasFrozen);
-      const excusedOutcome = { kind: "excused", delayMs: 0, isSuspect: this.#isCrashSuspect, isClientClose: mayHaveCausedClose } as const;
-      if (this.#failure !== undefined || !isJobToBlame) void this.#writeOutcome(this.#failure ?? excusedOutcome);
+        (mayHaveCausedClose && this.#excusedRecord.wasClosed === true) ||
+        (this.#isHandedOut && this.#lease.hasFrozen);
+      const excusedOutcome = {
+        kind: "excused",
+        delayMs: 0,
+        isSuspect: this.#isCrashSuspect,
+        isClientClose: mayHaveCausedClose,
+      } as const;
+      if (this.#failure !== undefined || !isJobToBlame)
+        void this.#writeOutcome(this.#failure ?? excusedOutcome);
       this.#lostController.abort(error);
     }
     return error;
   }
 
-  /** True if this job may be the reason why the client was closed. A program closes its client at a shutdown, but also after an exception. If a close never used up an attempt, a job that causes the exception would be retried forever. So only the first close is free for a job, unless `work` was stopped before the close. */
+  /**
+   * True if this job may be the reason why the client was closed. A program closes its client at a shutdown,
+   * but also after an exception. If a close never used up an attempt, a job that causes the exception would
+   * be retried forever. So only the first close is free for a job, unless `work` was stopped before the
+   * close.
+   */
   get #mayHaveCausedClose(): boolean {
     return this.#lease.hasEndedWithClient && !this.#isReleased && this.#stopSignal?.aborted !== true;
   }

@@ -10,7 +10,11 @@ interface PendingJobOperationsDependencies {
 /** How long `close` waits for a cluster that doesn't answer. */
 const CLOSE_TIMEOUT_MS = 2000;
 
-/** Tracks the in-flight operations that take or give back jobs for one `Queue` object, including operations whose callers no longer wait. If the process exited during such an operation, its job would lose an attempt. So `work` and `close` wait for these operations. */
+/**
+ * Tracks the in-flight operations that take or give back jobs for one `Queue` object, including operations
+ * whose callers no longer wait. If the process exited during such an operation, its job would lose an
+ * attempt. So `work` and `close` wait for these operations.
+ */
 export class LooseEnds implements AsyncDisposable {
   readonly #pendingOperations = new Set<Promise<unknown>>();
   readonly #closeController = new AbortController();
@@ -19,7 +23,9 @@ export class LooseEnds implements AsyncDisposable {
     setMaxListeners(0, this.closed); // each pending operation adds a listener
   }
 
-  /** A signal that is aborted when the client has been closed and no longer waits for the pending operations. */
+  /**
+   * A signal that is aborted when the client has been closed and no longer waits for the pending operations.
+   */
   get closed(): AbortSignal {
     return this.#closeController.signal;
   }
@@ -40,7 +46,8 @@ export class LooseEnds implements AsyncDisposable {
     if (this.#pendingOperations.size === 0 || this.closed.aborted) return;
     const timeout = Promise.withResolvers<void>();
     const timer = this.dependencies.clock.setTimer(withinMs, timeout.resolve);
-    // Wait twice: if a job is taken after its caller has stopped waiting, a second operation follows that releases the job.
+    // Wait twice: if a job is taken after its caller has stopped waiting, a second operation follows that
+    // releases the job.
     const allSettled = Promise.all(this.#pendingOperations).then(() => Promise.all(this.#pendingOperations));
     await Promise.race([allSettled, timeout.promise]);
     timer.cancel();

@@ -1,4 +1,7 @@
-/** A worker's request to the leader for *offers*: ready jobs that no other worker is about to take. `JobOffers` is the leader's side. */
+/**
+ * A worker's request to the leader for *offers*: ready jobs that no other worker is about to take.
+ * `JobOffers` is the leader's side.
+ */
 import type { OfferRequest } from "@quorate/protocol";
 import { OFFER, type OfferOptions } from "../kv/requests";
 import type { RangeResult } from "../values/results";
@@ -7,7 +10,10 @@ import { CRASH_SUSPECT, type ReadyJob } from "./queue-keys";
 
 export interface OfferQuery {
   readonly count: number;
-  /** Whether the worker needs the oldest ready jobs. If false, the leader may skip a job that has become ready in the last 100 ms and is older than the jobs that the leader offered last. */
+  /**
+   * Whether the worker needs the oldest ready jobs. If false, the leader may skip a job that has become ready
+   * in the last 100 ms and is older than the jobs that the leader offered last.
+   */
   readonly needsOldest: boolean;
   readonly takesSuspects: boolean;
 }
@@ -15,10 +21,16 @@ export interface OfferQuery {
 /** The timeout for withdrawing offers. They expire by themselves soon after. */
 const WITHDRAW_TIMEOUT_MS = 1000;
 
-/** The jobs that the leader has offered to one `Queue` object. The leader withholds these jobs from other workers for a moment. */
+/**
+ * The jobs that the leader has offered to one `Queue` object. The leader withholds these jobs from other
+ * workers for a moment.
+ */
 export class OfferedJobs {
   #workerId: string | undefined;
-  /** The ids of the most recently offered jobs that are still ready, as far as this worker knows. "unknown" until the leader's response has arrived. */
+  /**
+   * The ids of the most recently offered jobs that are still ready, as far as this worker knows. "unknown"
+   * until the leader's response has arrived.
+   */
   #unusedOfferIds: Set<string> | "unknown" = new Set();
 
   constructor(private readonly context: QueueContext) {}

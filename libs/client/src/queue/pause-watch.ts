@@ -4,7 +4,8 @@ import { WatchCompactedError } from "../watch/watch";
 import type { QueueContext } from "./queue-context";
 
 /**
- * Waits until a paused queue may have been resumed, or the signal is aborted. The function also returns if no fan-out has served its watch for some seconds. So the caller must read the queue again to learn its state.
+ * Waits until a paused queue may have been resumed, or the signal is aborted. The function also returns if no
+ * fan-out has served its watch for some seconds. So the caller must read the queue again to learn its state.
  *
  * @param pausedRevision A revision at which the queue was paused.
  */

@@ -1,4 +1,6 @@
-/** A job's payload, serialized to bytes. For a typed queue, the payload is also checked against the schema. */
+/**
+ * A job's payload, serialized to bytes. For a typed queue, the payload is also checked against the schema.
+ */
 import { messageOf } from "@quorate/base";
 import { createEncoder, InvalidValueError } from "../bucket/bucket-entry";
 import { exactJson } from "../bucket/exact-json";
@@ -12,7 +14,10 @@ import { isRecord } from "../values/record";
 export interface EncodedPayload {
   /** Roughly the size of the bytes. */
   readonly size: number;
-  /** The serialized payload. This is a promise only if the schema is asynchronous. The promise rejects with an {@link InvalidValueError} if the payload is invalid. */
+  /**
+   * The serialized payload. This is a promise only if the schema is asynchronous. The promise rejects with an
+   * {@link InvalidValueError} if the payload is invalid.
+   */
   readonly bytes: Uint8Array | Promise<Uint8Array>;
 }
 
@@ -26,7 +31,9 @@ type PayloadContext = Pick<QueueContext, "schema" | "keys">;
 export function encodePayload(payload: unknown, { schema, keys }: PayloadContext): EncodedPayload {
   if (schema === undefined) {
     const isJson = Array.isArray(payload) || isRecord(payload);
-    const bytes = toBytes(isJson ? stringifyUntypedPayload(payload, keys.name) : copyIfBytes(payload as Bytes));
+    const bytes = toBytes(
+      isJson ? stringifyUntypedPayload(payload, keys.name) : copyIfBytes(payload as Bytes),
+    );
     return { size: bytes.length, bytes };
   }
   const toError = (cause: unknown): Error =>
@@ -34,7 +41,8 @@ export function encodePayload(payload: unknown, { schema, keys }: PayloadContext
   const json = createEncoder(schema, payload, toError)();
   if (typeof json === "string") return encodePayload(json, { keys });
   const bytes = json.then(toBytes);
-  bytes.catch(() => undefined); // avoids an unhandled rejection if the call fails for another reason before it awaits the bytes
+  // Avoids an unhandled rejection if the call fails for another reason before it awaits the bytes.
+  bytes.catch(() => undefined);
   return { size: Buffer.byteLength(JSON.stringify(payload)), bytes };
 }
 

@@ -26,7 +26,10 @@ export interface QueueDependencies extends CommitDependencies {
   };
   /** The client that takes and finishes jobs. Its writes may use the headroom beyond the space quota. */
   readonly workerClient: QueueDependencies["client"];
-  /** Like `workerClient`, but this client still works while the connection is being closed. It is used to release the jobs that are still held at that time. */
+  /**
+   * Like `workerClient`, but this client still works while the connection is being closed. It is used to
+   * release the jobs that are still held at that time.
+   */
   readonly closingClient: RecipeClient;
   readonly clock: Clock;
   /** Default: the system's scheduler. */

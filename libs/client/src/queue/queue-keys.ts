@@ -13,8 +13,13 @@ import { between, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { OperationResult } from "../values/results";
 
-/** Matches a queue name whose keys would lie among the keys of another queue, such as `app/ready` among those of `app`. Names such as `app/jobs` are too common to reject. Their keys sort after all job ids of `app`, which begin with digits, so the queue `app` can skip them. */
-const NESTED_QUEUE_NAME_PATTERN = /\/(?:(?:ready|taken|dead|causes|delayed|excused|names|ids)(?:\/|$)|jobs\/(?:[\0-9]|$))/;
+/**
+ * Matches a queue name whose keys would lie among the keys of another queue, such as `app/ready` among those
+ * of `app`. Names such as `app/jobs` are too common to reject. Their keys sort after all job ids of `app`,
+ * which begin with digits, so the queue `app` can skip them.
+ */
+const NESTED_QUEUE_NAME_PATTERN =
+  /\/(?:(?:ready|taken|dead|causes|delayed|excused|names|ids)(?:\/|$)|jobs\/(?:[\0-9]|$))/;
 
 /** A job's key in `ready`. */
 export interface ReadyJob {
@@ -24,7 +29,10 @@ export interface ReadyJob {
   readonly mark: string;
 }
 
-/** The value of a job's key in `ready` if the job's last worker died while holding it. The job may have caused that crash. */
+/**
+ * The value of a job's key in `ready` if the job's last worker died while holding it. The job may have caused
+ * that crash.
+ */
 export const CRASH_SUSPECT = "alone";
 
 const REASON_CHARACTERS_MAX = 1000;
@@ -51,7 +59,10 @@ export class QueueKeys extends QueueLayout {
     this.#isNotPaused = compare.missing(this.pauseKey);
   }
 
-  /** The range that covers the queue's keys in `ready` and `taken`. These keys hold the states of jobs, but no payloads. */
+  /**
+   * The range that covers the queue's keys in `ready` and `taken`. These keys hold the states of jobs, but no
+   * payloads.
+   */
   get states(): KeyRange {
     return between(this.of("ready"), this.all("taken").end!);
   }
@@ -64,7 +75,10 @@ export class QueueKeys extends QueueLayout {
     return operation.range(part === "delayed" ? this.delays : this.all(part), { countOnly: true });
   }
 
-  /** Returns the transaction that takes and reads a job, if the job is still ready and the queue isn't paused. The cluster rejects the transaction if somebody has deleted the job's payload. */
+  /**
+   * Returns the transaction that takes and reads a job, if the job is still ready and the queue isn't paused.
+   * The cluster rejects the transaction if somebody has deleted the job's payload.
+   */
   take(job: ReadyJob, lease: bigint): TransactionPlan {
     const { id } = job;
     const nameKey = this.nameOf(id);
@@ -110,7 +124,11 @@ export class QueueKeys extends QueueLayout {
     return [operation.put(this.of("taken", id), time), operation.put(this.delayedUntil(time, id), value)];
   }
 
-  /** Returns the transaction that copies a payload between `jobs` and `dead`. If a job is just below the size limit of requests, its payload doesn't fit into one transaction with the other writes that move the job. So the payload is copied first. This request is smaller than the request that added the job. */
+  /**
+   * Returns the transaction that copies a payload between `jobs` and `dead`. If a job is just below the size
+   * limit of requests, its payload doesn't fit into one transaction with the other writes that move the job.
+   * So the payload is copied first. This request is smaller than the request that added the job.
+   */
   copy(from: StoredKey, to: string): TransactionPlan {
     const conditions = [compare.modRevision(from.key, "=", from.modRevision)];
     return { conditions, then: [operation.put(to, from.value)], otherwise: [] };
@@ -119,7 +137,8 @@ export class QueueKeys extends QueueLayout {
   /**
    * Returns the operations that move a job to `dead`.
    *
-   * @param payload `undefined` if the payload was copied already. The key in `dead` is still written, because it must have the same revision as the key in `causes`.
+   * @param payload `undefined` if the payload was copied already. The key in `dead` is still written, because
+   *   it must have the same revision as the key in `causes`.
    */
   toDead(id: string, payload: Uint8Array | undefined, cause?: Cause): Operation[] {
     const operations = [

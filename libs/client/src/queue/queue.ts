@@ -38,9 +38,15 @@ import {
 } from "../calls/options";
 
 export const QUEUE_OPTIONS = {
-  /** Seconds until the jobs of a worker that died are ready again. Default: 10. The cluster raises a lower value to its minimum lease TTL. */
+  /**
+   * Seconds until the jobs of a worker that died are ready again. Default: 10. The cluster raises a lower
+   * value to its minimum lease TTL.
+   */
   ttlSeconds: LEASE_SECONDS,
-  /** The maximum number of attempts per job. After that the job is dead: it is kept, but not taken any more. Give all workers the same value. Default: 5. */
+  /**
+   * The maximum number of attempts per job. After that the job is dead: it is kept, but not taken any more.
+   * Give all workers the same value. Default: 5.
+   */
   attemptsMax: POSITIVE_INTEGER,
   /** Called when this client has given a job up as dead. Default: a process warning. */
   onDead: callback<(id: string, attempts: number) => void>(),
@@ -70,7 +76,9 @@ export interface QueueCounts {
 export const JOB_LIST_OPTIONS = {
   /** The cursor from the field `nextJob` of the previous page. Default: the first page. */
   after: STRING,
-  /** The maximum number of jobs in the page, up to 1,000. A page also ends after 4 MiB of payloads. Default: 100. */
+  /**
+   * The maximum number of jobs in the page, up to 1,000. A page also ends after 4 MiB of payloads. Default: 100.
+   */
   limit: option<number>(
     `a whole number from 1 to ${PAGE_JOBS_MAX}`,
     (limit) => POSITIVE_INTEGER.accepts(limit) && limit <= PAGE_JOBS_MAX,
@@ -150,7 +158,9 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     // The callback runs in a microtask, so that an exception in it can't interrupt a step of the queue.
     const onJobDead = (id: string, attempts: number): void =>
       dependencies.spans.inForeground(() =>
-        queueMicrotask(() => (onDead === undefined ? warnOfDeadJob(id, attempts) : onDead(toPublicId(id), attempts))),
+        queueMicrotask(() =>
+          onDead === undefined ? warnOfDeadJob(id, attempts) : onDead(toPublicId(id), attempts),
+        ),
       );
     this.#context = {
       ...dependencies,
@@ -304,7 +314,9 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   }
 
   /**
-   * Calls `handler` with each job, until the signal is aborted or the client is closed. When the handler returns, the job is finished, unless the handler has ended the job itself. If the handler throws, the job is retried later.
+   * Calls `handler` with each job, until the signal is aborted or the client is closed. When the handler
+   * returns, the job is finished, unless the handler has ended the job itself. If the handler throws, the job
+   * is retried later.
    *
    * @throws {QuorateError} The cluster refuses to hand out jobs, for example to this user. UNAVAILABLE: the
    *   connection has given up.
@@ -365,7 +377,10 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     return changeAllDead(change, options, this.#storedJobs, this.#context);
   }
 
-  /** Takes the next job. If a job's payload doesn't fit the schema, that job's attempt fails, and the caller gets the following job. */
+  /**
+   * Takes the next job. If a job's payload doesn't fit the schema, that job's attempt fails, and the caller
+   * gets the following job.
+   */
   async #take(kind: "take" | "tryTake", options: WaitOptions): Promise<Taken | undefined> {
     TAKE_CALL.check(options);
     const job = await withDeadline(options, this.#context, async (signal) => {

@@ -28,7 +28,10 @@ export interface ReadyJobs {
 
 const JITTER_MS_MIN = 16;
 const JITTER_MS_MAX = 1000;
-/** A deleted key in `taken` may mean that a worker's lease has expired. After such a deletion, the worker checks for abandoned jobs at a random moment between half this time and this time. */
+/**
+ * A deleted key in `taken` may mean that a worker's lease has expired. After such a deletion, the worker
+ * checks for abandoned jobs at a random moment between half this time and this time.
+ */
 const ABANDONED_CHECK_MS = 1000;
 /**
  * The longest timer for a delayed job. The wall clock may jump and timers don't, so a long delay is rechecked
@@ -37,7 +40,10 @@ const ABANDONED_CHECK_MS = 1000;
 const DELAY_RECHECK_MS = 60_000;
 /** More ready jobs than this count as a backlog, and close the watch. */
 const BACKLOG_JOBS = 256;
-/** With a backlog there is no watch, so a worker polls for abandoned and newly delayed jobs at this interval. The interval leaves time to requeue an abandoned job within {@link ABANDONED_CHECK_MS}. */
+/**
+ * With a backlog there is no watch, so a worker polls for abandoned and newly delayed jobs at this interval.
+ * The interval leaves time to requeue an abandoned job within {@link ABANDONED_CHECK_MS}.
+ */
 const BACKLOG_READ_MS = ABANDONED_CHECK_MS / 2;
 /** How long the watch stays open while no caller wants a job. */
 const IDLE_CLOSE_MS = 10_000;
@@ -69,7 +75,8 @@ export class ReadyWatch {
   /**
    * Returns the cached ready jobs.
    *
-   * @returns `undefined` if the worker must read the ready jobs, and then call {@link update}. "backlog" if the worker only knows that jobs were ready a moment ago.
+   * @returns `undefined` if the worker must read the ready jobs, and then call {@link update}. "backlog" if
+   *   the worker only knows that jobs were ready a moment ago.
    */
   cachedJobs(): ReadyJobs | "backlog" | undefined {
     this.#idleTimer?.cancel();
@@ -103,7 +110,10 @@ export class ReadyWatch {
     this.#readyJobsById = new Map(readResult.ready.map((job) => [job.id, job]));
   }
 
-  /** Removes from the cache the jobs that this worker has taken, or has found to be no longer ready. The watch events for these jobs may come later. */
+  /**
+   * Removes from the cache the jobs that this worker has taken, or has found to be no longer ready. The watch
+   * events for these jobs may come later.
+   */
   forget(jobs: readonly ReadyJob[]): void {
     for (const { id, revision } of jobs)
       if (this.#readyJobsById.get(id)?.revision === revision) this.#readyJobsById.delete(id);
@@ -129,7 +139,9 @@ export class ReadyWatch {
     if (this.#watchController === undefined) void this.#openWatch(view);
     this.#scheduleRead(view.dueInMs);
     const knownRevisionById = new Map(view.ready.map(({ id, revision }) => [id, revision]));
-    const newJobs = [...this.#readyJobsById.values()].filter(({ id, revision }) => knownRevisionById.get(id) !== revision);
+    const newJobs = [...this.#readyJobsById.values()].filter(
+      ({ id, revision }) => knownRevisionById.get(id) !== revision,
+    );
     const waiter: Waiter = {
       ...Promise.withResolvers<void>(),
       newJobIds: new Set(),
@@ -185,7 +197,8 @@ export class ReadyWatch {
       for await (const event of client.watch([keys.delays, keys.states], options))
         if (this.#watchController === watch && event.revision > this.#readRevision) this.#applyEvent(event);
     } catch (error) {
-      if (this.#watchController === watch && !(error instanceof WatchCompactedError)) this.#waiter?.reject(error);
+      if (this.#watchController === watch && !(error instanceof WatchCompactedError))
+        this.#waiter?.reject(error);
     }
     if (this.#watchController === watch) this.close();
   }
@@ -254,7 +267,10 @@ export class ReadyWatch {
 interface Waiter extends PromiseWithResolvers<void> {
   /** The ids of the ready jobs that are new to the worker. */
   readonly newJobIds: Set<string>;
-  /** When the first new job was seen. The worker then waits for the random jitter `delayMs`, so that another worker may take the job first. */
+  /**
+   * When the first new job was seen. The worker then waits for the random jitter `delayMs`, so that another
+   * worker may take the job first.
+   */
   readyAt: number;
   delayMs: number;
   timer: Timer | undefined;

@@ -2,7 +2,10 @@ import { inspect } from "node:util";
 import { messageOf } from "@quorate/base";
 import { ignoreErrors } from "../calls/traces";
 
-/** Returns a description of any value that a job handler may throw. Several formats are tried, because a plain object has no useful string form, and a getter may throw. */
+/**
+ * Returns a description of any value that a job handler may throw. Several formats are tried, because a plain
+ * object has no useful string form, and a getter may throw.
+ */
 export function describeThrown(thrown: unknown, toText: (thrown: unknown) => unknown = messageOf): string {
   for (const format of [toText, inspect]) {
     try {

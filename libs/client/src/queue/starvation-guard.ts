@@ -1,7 +1,10 @@
 /**
  * Prevents jobs that are released again and again from starving the other jobs.
  *
- * A released job keeps its position and its attempts, so a worker that always takes the first ready job could cycle among a few released jobs forever. Moving such jobs to the end would change their ids, which define their position. So the worker alternates instead: after a job is released a second time, the worker takes one job that it has never released. Then the worker continues after the job that it released last.
+ * A released job keeps its position and its attempts, so a worker that always takes the first ready job could
+ * cycle among a few released jobs forever. Moving such jobs to the end would change their ids, which define
+ * their position. So the worker alternates instead: after a job is released a second time, the worker takes
+ * one job that it has never released. Then the worker continues after the job that it released last.
  */
 export class StarvationGuard {
   /** The highest id that was released. */

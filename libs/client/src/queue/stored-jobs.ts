@@ -32,7 +32,10 @@ interface NewJob {
   readonly after?: string | undefined;
 }
 
-/** The job or key that keeps a caller-chosen id in use. `liveId` is the stored id of the job. It is missing if the chosen id is only remembered in `ids`, or is the unique id of a job. */
+/**
+ * The job or key that keeps a caller-chosen id in use. `liveId` is the stored id of the job. It is missing if
+ * the chosen id is only remembered in `ids`, or is the unique id of a job.
+ */
 interface IdHolder {
   readonly liveId?: string;
 }
@@ -80,9 +83,12 @@ export class StoredJobs {
   }
 
   /**
-   * Finds what keeps a job id in use: a live job that has the id, or any job that had it recently. A dead job holds a caller-chosen id no longer than a finished job does. Otherwise a nightly job that has died once would never run again.
+   * Finds what keeps a job id in use: a live job that has the id, or any job that had it recently. A dead job
+   * holds a caller-chosen id no longer than a finished job does. Otherwise a nightly job that has died once
+   * would never run again.
    *
-   * @param finishingJobKey The key in `jobs` of the job that this transaction finishes. That job doesn't count as a holder.
+   * @param finishingJobKey The key in `jobs` of the job that this transaction finishes. That job doesn't
+   *   count as a holder.
    */
   async findIdHolder(
     tx: Transaction,
@@ -90,7 +96,8 @@ export class StoredJobs {
     finishingJobKey: string | undefined,
   ): Promise<IdHolder | undefined> {
     const { keys } = this.context;
-    // The id may also be the unique `jobId` from the error of a failed `add`, so look it up directly in `jobs` and `dead` too.
+    // The id may also be the unique `jobId` from the error of a failed `add`, so look it up directly in
+    // `jobs` and `dead` too.
     const [job, dead, rememberedId, nameKeyValue] = await Promise.all([
       tx.get(keys.of("jobs", id)),
       tx.get(keys.of("dead", id)),
@@ -99,11 +106,15 @@ export class StoredJobs {
     ]);
     if ((job ?? dead ?? rememberedId) !== undefined) return {};
     const isLive =
-      keys.of("jobs", nameKeyValue?.text) !== finishingJobKey && (await this.#changes.leadsToLiveJob(tx, nameKeyValue));
+      keys.of("jobs", nameKeyValue?.text) !== finishingJobKey &&
+      (await this.#changes.leadsToLiveJob(tx, nameKeyValue));
     return isLive ? { liveId: nameKeyValue!.text } : undefined;
   }
 
-  /** Returns the stored id of the job that holds a chosen id, if a worker is running that job. A delayed job also has a key in `taken`, but that key has no lease. */
+  /**
+   * Returns the stored id of the job that holds a chosen id, if a worker is running that job. A delayed job
+   * also has a key in `taken`, but that key has no lease.
+   */
   async runningJobId(tx: Transaction, { liveId }: IdHolder): Promise<string | undefined> {
     const taken = liveId === undefined ? undefined : await tx.get(this.context.keys.of("taken", liveId));
     return (taken?.lease ?? 0n) === 0n ? undefined : liveId;

@@ -35,7 +35,10 @@ type CommitOperations = (
   ...operations: Operation[]
 ) => Promise<{ revision: number; results: readonly OperationResult[] }>;
 
-/** Takes a job if it is still ready. The call waits for the outcome even after the lease has ended, because the worker can refund the job's attempt only if it knows that it took the job. */
+/**
+ * Takes a job if it is still ready. The call waits for the outcome even after the lease has ended, because
+ * the worker can refund the job's attempt only if it knows that it took the job.
+ */
 export async function takeJob(
   readyJob: ReadyJob,
   lease: WorkerLease,
@@ -97,10 +100,13 @@ async function handleRejectedTake(
   if (error.code === "NOT_FOUND") lease.end(error);
   if (lease.over.aborted) return { isNoLongerReady: false };
   if (isTemporary(error) || isExhausted(error)) return { isNoLongerReady: false, error };
-  // Somebody may have deleted the job's payload and left its other keys. If so, delete the key in `readyKey` too.
+  // Somebody may have deleted the job's payload and left its other keys. If so, delete the key in `readyKey`
+  // too.
   const conditions = [compare.missing(keys.of("jobs", id))];
   const plan = { conditions, then: [operation.delete(keys.of("ready", id))], otherwise: [] };
-  const response = await commitPlan(client, plan, { signal: pendingOperations.closed }).catch(() => undefined);
+  const response = await commitPlan(client, plan, { signal: pendingOperations.closed }).catch(
+    () => undefined,
+  );
   return response?.succeeded === true ? { isNoLongerReady: true } : { isNoLongerReady: false, error };
 }
 
@@ -131,7 +137,8 @@ async function resolveLostTake(
   let revision = 0;
   const readPart = (part: "jobs" | "taken" | "excused"): Operation =>
     operation.get(keys.of(part, job.id), { revision });
-  // When the lease ended, its keys in `taken` were deleted. So read them at the revision at which the job was taken.
+  // When the lease ended, its keys in `taken` were deleted. So read them at the revision at which the job was
+  // taken.
   if (!lease.isAlive && !hasSucceeded(results[0])) {
     revision = await findFirstChange(readyKey, job.revision, currentRevision, commit);
     [taken] = keysRead((await commit(readPart("taken"))).results[0]);
@@ -143,7 +150,10 @@ async function resolveLostTake(
   return stored?.modRevision === taken.modRevision ? { job: stored, excused, mark: job.mark } : undefined;
 }
 
-/** Returns the first uncompacted revision, up to `currentRevision`, at which the key's mod revision was no longer `writtenRevision`. Uses binary search. */
+/**
+ * Returns the first uncompacted revision, up to `currentRevision`, at which the key's mod revision was no
+ * longer `writtenRevision`. Uses binary search.
+ */
 async function findFirstChange(
   key: string,
   writtenRevision: number,

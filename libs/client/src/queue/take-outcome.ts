@@ -24,7 +24,11 @@ export type TakeOutcome =
   | ({ readonly kind: "given-up" } & JobFailure)
   /** The job's worker has died: another worker has found the job abandoned. */
   | { readonly kind: "crashed" }
-  /** The attempt is excused: the job is not to blame, so the attempt doesn't count. A job that was suspected of an earlier crash stays a suspect. `isClientClose` means that the attempt ended because the client was closed, which is excused only once per job. */
+  /**
+   * The attempt is excused: the job is not to blame, so the attempt doesn't count. A job that was suspected
+   * of an earlier crash stays a suspect. `isClientClose` means that the attempt ended because the client was
+   * closed, which is excused only once per job.
+   */
   | {
       readonly kind: "excused";
       readonly delayMs: number;
@@ -59,13 +63,18 @@ export interface TakeOutcomeWrites {
 }
 
 const CRASH_REASON = "its worker ended or froze";
-/** A job remembers the revisions of its excused attempts (those that don't count against it), to detect duplicates. This is the maximum number of remembered revisions. A worker resends an excuse only until it gets a response, so few excuses are in flight for one job. */
+/**
+ * A job remembers the revisions of its excused attempts (those that don't count against it), to detect
+ * duplicates. This is the maximum number of remembered revisions. A worker resends an excuse only until it
+ * gets a response, so few excuses are in flight for one job.
+ */
 const EXCUSED_REVISIONS_MAX = 16;
 
 /**
  * Computes the writes that end a worker's hold on a job.
  *
- * @returns `undefined` if there is nothing to write, for example because an earlier call has written the outcome.
+ * @returns `undefined` if there is nothing to write, for example because an earlier call has written the
+ *   outcome.
  */
 export function planTakeOutcome(
   outcome: TakeOutcome,
@@ -96,16 +105,24 @@ export function planTakeOutcome(
   if (outcome.kind === "excused") {
     const updatedExcusedRecord = withExcuse(excusedRecord, take, outcome.isClientClose);
     // After the store was restored from a backup, it may have no record that the job was taken.
-    if (updatedExcusedRecord === undefined || job.modRevision < take.revision || updatedExcusedRecord.takes >= job.version)
+    if (
+      updatedExcusedRecord === undefined ||
+      job.modRevision < take.revision ||
+      updatedExcusedRecord.takes >= job.version
+    )
       return undefined;
     const requeueWrites = requeue(outcome.delayMs, outcome.isSuspect);
     if (isQuotaFull) return isTakeUnresolved ? requeueWrites : undefined;
     const putExcuse = putExcused(keys, take.id, updatedExcusedRecord);
-    return isTakeUnresolved || isRequeued ? { ...requeueWrites, then: [...requeueWrites.then, putExcuse] } : { then: [putExcuse] };
+    return isTakeUnresolved || isRequeued
+      ? { ...requeueWrites, then: [...requeueWrites.then, putExcuse] }
+      : { then: [putExcuse] };
   }
 
   const mustApplyOutcome =
-    outcome.kind === "crashed" ? isAbandoned : isTakeUnresolved || (isRequeued && outcome.kind === "given-up");
+    outcome.kind === "crashed"
+      ? isAbandoned
+      : isTakeUnresolved || (isRequeued && outcome.kind === "given-up");
   if (!mustApplyOutcome) return undefined;
   const attempts = countAttempts(job, jobKeys.excused);
   if (outcome.kind === "failed" && attempts < attemptsMax) return requeue(outcome.delayMs, false);
@@ -124,10 +141,16 @@ export function planTakeOutcome(
     ...(outcome.kind !== "given-up" && { excused: excusedRecord }),
   };
   const payload = hasPayloadCopy(jobKeys) ? undefined : job.value;
-  return { then: keys.toDead(take.id, payload, isQuotaFull ? undefined : cause), deadAfterAttempts: attempts };
+  return {
+    then: keys.toDead(take.id, payload, isQuotaFull ? undefined : cause),
+    deadAfterAttempts: attempts,
+  };
 }
 
-/** Requeues a dead job that ran out of attempts only because an attempt was counted that is now excused. The job's other attempts still count. */
+/**
+ * Requeues a dead job that ran out of attempts only because an attempt was counted that is now excused. The
+ * job's other attempts still count.
+ */
 function planRevival(
   take: Take,
   isClientClose: boolean | undefined,
@@ -151,7 +174,8 @@ function planRevival(
 /**
  * Adds an attempt to the job's record of excused attempts, which are those that don't count against the job.
  *
- * @returns The new record. `undefined` if the attempt is excused already, or if `retry` has reset the job's attempts since.
+ * @returns The new record. `undefined` if the attempt is excused already, or if `retry` has reset the job's
+ *   attempts since.
  */
 function withExcuse(
   { takes, revisions, since, wasClosed, traceparent, after }: Excused,

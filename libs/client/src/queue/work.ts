@@ -22,11 +22,20 @@ import {
 export const WORK_OPTIONS = {
   /** The number of jobs that are worked on at once. Default: 1. */
   concurrency: POSITIVE_INTEGER,
-  /** When this signal is aborted, `work` stops taking jobs. `work` resolves once each job that it took is finished or released. */
+  /**
+   * When this signal is aborted, `work` stops taking jobs. `work` resolves once each job that it took is
+   * finished or released.
+   */
   signal: SIGNAL,
-  /** The time limit of a handler in milliseconds. After that time `job.lost` is aborted, and the attempt has failed. Default: no limit. */
+  /**
+   * The time limit of a handler in milliseconds. After that time `job.lost` is aborted, and the attempt has
+   * failed. Default: no limit.
+   */
   timeoutMs: POSITIVE_MILLISECONDS,
-  /** The delay in milliseconds before a job whose handler threw is retried. A given delay doubles with each attempt, up to a minute. Default: 1 s, and four times as long with each attempt, up to 15 minutes. */
+  /**
+   * The delay in milliseconds before a job whose handler threw is retried. A given delay doubles with each
+   * attempt, up to a minute. Default: 1 s, and four times as long with each attempt, up to 15 minutes.
+   */
   retryDelayMs: DELAY,
   /**
    * Called with what a handler has thrown, or with the reason why its job could not be finished. Default: a
@@ -36,11 +45,17 @@ export const WORK_OPTIONS = {
 };
 export type WorkOptions = OptionsOf<typeof WORK_OPTIONS>;
 
-/** The default retry backoff. With the default of five attempts, a job survives an outage of 1 + 4 + 16 + 64 = 85 s. */
+/**
+ * The default retry backoff. With the default of five attempts, a job survives an outage of 1 + 4 + 16 + 64 =
+ * 85 s.
+ */
 const DEFAULT_BACK_OFF = { firstMs: 1000, factor: 4, maxMs: 900_000 };
 const WARNING_CHARACTERS_MAX = 1000;
 const CUSTOM_RETRY_DELAY_MS_MAX = 60_000;
-/** If a quota leaves no space to store a failed job's retry delay, the worker holds the job until the retry, and works on other jobs meanwhile. This is the maximum number of jobs that are held in this way. */
+/**
+ * If a quota leaves no space to store a failed job's retry delay, the worker holds the job until the retry,
+ * and works on other jobs meanwhile. This is the maximum number of jobs that are held in this way.
+ */
 const PENDING_RETRIES_MAX = 100;
 
 /** Calls `handler` with one job after another, in `concurrency` loops. */
@@ -53,7 +68,8 @@ export async function work(
   const { clock, keys, looseEnds: pendingOperations, ttlSeconds, schema } = context;
   const warn = (error: unknown, job: Job): void => warnOfFailure(error, job, keys);
   const { concurrency = 1, retryDelayMs, timeoutMs, signal, onError = warn } = options;
-  // Restore the caller's async context for each job. Otherwise a handler that calls `enterWith` would leak its context to the next job's handler.
+  // Restore the caller's async context for each job. Otherwise a handler that calls `enterWith` would leak
+  // its context to the next job's handler.
   const inCallersContext = AsyncLocalStorage.snapshot();
   const handleTyped = async (job: Job): Promise<unknown> => {
     await decodePayload(job, context);
@@ -66,7 +82,9 @@ export async function work(
       ? DEFAULT_BACK_OFF
       : { firstMs: Math.max(0, retryDelayMs), maxMs: CUSTOM_RETRY_DELAY_MS_MAX };
   const failureController = new AbortController();
-  using stopping = new CombinedSignal(signal === undefined ? [failureController.signal] : [failureController.signal, signal]);
+  using stopping = new CombinedSignal(
+    signal === undefined ? [failureController.signal] : [failureController.signal, signal],
+  );
   setMaxListeners(0, stopping.signal);
   const pendingRetries = new Set<Promise<void>>();
 
@@ -80,13 +98,18 @@ export async function work(
     await endAttempt(0);
   }
 
-  /** Runs the handler with its timeout. A handler that has timed out can't be stopped. But it can't finish its job any more, and the next job doesn't wait for it. */
+  /**
+   * Runs the handler with its timeout. A handler that has timed out can't be stopped. But it can't finish its
+   * job any more, and the next job doesn't wait for it.
+   */
   async function handleWithTimeout(job: Job): Promise<void> {
     let timer: Timer | undefined;
     // A handler that waits for the cluster, or for space in the store, isn't slow, so its timeout restarts.
     const startTimer = (handlerTimeoutMs: number): void => {
       timer = clock.setTimer(handlerTimeoutMs, () =>
-        job.waitsForCluster || (job.waitsForRoom && !stopping.signal.aborted) ? startTimer(handlerTimeoutMs) : job.timeOut(handlerTimeoutMs),
+        job.waitsForCluster || (job.waitsForRoom && !stopping.signal.aborted)
+          ? startTimer(handlerTimeoutMs)
+          : job.timeOut(handlerTimeoutMs),
       );
     };
     if (timeoutMs !== undefined) startTimer(timeoutMs);
@@ -104,12 +127,15 @@ export async function work(
       await handleWithTimeout(job);
       await job.finishIfOpen();
     } catch (error) {
-      // If `work` is being stopped, and that has interrupted the handler or a wait for space in the store, the attempt doesn't count as a failure.
+      // If `work` is being stopped, and that has interrupted the handler or a wait for space in the store,
+      // the attempt doesn't count as a failure.
       if (stopping.signal.aborted && (job.waitsForRoom || isCausedBy(stopping.signal, error)))
         return void (await job.excuse(0));
       span?.recordError(error);
       span?.fail(error);
-      const pendingRetry: Promise<void> = retryLater(job, error).finally(() => pendingRetries.delete(pendingRetry));
+      const pendingRetry: Promise<void> = retryLater(job, error).finally(() =>
+        pendingRetries.delete(pendingRetry),
+      );
       pendingRetries.add(pendingRetry);
       onError(error, job);
       if (pendingRetries.size > PENDING_RETRIES_MAX) await pendingRetry;
@@ -142,7 +168,10 @@ export async function work(
   failureController.signal.throwIfAborted();
 }
 
-/** Decodes the payload of a job from `take`, and returns whether the payload fits the schema. If it doesn't, the job's attempt is recorded as failed, as `work` would do. */
+/**
+ * Decodes the payload of a job from `take`, and returns whether the payload fits the schema. If it doesn't,
+ * the job's attempt is recorded as failed, as `work` would do.
+ */
 export async function fitsSchema(job: Job, context: QueueContext): Promise<boolean> {
   try {
     await decodePayload(job, context);
@@ -160,7 +189,10 @@ function warnOfFailure(error: unknown, job: Job, keys: QueueContext["keys"]): vo
   );
 }
 
-/** Returns whether the abort of a signal caused the error. Calls that take a signal throw the signal's reason, or an error with that reason as its cause. */
+/**
+ * Returns whether the abort of a signal caused the error. Calls that take a signal throw the signal's reason,
+ * or an error with that reason as its cause.
+ */
 function isCausedBy({ reason }: AbortSignal, thrown: unknown): boolean {
   try {
     return thrown === reason || (thrown as { readonly cause?: unknown } | undefined)?.cause === reason;

@@ -9,7 +9,10 @@ const IDLE_REVOKE_MS = 10_000;
 /** How many times per TTL a timer checks that the process has not stalled. */
 const STALL_CHECKS_PER_TTL = 10;
 
-/** The lease of all jobs that one `Queue` object has taken. The lease ends when the client is closed, or when it has been unused for a while. */
+/**
+ * The lease of all jobs that one `Queue` object has taken. The lease ends when the client is closed, or when
+ * it has been unused for a while.
+ */
 export class WorkerLease implements AsyncDisposable {
   readonly #endController = new AbortController();
   #useCount = 0;
@@ -45,18 +48,28 @@ export class WorkerLease implements AsyncDisposable {
     return reason instanceof QuorateError && reason.code === "CANCELLED";
   }
 
-  /** True while the lease certainly exists. The clock is checked too, because a process that was suspended gets the `lost` signal late. */
+  /**
+   * True while the lease certainly exists. The clock is checked too, because a process that was suspended
+   * gets the `lost` signal late.
+   */
   get isAlive(): boolean {
     return !this.over.aborted && this.lease.remainingMs > 0;
   }
 
-  /** True if this process has recently stalled for so long that it missed a lease renewal. A job's handler may have blocked the event loop, and would do so again. So in this case the loss of the lease uses up an attempt of each held job. In an outage it doesn't. */
+  /**
+   * True if this process has recently stalled for so long that it missed a lease renewal. A job's handler may
+   * have blocked the event loop, and would do so again. So in this case the loss of the lease uses up an
+   * attempt of each held job. In an outage it doesn't.
+   */
   get hasFrozen(): boolean {
     this.#checkForStall();
     return this.context.clock.now() - this.#lastStalledAt < this.#ttlMs;
   }
 
-  /** Keeps the lease from being revoked as idle until the result is disposed of. Dispose of the result exactly once. */
+  /**
+   * Keeps the lease from being revoked as idle until the result is disposed of. Dispose of the result exactly
+   * once.
+   */
   use(): Disposable {
     this.#useCount += 1;
     this.#idleTimer?.cancel();
@@ -75,7 +88,8 @@ export class WorkerLease implements AsyncDisposable {
     this.#stallCheckTimer?.cancel();
     this.context.ended(this);
     this.#endController.abort(reason);
-    // Revoke the lease only after the jobs have been requeued, so that no other worker finds them abandoned. If the revocation fails, the lease expires.
+    // Revoke the lease only after the jobs have been requeued, so that no other worker finds them abandoned.
+    // If the revocation fails, the lease expires.
     this.context.looseEnds
       .settled(this.#ttlMs)
       .then(() => this.context.spans.inBackground(() => this.lease.revoke()))

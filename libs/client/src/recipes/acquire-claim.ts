@@ -15,7 +15,10 @@ const DEFAULT_TTL_SECONDS = 10;
 const ACQUIRE_CALL = new CallDeclaration("the wait for a lock or a leadership", WAIT_OPTIONS, {
   ttlSeconds: "Give it to mutex, election or session.",
 });
-/** The maximum wait for the revocation of the lease when a contender gives up. If the revocation fails, the lease expires, because nothing renews it. */
+/**
+ * The maximum wait for the revocation of the lease when a contender gives up. If the revocation fails, the
+ * lease expires, because nothing renews it.
+ */
 const REVOKE_TIMEOUT_MS = 1000;
 
 /** The name of a lock or election, and the value that the contender's key gets. */
@@ -89,10 +92,17 @@ async function revokeWithTimeout(lease: ClaimLease, { clock }: RecipeDependencie
   });
 }
 
-/** How long a lease grant is retried. The time is limited, so that a call fails if the cluster can't be reached at all. */
+/**
+ * How long a lease grant is retried. The time is limited, so that a call fails if the cluster can't be
+ * reached at all.
+ */
 const GRANT_RETRY_MS = 5000;
 
-/** Gives each claim (a lock or a leadership) its own lease. So a call whose response was lost can be retried: the second attempt finds the key that the first attempt wrote. If the first attempt arrives only after the claim has ended, it fails, because its lease was revoked. */
+/**
+ * Gives each claim (a lock or a leadership) its own lease. So a call whose response was lost can be retried:
+ * the second attempt finds the key that the first attempt wrote. If the first attempt arrives only after the
+ * claim has ended, it fails, because its lease was revoked.
+ */
 class LeasePerClaim implements ClaimSource {
   constructor(private readonly dependencies: RecipeDependencies) {}
 

@@ -2,7 +2,10 @@ import type { Bytes } from "../values/bytes";
 import type { Lease } from "../kv/lease";
 import type { ContenderStore } from "./contender-queue";
 
-/** The lease of a claim (a lock or a leadership). This is either the claim's own lease, or a handle on a session's lease. `revoke` ends the claim and deletes its key. */
+/**
+ * The lease of a claim (a lock or a leadership). This is either the claim's own lease, or a handle on a
+ * session's lease. `revoke` ends the claim and deletes its key.
+ */
 export type ClaimLease = Pick<Lease, "id" | "lost" | "remainingMs" | "revoke">;
 
 /** The lease, key suffix and store with which a contender starts to wait for a lock or a leadership. */

@@ -8,7 +8,10 @@ import type { RecipeClient, RecipeDependencies } from "./recipe-dependencies";
 import { RetryingStore } from "./retrying-store";
 import { JsonError, toJsonValue } from "../json";
 
-/** The error that reports the loss of a lock, leadership or job, possibly while it was still being acquired. It is the abort reason of the `lost` signal. */
+/**
+ * The error that reports the loss of a lock, leadership or job, possibly while it was still being acquired.
+ * It is the abort reason of the `lost` signal.
+ */
 export class ClaimLostError extends JsonError {
   override readonly name = "ClaimLostError";
   readonly code = "claim-lost";
@@ -34,13 +37,18 @@ export interface ClaimFields {
 /**
  * A held lock or leadership: a key with a lease, until it is released or lost.
  *
- * A claim alone doesn't guarantee mutual exclusion: a holder that was frozen or partitioned may continue after the next holder has begun. Use `guard` in each write, or pass `fencingToken` to other systems, so that they reject the old holder.
+ * A claim alone doesn't guarantee mutual exclusion: a holder that was frozen or partitioned may continue
+ * after the next holder has begun. Use `guard` in each write, or pass `fencingToken` to other systems, so
+ * that they reject the old holder.
  */
 export class Claim implements AsyncDisposable {
   readonly key: Uint8Array;
   /** The create revision of the key. Every later holder has a higher token. */
   readonly fencingToken: number;
-  /** A revision at which the caller held the lock or leadership. Earlier holders made no change after this revision. */
+  /**
+   * A revision at which the caller held the lock or leadership. Earlier holders made no change after this
+   * revision.
+   */
   readonly revision: number;
   protected readonly lease: ClaimLease;
   protected readonly client: RecipeClient;
@@ -58,7 +66,10 @@ export class Claim implements AsyncDisposable {
     this.client = dependencies.client;
     this.#keySpace = dependencies.keySpace;
     const onLeaseLost = (): void => void this.lose("its lease is lost", this.lease.lost.reason);
-    this.lease.lost.addEventListener("abort", onLeaseLost, { once: true, signal: this.#endController.signal });
+    this.lease.lost.addEventListener("abort", onLeaseLost, {
+      once: true,
+      signal: this.#endController.signal,
+    });
     this.#untilDeleted(new RetryingStore(this.#endController.signal, dependencies)).then(
       () => this.lose("its key was deleted"),
       (cause: unknown) => this.lose("its key cannot be watched any more", cause),
@@ -81,17 +92,26 @@ export class Claim implements AsyncDisposable {
     return this.lease.id;
   }
 
-  /** A signal that is aborted with a {@link ClaimLostError} when the lock or leadership is lost. A release doesn't abort the signal. */
+  /**
+   * A signal that is aborted with a {@link ClaimLostError} when the lock or leadership is lost. A release
+   * doesn't abort the signal.
+   */
   get lost(): AbortSignal {
     return this.#lostController.signal;
   }
 
-  /** True while the lock or leadership is held. The clock is checked too, because a process that was frozen gets the `lost` signal late. */
+  /**
+   * True while the lock or leadership is held. The clock is checked too, because a process that was frozen
+   * gets the `lost` signal late.
+   */
   get isHeld(): boolean {
     return !this.#endController.signal.aborted && this.lease.remainingMs > 0;
   }
 
-  /** The milliseconds for which the lease certainly lasts without another renewal. 0 after the lock or leadership was lost or released. */
+  /**
+   * The milliseconds for which the lease certainly lasts without another renewal. 0 after the lock or
+   * leadership was lost or released.
+   */
   get remainingMs(): number {
     return this.#endController.signal.aborted ? 0 : this.lease.remainingMs;
   }

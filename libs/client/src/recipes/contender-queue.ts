@@ -13,7 +13,10 @@ export interface ContenderStore {
   write(plan: TransactionPlan): Promise<TransactionResult>;
   /** Runs a transaction that only reads, so it may be repeated. */
   read(plan: TransactionPlan): Promise<TransactionResult>;
-  /** Resolves once one of `keys` was deleted at `fromRevision` or later. The promise may resolve too early, such as after a compaction. That is harmless, because the queue then reads the keys again. */
+  /**
+   * Resolves once one of `keys` was deleted at `fromRevision` or later. The promise may resolve too early,
+   * such as after a compaction. That is harmless, because the queue then reads the keys again.
+   */
   untilDeleted(keys: readonly Uint8Array[], fromRevision: number): Promise<unknown>;
   /** Reads the contenders among the keys of a range. Default: every key is a contender, as in etcd. */
   contenders?(keys: KeyRange): Promise<Contenders>;
@@ -34,7 +37,10 @@ export interface JoinResult {
   /** The contender's existing key, if a contender with this lease was in the queue already. */
   readonly existing: KeyValue | undefined;
   readonly isFirst: boolean;
-  /** The key of the contender directly ahead in the queue, at the header's revision. `undefined` if there is none, or if it is unknown. */
+  /**
+   * The key of the contender directly ahead in the queue, at the header's revision. `undefined` if there is
+   * none, or if it is unknown.
+   */
   readonly predecessor: Uint8Array | undefined;
 }
 
@@ -58,7 +64,9 @@ export function proclaimPlan(contender: Contender, value: Bytes): TransactionPla
 }
 
 /**
- * All contenders for a lock or an election. Each contender has a key `<name>/<lease in hexadecimal>`, and the key that was created first holds the lock or leads. Every other contender waits for the key directly ahead of its own, so that a deletion wakes only one contender.
+ * All contenders for a lock or an election. Each contender has a key `<name>/<lease in hexadecimal>`, and the
+ * key that was created first holds the lock or leads. Every other contender waits for the key directly ahead
+ * of its own, so that a deletion wakes only one contender.
  *
  * Keys and order are those of etcd (client/v3/concurrency), so clients of etcd can take part.
  */
@@ -78,7 +86,10 @@ export class ContenderQueue {
     return concatBytes([this.#contenderRange.start, utf8(`${lease.toString(16)}${this.keySuffix}`)]);
   }
 
-  /** Creates the contender's key for `lease` at the end of the queue, unless the key exists. For a new key, the same transaction also reads the key directly ahead of it. */
+  /**
+   * Creates the contender's key for `lease` at the end of the queue, unless the key exists. For a new key,
+   * the same transaction also reads the key directly ahead of it.
+   */
   async join(lease: bigint, value: Bytes): Promise<JoinResult> {
     const key = this.keyOf(lease);
     const { header, succeeded, results } = await this.store.write({
@@ -88,7 +99,8 @@ export class ContenderQueue {
     });
     const existing = succeeded ? undefined : rangeKeyAt(results[0]);
     const contender = { key, createRevision: existing?.createRevision ?? header.revision, lease };
-    // If the key is new, this is the key directly ahead of it. If the key existed already, this is the oldest key in the queue.
+    // If the key is new, this is the key directly ahead of it. If the key existed already, this is the oldest
+    // key in the queue.
     const neighbor = rangeKeyAt(results[1], succeeded ? 1 : 0);
     if (!this.#isNonContenderKey(neighbor)) {
       const isFirst = neighbor === undefined || neighbor.createRevision === contender.createRevision;
@@ -102,7 +114,8 @@ export class ContenderQueue {
   /**
    * Waits until the contender is first in the queue.
    *
-   * One transaction checks the contender's own key and reads the key ahead of it. With two separate reads, a contender whose lease ended while it waited could get the lock.
+   * One transaction checks the contender's own key and reads the key ahead of it. With two separate reads, a
+   * contender whose lease ended while it waited could get the lock.
    *
    * @returns The header of that read, or `undefined` if the contender's key was deleted.
    */
@@ -138,12 +151,19 @@ export class ContenderQueue {
   #readNewest(options: Pick<RangeOptions, "limit" | "maxCreateRevision">): Operation {
     // `keysOnly` would omit the lease, which is needed to recognize a contender.
     const keysOnly = this.store.contenders === undefined;
-    return operation.range(this.#contenderRange, { sortBy: "create", order: "descending", keysOnly, ...options });
+    return operation.range(this.#contenderRange, {
+      sortBy: "create",
+      order: "descending",
+      keysOnly,
+      ...options,
+    });
   }
 
   #isNonContenderKey(keyValue: KeyValue | undefined): boolean {
     return (
-      keyValue !== undefined && this.store.contenders !== undefined && !isContender(this.#contenderRange, keyValue)
+      keyValue !== undefined &&
+      this.store.contenders !== undefined &&
+      !isContender(this.#contenderRange, keyValue)
     );
   }
 }

@@ -19,9 +19,16 @@ export interface Contenders {
   readonly keyValues: readonly KeyValue[];
 }
 
-/** Matches the last part of a contender's key: a lease id in hexadecimal or decimal. For a lock or leadership of a session, a sequence number follows. */
+/**
+ * Matches the last part of a contender's key: a lease id in hexadecimal or decimal. For a lock or leadership
+ * of a session, a sequence number follows.
+ */
 const CONTENDER_NAME_PATTERN = /^(-?[0-9a-f]+)(?:-\d+)?$/;
-/** A key name with at least this many digits counts as a lease id, even if it isn't the id of the key's lease. This is needed because a key keeps its name if `proclaim` gives it another lease. The lease ids that a cluster chooses are longer than this. */
+/**
+ * A key name with at least this many digits counts as a lease id, even if it isn't the id of the key's lease.
+ * This is needed because a key keeps its name if `proclaim` gives it another lease. The lease ids that a
+ * cluster chooses are longer than this.
+ */
 const LEASE_DIGITS_MIN = 12;
 
 /**
@@ -43,7 +50,10 @@ export function isContender(contenderRange: KeyRange, { key, keyText, lease }: K
   );
 }
 
-/** Lists the contenders by reading all keys under the name of the lock or election. That is expensive, so it is done only if keys that aren't contenders lie under the name too. */
+/**
+ * Lists the contenders by reading all keys under the name of the lock or election. That is expensive, so it
+ * is done only if keys that aren't contenders lie under the name too.
+ */
 export async function readContenders(
   client: { readonly range: RangeCall },
   contenderRange: KeyRange,
@@ -56,7 +66,8 @@ export async function readContenders(
       client.range(keyRange, rangeOptions),
     )) {
       header ??= page.header;
-      for (const keyValue of page.keyValues) if (isContender(contenderRange, keyValue)) contenders.push(keyValue);
+      for (const keyValue of page.keyValues)
+        if (isContender(contenderRange, keyValue)) contenders.push(keyValue);
     }
   } catch (error) {
     const isCompacted =

@@ -96,8 +96,15 @@ export class Election {
   async #readFirstContender({ signal, timeoutMs, onHeader }: CallOptions): Promise<Contenders> {
     const { client } = this.dependencies;
     const contenderRange = contenderKeys(this.#name);
-    const oldestKeyResult = await client.range(contenderRange, { ...FIRST_CONTENDER, signal, timeoutMs, onHeader });
-    const isRealContender = oldestKeyResult.keyValues.every((keyValue) => isContender(contenderRange, keyValue));
+    const oldestKeyResult = await client.range(contenderRange, {
+      ...FIRST_CONTENDER,
+      signal,
+      timeoutMs,
+      onHeader,
+    });
+    const isRealContender = oldestKeyResult.keyValues.every((keyValue) =>
+      isContender(contenderRange, keyValue),
+    );
     return isRealContender ? oldestKeyResult : readContenders(client, contenderRange, { signal, timeoutMs });
   }
 }
@@ -105,7 +112,8 @@ export class Election {
 /** A won election. It lasts until it is resigned, disposed of or lost. */
 export class Leadership extends Claim {
   /**
-   * Changes the value that observers see. The write is not retried. If its outcome is unknown, the caller may repeat it.
+   * Changes the value that observers see. The write is not retried. If its outcome is unknown, the caller may
+   * repeat it.
    *
    * @throws {ClaimLostError} The caller doesn't lead any more.
    */

@@ -25,9 +25,11 @@ export interface LeaderEventSource<Event extends LeaderEvent> {
 }
 
 /**
- * Yields the current leader, then each new value and each new leader. The generator ends when one of its watches ends.
+ * Yields the current leader, then each new value and each new leader. The generator ends when one of its
+ * watches ends.
  *
- * After a compaction the leader is read again, so values in between may be missing. No value is yielded twice.
+ * After a compaction the leader is read again, so values in between may be missing. No value is yielded
+ * twice.
  *
  * @param contenders The keys of all contenders.
  */
@@ -46,7 +48,8 @@ export async function* leaderEvents<Event extends LeaderEvent>(
       }
       // Without a leader, the next key that is created is the first one.
       const leader =
-        current.leader ?? (await waitForFirstContenderPut(source.watch(contenders, current.revision + 1), source));
+        current.leader ??
+        (await waitForFirstContenderPut(source.watch(contenders, current.revision + 1), source));
       if (leader === undefined) return;
       const { key, modRevision } = leader.keyValue;
       if (modRevision !== lastRevision) {

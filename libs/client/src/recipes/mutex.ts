@@ -5,9 +5,11 @@ import type { RecipeDependencies, RecipeOptions } from "./recipe-dependencies";
 import type { WaitOptions } from "../calls/wait-options";
 
 /**
- * A lock that all clients of a cluster share by its name. Contenders get the lock in the order in which they asked. Made by `QuorateClient.mutex`.
+ * A lock that all clients of a cluster share by its name. Contenders get the lock in the order in which they
+ * asked. Made by `QuorateClient.mutex`.
  *
- * The lock is not reentrant. Each call of `lock` is a separate contender, even within one process, so a holder that calls `lock` again waits for itself.
+ * The lock is not reentrant. Each call of `lock` is a separate contender, even within one process, so a
+ * holder that calls `lock` again waits for itself.
  */
 export class Mutex {
   readonly #name: Bytes;

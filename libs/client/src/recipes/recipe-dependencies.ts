@@ -11,7 +11,10 @@ import type { ClaimSource } from "./claim-source";
 import { LEASE_SECONDS, type OptionsOf } from "../calls/options";
 
 export const RECIPE_OPTIONS = {
-  /** Seconds until a lock or a leadership is free again after its holder died. Default: 10. The cluster raises a lower value to its minimum lease TTL. */
+  /**
+   * Seconds until a lock or a leadership is free again after its holder died. Default: 10. The cluster raises
+   * a lower value to its minimum lease TTL.
+   */
   ttlSeconds: LEASE_SECONDS,
 };
 export type RecipeOptions = OptionsOf<typeof RECIPE_OPTIONS>;
@@ -29,7 +32,10 @@ export interface RecipeDependencies {
   readonly clock: Clock;
   /** @internal The namespace of `client`. */
   readonly keySpace?: KeySpace | undefined;
-  /** @internal Returns the error with which the connection has closed for good, or `undefined` if there is none. */
+  /**
+   * @internal Returns the error with which the connection has closed for good, or `undefined` if there is
+   *   none.
+   */
   readonly failure?: (() => Error | undefined) | undefined;
   /** Provides the leases. Default: each lock or leadership gets its own lease. */
   readonly claims?: ClaimSource;

@@ -9,7 +9,11 @@ import type { ContenderStore } from "./contender-queue";
 import { readContenders, type Contenders } from "./contenders";
 import type { RecipeClient, RecipeDependencies } from "./recipe-dependencies";
 
-/** Retries a contender's calls while the cluster is unavailable, until the signal is aborted. Retries are safe for writes too: a contender's key is named after its own lease, so a second attempt finds the key that the first attempt wrote. */
+/**
+ * Retries a contender's calls while the cluster is unavailable, until the signal is aborted. Retries are safe
+ * for writes too: a contender's key is named after its own lease, so a second attempt finds the key that the
+ * first attempt wrote.
+ */
 export class RetryingStore implements ContenderStore {
   constructor(
     private readonly signal: AbortSignal,

@@ -15,7 +15,10 @@ import { untilAborted } from "../calls/abort";
 
 export type SessionDependencies = RecipeDependencies & CommitDependencies;
 
-/** Provides the session's lease to each claim (a lock or a leadership) of the session. Each claim gets its own key: `NAME/LEASE-NUMBER`. */
+/**
+ * Provides the session's lease to each claim (a lock or a leadership) of the session. Each claim gets its own
+ * key: `NAME/LEASE-NUMBER`.
+ */
 export class SessionClaims implements ClaimSource {
   #claimCount = 0;
 
@@ -30,7 +33,9 @@ export class SessionClaims implements ClaimSource {
     const { lease, ended: sessionEndSignal, dependencies } = this;
     this.#claimCount += 1;
     const keySuffix = `-${this.#claimCount}`;
-    const key = new ContenderQueue(name, new RetryingStore(sessionEndSignal, dependencies), keySuffix).keyOf(lease.id);
+    const key = new ContenderQueue(name, new RetryingStore(sessionEndSignal, dependencies), keySuffix).keyOf(
+      lease.id,
+    );
     const leaseShare = new SessionLeaseShare(key, lease, sessionEndSignal, dependencies);
     const store = (signal: AbortSignal): SessionStore => new SessionStore(signal, leaseShare, dependencies);
     return Promise.resolve({ lease: leaseShare, keySuffix, store });
@@ -40,7 +45,8 @@ export class SessionClaims implements ClaimSource {
 /**
  * A handle on a session's lease, for one claim (a lock or a leadership).
  *
- * The session's lease outlives the claim. So a write that arrives late would create the claim's key again, and nobody would delete it. Therefore `revoke` first waits until the outcome of each write is known.
+ * The session's lease outlives the claim. So a write that arrives late would create the claim's key again,
+ * and nobody would delete it. Therefore `revoke` first waits until the outcome of each write is known.
  */
 class SessionLeaseShare implements ClaimLease {
   #pendingWrite: Promise<unknown> = Promise.resolve();
@@ -87,7 +93,8 @@ class SessionLeaseShare implements ClaimLease {
     const { clock } = this.dependencies;
     const options: CommitOptions = { signal: this.lost, resolveTimeoutMs: Infinity };
     for (;;) {
-      // Repeat until a response arrives. That is safe even if the outcome stayed unknown, because the lease of the commit marker has then expired, so the earlier transaction can't take effect any more.
+      // Repeat until a response arrives. That is safe even if the outcome stayed unknown, because the lease
+      // of the commit marker has then expired, so the earlier transaction can't take effect any more.
       const decision = await retryWithBackoff(
         () => commitWithKnownOutcome(plan, options, this.dependencies),
         {

@@ -14,7 +14,9 @@ const checkRecipeOptions = rejectOptions("a lock or an election of a session", {
 /**
  * One lease for any number of locks and leaderships. Made by `QuorateClient.session`.
  *
- * Without a session, each lock has its own lease, and each lease needs its own renewals. With a session, all locks and leaderships are lost together when the lease is lost. Each of them then aborts its own `lost` signal.
+ * Without a session, each lock has its own lease, and each lease needs its own renewals. With a session, all
+ * locks and leaderships are lost together when the lease is lost. Each of them then aborts its own `lost`
+ * signal.
  */
 export class Session implements AsyncDisposable {
   readonly #lease: Lease;
@@ -38,7 +40,10 @@ export class Session implements AsyncDisposable {
     return this.#lease.id;
   }
 
-  /** A signal that is aborted with a {@link LeaseLostError} when the session is lost. Closing the session doesn't abort the signal. */
+  /**
+   * A signal that is aborted with a {@link LeaseLostError} when the session is lost. Closing the session
+   * doesn't abort the signal.
+   */
   get lost(): AbortSignal {
     return this.#lease.lost;
   }
@@ -62,7 +67,11 @@ export class Session implements AsyncDisposable {
     return new Election(name, {}, this.#dependencies);
   }
 
-  /** Releases all locks and leaderships and deletes the keys of the session, at one revision. Locks and leaderships that are still held abort their `lost` signal, because their holders may not know that the session was closed. Idempotent. */
+  /**
+   * Releases all locks and leaderships and deletes the keys of the session, at one revision. Locks and
+   * leaderships that are still held abort their `lost` signal, because their holders may not know that the
+   * session was closed. Idempotent.
+   */
   close(): Promise<void> {
     this.#endController.abort(new Error("the session was closed"));
     return this.#lease.revoke();

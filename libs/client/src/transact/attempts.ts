@@ -65,23 +65,39 @@ interface AttemptOptions {
   readonly signal: AbortSignal | undefined;
   readonly ticket: KeyTicket;
   readonly sharing: Sharing | undefined;
-  /** True if the caller has limited the number of attempts. Such a call has no attempt to spare, so it backs off after every conflict. */
+  /**
+   * True if the caller has limited the number of attempts. Such a call has no attempt to spare, so it backs
+   * off after every conflict.
+   */
   readonly hasAttemptsMax: boolean;
 }
 
 /** The backoff after attempts that failed with an error. */
 const ERROR_BACK_OFF = { firstMs: 8, maxMs: 500 };
-/** The backoff times after successive conflicts with other clients, in multiples of a commit's duration. So the backoffs are short on an idle machine and long on a busy machine. */
+/**
+ * The backoff times after successive conflicts with other clients, in multiples of a commit's duration. So
+ * the backoffs are short on an idle machine and long on a busy machine.
+ */
 const CONFLICT_BACKOFF_COMMITS = [16, 48, 64];
 const CONFLICT_BACKOFF_MS_MAX = 2000;
-/** A transaction function that runs longer than this loses its position in the per-key queues, because it may be waiting for a call that is queued behind it. */
+/**
+ * A transaction function that runs longer than this loses its position in the per-key queues, because it may
+ * be waiting for a call that is queued behind it.
+ */
 const HEAD_OF_QUEUE_MS_MAX = 1000;
-/** A transaction function may run speculatively, on the result of a commit that is still in flight. That fails if the function needs the key's revision. Speculation on the key is then turned off for this many calls, because the next functions probably need the revision too. */
+/**
+ * A transaction function may run speculatively, on the result of a commit that is still in flight. That fails
+ * if the function needs the key's revision. Speculation on the key is then turned off for this many calls,
+ * because the next functions probably need the revision too.
+ */
 const SPECULATION_PAUSE_CALLS = 32;
 
 /** The attempts of one call of `transact`. */
 export class TransactionAttempts<T> {
-  /** Lets this call reserve its keys if it keeps losing conflicts. `undefined` if the transaction is too large for the extra operations that a reservation needs. */
+  /**
+   * Lets this call reserve its keys if it keeps losing conflicts. `undefined` if the transaction is too large
+   * for the extra operations that a reservation needs.
+   */
   #reservation: Reservation | undefined = new Reservation();
   #attemptCount = 0;
   #conflictCount = 0;
@@ -108,7 +124,8 @@ export class TransactionAttempts<T> {
   /**
    * Makes the next attempt of the transaction.
    *
-   * @param isLastAttempt The last attempt ignores other calls' key reservations: it fails only if the data has changed.
+   * @param isLastAttempt The last attempt ignores other calls' key reservations: it fails only if the data
+   *   has changed.
    */
   async next(isLastAttempt: boolean): Promise<AttemptResult<T>> {
     const { keyQueues, clock } = this.dependencies;
@@ -130,7 +147,8 @@ export class TransactionAttempts<T> {
   /**
    * Runs the transaction function once, and commits its writes.
    *
-   * @returns `undefined` if the function ran on a speculative read that was wrong. Such a run has had no effect.
+   * @returns `undefined` if the function ran on a speculative read that was wrong. Such a run has had no
+   *   effect.
    */
   async #attempt(isLastAttempt: boolean): Promise<AttemptResult<T> | undefined> {
     const scope: TransactionScope = new TransactionScope({
@@ -168,7 +186,8 @@ export class TransactionAttempts<T> {
       if (!(error instanceof QuorateError) || error.outcome === "unknown") throw error;
       if (isTemporary(error)) return this.#toFailedAttempt(error);
       if (mayBeDueToLease(error) && this.#usedTtlSeconds !== undefined && !this.#hasRetriedWithNewLeases) {
-        // The lease that keys with a TTL share may be gone, so retry once with new leases. If that doesn't help, the cause is one of the caller's keys or leases.
+        // The lease that keys with a TTL share may be gone, so retry once with new leases. If that doesn't
+        // help, the cause is one of the caller's keys or leases.
         this.#hasRetriedWithNewLeases = true;
         for (const seconds of this.#usedTtlSeconds) this.dependencies.expiring.forget(seconds);
         return this.#toFailedAttempt(error);
@@ -179,7 +198,11 @@ export class TransactionAttempts<T> {
     }
   }
 
-  /** Validates a speculative read for a call that ends without a write, and so has no commit that would validate the read. Success of the preceding write is not enough, because another client may have changed the key again before this call began. */
+  /**
+   * Validates a speculative read for a call that ends without a write, and so has no commit that would
+   * validate the read. Success of the preceding write is not enough, because another client may have changed
+   * the key again before this call began.
+   */
   async #isSpeculationValid(scope: TransactionScope): Promise<boolean> {
     const speculation = this.#speculation;
     if (speculation === undefined) return true;
@@ -196,7 +219,10 @@ export class TransactionAttempts<T> {
     return response?.succeeded === true;
   }
 
-  /** Waits for the write that a speculative read depends on, and returns whether that write succeeded. The function's further reads use the revision of that write. */
+  /**
+   * Waits for the write that a speculative read depends on, and returns whether that write succeeded. The
+   * function's further reads use the revision of that write.
+   */
   async #confirmSpeculation(scope: TransactionScope, speculation: SpeculativeRead): Promise<boolean> {
     scope.header = await speculation.confirmed(this.options.signal);
     return scope.header !== undefined;
@@ -212,7 +238,10 @@ export class TransactionAttempts<T> {
     );
   }
 
-  /** Performs a read for the transaction function. Only the very first read waits in the key's queue. After that read the function has seen a state, which would become stale during a wait. */
+  /**
+   * Performs a read for the transaction function. Only the very first read waits in the key's queue. After
+   * that read the function has seen a state, which would become stale during a wait.
+   */
   async #queuedRead(
     scope: TransactionScope,
     range: KeyRange,
@@ -229,7 +258,8 @@ export class TransactionAttempts<T> {
     if (!keyQueues.isBusy(queueKey)) {
       const result = await this.#read(range, revision, limit);
       await keyQueues.letFirstReaderRun(queueKey);
-      // If the function has thrown meanwhile, don't join the queue, because nothing would remove this call from it.
+      // If the function has thrown meanwhile, don't join the queue, because nothing would remove this call
+      // from it.
       if (!keyQueues.isBusy(queueKey) || scope.hasEnded) return result;
     }
     this.#headOfQueueTimer?.cancel();
@@ -277,7 +307,8 @@ export class TransactionAttempts<T> {
     if (speculation !== undefined && !isPipelined && !(await this.#confirmSpeculation(scope, speculation)))
       return undefined;
     const othersWentFirst = !isPipelined && (await this.options.ticket.waitToWrite(keys.changed));
-    // Attach leases only once this call is at the head of the key's queue. Otherwise the other calls on the key would all read the key while this call waits for a lease grant.
+    // Attach leases only once this call is at the head of the key's queue. Otherwise the other calls on the
+    // key would all read the key while this call waits for a lease grant.
     if (scope.hasExpiries)
       await untilAborted(
         scope.attachLeases((seconds) => this.#leaseFor(seconds)),
@@ -299,7 +330,8 @@ export class TransactionAttempts<T> {
     for (const key of keys.changed) this.dependencies.keyQueues.pausePipelining(key, 1);
     const reservedMs = this.#reservation?.onConflict(decision.result) ?? 0;
     if (reservedMs > 0) contention.isLow = false;
-    // If the function read nothing, only an assumed condition can have failed, and a backoff doesn't help with that.
+    // If the function read nothing, only an assumed condition can have failed, and a backoff doesn't help
+    // with that.
     const skipsBackoff = othersWentFirst || readRanges.length === 0 || this.#reservation?.isHeld === true;
     const pauseMs = Math.max(reservedMs, skipsBackoff ? 0 : this.#backoffAfterConflict(commitMs));
     return { kind: "conflict", pauseMs, keys: scope.keysRead };
@@ -310,7 +342,10 @@ export class TransactionAttempts<T> {
     return this.dependencies.expiring.leaseFor(ttlSeconds);
   }
 
-  /** Finds the revision of a key that was read speculatively, because the function may have returned that key-value to its caller. The call that wrote the key may have ended without learning the revision. */
+  /**
+   * Finds the revision of a key that was read speculatively, because the function may have returned that
+   * key-value to its caller. The call that wrote the key may have ended without learning the revision.
+   */
   async #findRevision(speculation: SpeculativeRead, { revision }: ResponseHeader): Promise<void> {
     if ((await speculation.confirmed(this.options.signal)) !== undefined) return;
     const { keyValues } = await this.#read(exactly(speculation.keyValue.key), revision - 1, 0);
@@ -333,12 +368,16 @@ export class TransactionAttempts<T> {
   ): Promise<Decision> {
     const reservation = this.#reservation;
     const { signal, ticket } = this.options;
-    // A call reserves its keys after several conflicts. If it lost even with a reservation, it is losing to plain writes, which ignore reservations. Such a call must not make the other calls wait again.
-    const shouldReserve = this.#conflictCount >= CONFLICT_BACKOFF_COMMITS.length && reservation?.isHeld === false;
+    // A call reserves its keys after several conflicts. If it lost even with a reservation, it is losing to
+    // plain writes, which ignore reservations. Such a call must not make the other calls wait again.
+    const shouldReserve =
+      this.#conflictCount >= CONFLICT_BACKOFF_COMMITS.length && reservation?.isHeld === false;
     const reserveMs = shouldReserve ? 2 * (this.#functionDurationMs + this.#commitDurationMs) : undefined;
     const [firstChangedRange, ...otherChangedRanges] = changedRanges;
     const singleKeyChange =
-      firstChangedRange && firstChangedRange.end === undefined && otherChangedRanges.length === 0 ? scope.changeOf(firstChangedRange.start) : undefined;
+      firstChangedRange && firstChangedRange.end === undefined && otherChangedRanges.length === 0
+        ? scope.changeOf(firstChangedRange.start)
+        : undefined;
     let inFlightWrite: InFlightWrite | undefined;
     const buildPlan: PlanBuilder = (marker, appliedCondition) => {
       const conditions = this.#speculation?.conditions;
@@ -368,7 +407,10 @@ export class TransactionAttempts<T> {
     return this.#commit(scope, keys, changedRanges);
   }
 
-  /** Counts a conflict with another client, and returns the backoff in milliseconds. The backoff is 0 after a first conflict while contention is low. */
+  /**
+   * Counts a conflict with another client, and returns the backoff in milliseconds. The backoff is 0 after a
+   * first conflict while contention is low.
+   */
   #backoffAfterConflict(commitMs: number): number {
     const { contention } = this.dependencies;
     this.#commitDurationMs = commitMs;
@@ -379,8 +421,10 @@ export class TransactionAttempts<T> {
     this.#backoffCount += 1;
     const remainingMs = this.options.ticket.deadline - this.dependencies.clock.now();
     return (
-      Math.max(0, Math.min(backoffInCommits * this.#commitDurationMs, CONFLICT_BACKOFF_MS_MAX, remainingMs / 4)) *
-      this.#jitter()
+      Math.max(
+        0,
+        Math.min(backoffInCommits * this.#commitDurationMs, CONFLICT_BACKOFF_MS_MAX, remainingMs / 4),
+      ) * this.#jitter()
     );
   }
 

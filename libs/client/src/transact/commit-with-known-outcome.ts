@@ -70,25 +70,35 @@ export type Decision =
 export interface CommitOptions extends Pick<CallOptions, "signal"> {
   /** The number of this attempt within its operation, counted from 1. See `stepOptions`. Default: 1. */
   readonly attempts?: number;
-  /** How many milliseconds to spend on finding the outcome of a transaction whose response was lost. Default: 20,000. After a minute the commit marker has expired. It then remains unknown whether the transaction took effect, but the transaction can't take effect any more. */
+  /**
+   * How many milliseconds to spend on finding the outcome of a transaction whose response was lost. Default:
+   * 20,000. After a minute the commit marker has expired. It then remains unknown whether the transaction
+   * took effect, but the transaction can't take effect any more.
+   */
   readonly resolveTimeoutMs?: number | undefined;
-  /** Called if the response is lost. Returns the signal that cancels the search for the outcome. Default: the option `signal` cancels the search too. */
+  /**
+   * Called if the response is lost. Returns the signal that cancels the search for the outcome. Default: the
+   * option `signal` cancels the search too.
+   */
   readonly unanswered?: () => AbortSignal;
 }
 
 /**
  * Builds a transaction just before it is sent.
  *
- * @param appliedCondition A condition that holds from when this transaction has taken effect until its response has arrived.
+ * @param appliedCondition A condition that holds from when this transaction has taken effect until its
+ *   response has arrived.
  */
 export type PlanBuilder = (marker: Marker, appliedCondition: Condition) => TransactionPlan;
 
 const DEFAULT_RESOLVE_TIMEOUT_MS = 20_000;
 
 /**
- * Commits a transaction together with a commit marker (a key that records whether the transaction took effect), and returns the transaction's outcome.
+ * Commits a transaction together with a commit marker (a key that records whether the transaction took
+ * effect), and returns the transaction's outcome.
  *
- * @throws {QuorateError} `definite`: the cluster rejected the transaction. `unknown`: the outcome couldn't be found in time.
+ * @throws {QuorateError} `definite`: the cluster rejected the transaction. `unknown`: the outcome couldn't be
+ *   found in time.
  */
 export async function commitWithKnownOutcome(
   planOrBuilder: TransactionPlan | PlanBuilder,
@@ -100,7 +110,8 @@ export async function commitWithKnownOutcome(
   const marker = await markers.take(options.signal);
   const attemptId = randomId().toString(36);
   const { isUnchanged, holds: markerHasValue, put: putMarker, get: getMarker } = markerOperations(marker);
-  const plan = typeof planOrBuilder === "function" ? planOrBuilder(marker, markerHasValue(attemptId)) : planOrBuilder;
+  const plan =
+    typeof planOrBuilder === "function" ? planOrBuilder(marker, markerHasValue(attemptId)) : planOrBuilder;
   try {
     const response = await client
       .txn()
@@ -133,7 +144,8 @@ export async function commitWithKnownOutcome(
 }
 
 /**
- * After a permission denial, chooses a key prefix under which the user may write commit markers. The cluster doesn't say which key it has denied, so each prefix is probed in a separate request.
+ * After a permission denial, chooses a key prefix under which the user may write commit markers. The cluster
+ * doesn't say which key it has denied, so each prefix is probed in a separate request.
  *
  * @throws {AccessError} The marker didn't cause the denial, or the user may write under none of the prefixes.
  */
@@ -148,13 +160,17 @@ async function switchMarkerPrefix(
     if (prefix === marker.prefix) throw denial;
     return markers.moveTo(prefix);
   }
-  // The prefix holds the user's name, URI-encoded. URI encoding leaves these characters unescaped, and a shell would interpret them.
+  // The prefix holds the user's name, URI-encoded. URI encoding leaves these characters unescaped, and a
+  // shell would interpret them.
   const ownPrefix = markers.prefixes[0].replace(/['()*!]/g, "\\$&");
   const message = `${denial.message}: this call also needs to read and write keys of the library. Run: quorate role grant-permission ROLE readwrite ${ownPrefix} --prefix`;
   throw new AccessError(denial.reason, denial.code, message);
 }
 
-/** Finds the outcome of a transaction whose response was lost. First a second transaction overwrites the commit marker, so that the lost transaction can't take effect later. */
+/**
+ * Finds the outcome of a transaction whose response was lost. First a second transaction overwrites the
+ * commit marker, so that the lost transaction can't take effect later.
+ */
 async function resolveUnknownOutcome(
   marker: Marker,
   attemptId: string,
@@ -187,7 +203,11 @@ async function resolveUnknownOutcome(
   if (appliedRevision === undefined && marker.revision === 0) {
     const deadline = { signal, timeoutMs: Math.min(resolveTimeoutMs, DEFAULT_RESOLVE_TIMEOUT_MS) };
     appliedRevision = await withDeadline(deadline, dependencies, (deadlineSignal) =>
-      findInHistory(marker, { attempt: attemptId, before: fenceRevision, signal: deadlineSignal }, dependencies),
+      findInHistory(
+        marker,
+        { attempt: attemptId, before: fenceRevision, signal: deadlineSignal },
+        dependencies,
+      ),
     ).catch(() => Promise.reject(cause));
   }
   marker.revision = fenceRevision;
@@ -197,7 +217,8 @@ async function resolveUnknownOutcome(
 }
 
 /**
- * Searches the history of a commit marker that didn't exist before the transaction. A missing marker proves nothing: the transaction may have written it, and another client may have deleted it since.
+ * Searches the history of a commit marker that didn't exist before the transaction. A missing marker proves
+ * nothing: the transaction may have written it, and another client may have deleted it since.
  *
  * @returns The revision at which the attempt wrote the marker, if it did.
  * @throws The history is compacted, or can't be read in time.
@@ -218,7 +239,10 @@ async function findInHistory(
   throw new QuorateError("CANCELLED", "context canceled", "unknown");
 }
 
-/** Returns the conditions and operations for a commit marker. The marker's key lies outside of all namespaces, so that it doesn't show up among the caller's keys. */
+/**
+ * Returns the conditions and operations for a commit marker. The marker's key lies outside of all namespaces,
+ * so that it doesn't show up among the caller's keys.
+ */
 function markerOperations({ key, lease, revision }: Marker): {
   readonly isUnchanged: Condition;
   readonly holds: (value: string) => Condition;

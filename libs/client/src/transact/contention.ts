@@ -11,7 +11,10 @@ const COMMIT_DURATION_GROWTH_MAX = 2;
  * one slow commit proves that the cluster is busy.
  */
 export class Contention {
-  /** Whether contention is low. True if a call has committed without a backoff, and since then no call has backed off or found its keys reserved by another. */
+  /**
+   * Whether contention is low. True if a call has committed without a backoff, and since then no call has
+   * backed off or found its keys reserved by another.
+   */
   isLow = false;
   #lastCommitMs = Infinity;
 
@@ -20,10 +23,12 @@ export class Contention {
   /**
    * Starts to measure a commit's duration. Call this method when the commit is sent.
    *
-   * @returns A function to call when the commit ends. That function returns the duration, capped at twice the previous commit's duration.
+   * @returns A function to call when the commit ends. That function returns the duration, capped at twice the
+   *   previous commit's duration.
    */
   timeCommit(): () => number {
-    // Compute the cap now. During an election many commits are slow together, and those that end first would raise the cap.
+    // Compute the cap now. During an election many commits are slow together, and those that end first would
+    // raise the cap.
     const maxMs = COMMIT_DURATION_GROWTH_MAX * this.#lastCommitMs;
     const sentAt = this.clock.now();
     return () => {

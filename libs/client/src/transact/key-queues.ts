@@ -20,7 +20,10 @@ interface KeyQueue {
   readonly waiters: Set<KeyWaiter>;
   /** The time of the last write. */
   lastWriteAt: number;
-  /** The pipelining window: how many commits may be in flight behind the first commit. Each successful commit widens the window by one, so failures never waste more work than was useful. */
+  /**
+   * The pipelining window: how many commits may be in flight behind the first commit. Each successful commit
+   * widens the window by one, so failures never waste more work than was useful.
+   */
   window: number;
 }
 
@@ -48,7 +51,9 @@ export class KeyQueues {
     return [...waiter.keys].every((key) => firstWaiter(this.#queues.get(key)) === waiter);
   }
 
-  /** Returns the in-flight write on whose result a waiter may run speculatively now, if there is such a write. */
+  /**
+   * Returns the in-flight write on whose result a waiter may run speculatively now, if there is such a write.
+   */
   precedingWrite(waiter: KeyWaiter, key: string): InFlightWrite | undefined {
     const queue = this.#queues.get(key);
     const next = queue && nextWaiter(queue);
@@ -60,7 +65,8 @@ export class KeyQueues {
     const queue = this.#queues.get(key);
     const { waiter, precedingWrite } = (queue && nextWaiter(queue)) ?? {};
     if (waiter === undefined) return;
-    if (precedingWrite === undefined ? this.isFirst(waiter) : waiter.isReader && waiter.maySpeculate) waiter.wake();
+    if (precedingWrite === undefined ? this.isFirst(waiter) : waiter.isReader && waiter.maySpeculate)
+      waiter.wake();
   }
 
   /** Turns pipelining off for a key until this many commits have succeeded. */
@@ -69,7 +75,10 @@ export class KeyQueues {
     if (queue !== undefined) queue.window = Math.min(queue.window, 1 - successes);
   }
 
-  /** When several calls have read a key at the same time, lets the first call run ahead. The other calls then see whether the first call writes the key. */
+  /**
+   * When several calls have read a key at the same time, lets the first call run ahead. The other calls then
+   * see whether the first call writes the key.
+   */
   async letFirstReaderRun(key: string): Promise<void> {
     if (this.#keysReadThisTurn.has(key)) return new Promise((resolve) => this.scheduler.post(resolve));
     if (this.#keysReadThisTurn.size === 0) this.scheduler.post(() => this.#keysReadThisTurn.clear());
@@ -119,12 +128,18 @@ export class KeyQueues {
 export interface KeyTicketOptions {
   /** After this time the call stops waiting, and proceeds out of order. */
   readonly timeoutMs: number;
-  /** The upper bound of the total wait. A bound is needed because `timeoutMs` restarts whenever a call ahead of this call writes. */
+  /**
+   * The upper bound of the total wait. A bound is needed because `timeoutMs` restarts whenever a call ahead
+   * of this call writes.
+   */
   readonly timeoutMsMax: number;
   readonly signal: AbortSignal | undefined;
   /** Called when the call has to wait for others. */
   readonly onWait: () => void;
-  /** Whether the transaction function may run on the result of a commit that is still in flight. The function runs again if that commit fails. */
+  /**
+   * Whether the transaction function may run on the result of a commit that is still in flight. The function
+   * runs again if that commit fails.
+   */
   readonly maySpeculate: boolean;
 }
 
@@ -163,7 +178,8 @@ export class KeyTicket implements Disposable {
   /**
    * Waits behind the calls that change a key.
    *
-   * @returns An in-flight write whose result the function should use instead of reading the key, or `undefined` if it should read.
+   * @returns An in-flight write whose result the function should use instead of reading the key, or
+   *   `undefined` if it should read.
    * @throws {QuorateError} CANCELLED
    */
   async waitToRead(key: string): Promise<InFlightWrite | undefined> {
@@ -181,7 +197,10 @@ export class KeyTicket implements Disposable {
     return undefined;
   }
 
-  /** Lets the next call in the queue of `key` run speculatively on the result of this call's commit. A `write` of `undefined` means that the commit has failed. */
+  /**
+   * Lets the next call in the queue of `key` run speculatively on the result of this call's commit. A `write`
+   * of `undefined` means that the commit has failed.
+   */
   setInFlightWrite(key: string, write: InFlightWrite | undefined): void {
     this.#waiter.inFlightWrite = write;
     this.#waiter.isReader = false;

@@ -7,10 +7,16 @@ import { stepOptions } from "../policy/retries";
 import type { LeaseGrant, LeaseRenewal, TransactionResult } from "../values/results";
 import { untilAborted } from "../calls/abort";
 
-/** A commit marker: a key that a transaction writes together with the caller's keys. If the response is lost, the marker shows whether the transaction took effect. Only one transaction uses a marker at a time. */
+/**
+ * A commit marker: a key that a transaction writes together with the caller's keys. If the response is lost,
+ * the marker shows whether the transaction took effect. Only one transaction uses a marker at a time.
+ */
 export interface Marker {
   readonly key: string;
-  /** The prefix of the marker's key. The keys with which calls reserve contended keys lie under the same prefix. */
+  /**
+   * The prefix of the marker's key. The keys with which calls reserve contended keys lie under the same
+   * prefix.
+   */
   readonly prefix: string;
   readonly lease: bigint;
   /** A revision at which the marker didn't exist yet. */
@@ -19,22 +25,39 @@ export interface Marker {
   revision: number;
 }
 
-/** The key prefix of commit markers for clients without a user, and for users who have no permission for their own prefix. */
+/**
+ * The key prefix of commit markers for clients without a user, and for users who have no permission for their
+ * own prefix.
+ */
 export const SHARED_PREFIX = "quorate/transactions/";
-/** The TTL of the lease of commit markers. A lease with markers is never renewed, so the markers are deleted after this time. */
+/**
+ * The TTL of the lease of commit markers. A lease with markers is never renewed, so the markers are deleted
+ * after this time.
+ */
 const MARKER_TTL_SECONDS = 60;
-/** The minimum lifetime that a commit marker must have left when a transaction gets it. Finding the outcome of a transaction takes less than this time. */
+/**
+ * The minimum lifetime that a commit marker must have left when a transaction gets it. Finding the outcome of
+ * a transaction takes less than this time.
+ */
 const REMAINING_LIFETIME_MS_MIN = 40_000;
-/** How long a lease grant is retried. The time is limited, so that a call fails if the cluster can't be reached at all. */
+/**
+ * How long a lease grant is retried. The time is limited, so that a call fails if the cluster can't be
+ * reached at all.
+ */
 const GRANT_RETRY_MS = 10_000;
-/** How long after `keepReady` an idle client keeps a lease ready for its next commit marker. After that time, the idle client sends no more requests. */
+/**
+ * How long after `keepReady` an idle client keeps a lease ready for its next commit marker. After that time,
+ * the idle client sends no more requests.
+ */
 const KEEP_READY_MS = 600_000;
 /** A lease that is kept ready is refreshed this long before it would be too old to use. */
 const REFRESH_AHEAD_MS = 2000;
 
 interface MarkerLease {
   readonly id: bigint;
-  /** When the lease expires, on the client's clock. This time is never later than the expiry in the cluster. */
+  /**
+   * When the lease expires, on the client's clock. This time is never later than the expiry in the cluster.
+   */
   endsAt: number;
   /** The commit markers of this lease that no transaction is using. */
   readonly free: Marker[];
@@ -49,7 +72,10 @@ interface MarkerClient {
   txn(): TransactionBuilder<CallOptions, TransactionResult>;
 }
 
-/** The pool of a client's commit markers: the keys that show whether a transaction took effect if its response is lost. The pool grows to the peak number of concurrent transactions. */
+/**
+ * The pool of a client's commit markers: the keys that show whether a transaction took effect if its response
+ * is lost. The pool grows to the peak number of concurrent transactions.
+ */
 export class Markers {
   #lease: MarkerLease | undefined;
   #pendingGrant: Promise<void> | undefined;
@@ -68,7 +94,10 @@ export class Markers {
     private readonly inBackground: (task: () => Promise<void>) => Promise<void> = (task) => task(),
   ) {}
 
-  /** A revision that the store had at most 20 s ago, because a lease is used only for the first 20 s of its TTL. `undefined` if there is no usable lease. */
+  /**
+   * A revision that the store had at most 20 s ago, because a lease is used only for the first 20 s of its
+   * TTL. `undefined` if there is no usable lease.
+   */
   get recentRevision(): number | undefined {
     return this.#leaseUsableForMs < 0 ? undefined : this.#lease!.revision;
   }
@@ -86,7 +115,10 @@ export class Markers {
     this.#refreshTimer?.cancel();
   }
 
-  /** The key prefixes under which the user may be allowed to write commit markers. The user's own prefix comes first. */
+  /**
+   * The key prefixes under which the user may be allowed to write commit markers. The user's own prefix comes
+   * first.
+   */
   get prefixes(): readonly [string, ...string[]] {
     const user = this.user();
     return user === undefined
@@ -99,7 +131,10 @@ export class Markers {
     this.#usesSharedPrefix = prefix === SHARED_PREFIX;
   }
 
-  /** Returns whether the user may read and write keys under `prefix`. The probe writes nothing, because its condition compares a revision that no key has. */
+  /**
+   * Returns whether the user may read and write keys under `prefix`. The probe writes nothing, because its
+   * condition compares a revision that no key has.
+   */
   async mayUse(prefix: string, options: CallOptions): Promise<boolean> {
     const key = `${prefix}0/0`;
     const probe = this.client()
@@ -135,7 +170,10 @@ export class Markers {
     };
   }
 
-  /** Returns a commit marker to the pool. The marker's revision must be known. A marker that isn't returned is never used again. */
+  /**
+   * Returns a commit marker to the pool. The marker's revision must be known. A marker that isn't returned is
+   * never used again.
+   */
   giveBack(marker: Marker): void {
     if (this.#lease?.id !== marker.lease) return;
     this.#lease.free.push(marker);
@@ -162,7 +200,10 @@ export class Markers {
     });
   }
 
-  /** Refreshes the lease that is kept ready. A lease without markers is renewed instead of replaced, because a renewal writes nothing to the Raft log. */
+  /**
+   * Refreshes the lease that is kept ready. A lease without markers is renewed instead of replaced, because a
+   * renewal writes nothing to the Raft log.
+   */
   async #refreshLease(): Promise<void> {
     const lease = this.#lease;
     const sentAt = this.clock.now();
@@ -190,7 +231,9 @@ export class Markers {
         ...stepOptions(attempts),
         onHeader: (header) => (revision = header.revision),
       });
-      // Test the permission for the user's own prefix now. Otherwise a transaction would be the first to use the prefix. If the cluster denied that transaction and the response were lost, its outcome couldn't be found.
+      // Test the permission for the user's own prefix now. Otherwise a transaction would be the first to use
+      // the prefix. If the cluster denied that transaction and the response were lost, its outcome couldn't
+      // be found.
       const [userPrefix] = this.prefixes;
       if (userPrefix !== SHARED_PREFIX)
         this.#usesSharedPrefix ??= !(await this.mayUse(userPrefix, stepOptions(attempts)));

@@ -18,14 +18,21 @@ export interface ReservationKeys {
 }
 
 /**
- * Prevents starvation: a call that keeps losing conflicts reserves its keys for one attempt. The calls of all clients of the same user then wait. Without reservations, a slow transaction function would never win against fast functions.
+ * Prevents starvation: a call that keeps losing conflicts reserves its keys for one attempt. The calls of all
+ * clients of the same user then wait. Without reservations, a slow transaction function would never win
+ * against fast functions.
  *
- * A reservation is a key that holds a number of milliseconds. A commit that finds a new reservation fails, and its call waits that long. After that the call ignores the reservation, so a client that dies with a reservation blocks nobody.
+ * A reservation is a key that holds a number of milliseconds. A commit that finds a new reservation fails,
+ * and its call waits that long. After that the call ignores the reservation, so a client that dies with a
+ * reservation blocks nobody.
  */
 export class Reservation {
   /** Whether this call has reserved its keys for the next attempt. */
   isHeld = false;
-  /** This call ignores reservations up to this revision, because it has made them itself or has already waited for them. */
+  /**
+   * This call ignores reservations up to this revision, because it has made them itself or has already waited
+   * for them.
+   */
   #handledReservationsRevision = 0;
   /** The reservation keys that the last commit has checked. */
   #checkedKeys: readonly string[] = [];
@@ -35,7 +42,8 @@ export class Reservation {
   /**
    * Adds to a commit the conditions and operations that check, make and delete reservations.
    *
-   * @param reserveMs If set, the keys are reserved for this long if the commit fails and nobody else has reserved them.
+   * @param reserveMs If set, the keys are reserved for this long if the commit fails and nobody else has
+   *   reserved them.
    */
   wrapPlan(
     plan: TransactionPlan,
@@ -55,7 +63,10 @@ export class Reservation {
       otherwise.push(operation.txn({ conditions, then, otherwise: [] }));
     }
     return {
-      conditions: [...plan.conditions, ...reservationKeysToRespect.map((key) => withAbsoluteKey(this.#noNewReservationCondition(key)))],
+      conditions: [
+        ...plan.conditions,
+        ...reservationKeysToRespect.map((key) => withAbsoluteKey(this.#noNewReservationCondition(key))),
+      ],
       then: [...plan.then, ...this.#keysToDelete.map((key) => withAbsoluteKey(operation.delete(key)))],
       otherwise: otherwise.map(withAbsoluteKey),
     };
@@ -68,7 +79,9 @@ export class Reservation {
    */
   onConflict({ results, revision }: TransactionResult): number {
     const reservations = results.flatMap((result) => (result.kind === "range" ? result.keyValues : []));
-    const newReservations = reservations.filter(({ modRevision }) => modRevision > this.#handledReservationsRevision);
+    const newReservations = reservations.filter(
+      ({ modRevision }) => modRevision > this.#handledReservationsRevision,
+    );
     this.isHeld = results.some((result) => result.kind === "txn" && result.succeeded);
     this.#handledReservationsRevision = revision;
     this.#keysToDelete = this.isHeld || reservations.length > 0 ? this.#checkedKeys : [];
@@ -83,7 +96,10 @@ export class Reservation {
   }
 }
 
-/** Returns the keys that hold the reservations of the given keys. Reservation keys are named by a hash, because a user who may not read a key may still read its reservation. */
+/**
+ * Returns the keys that hold the reservations of the given keys. Reservation keys are named by a hash,
+ * because a user who may not read a key may still read its reservation.
+ */
 function reservationKeysFor(keys: readonly string[], prefix: string): string[] {
   return [...new Set(keys)].slice(0, RESERVED_KEYS_MAX).map((key) => {
     return `${prefix}reserved/${createHash("sha256").update(key, "latin1").digest("hex").slice(0, 16)}`;

@@ -24,12 +24,18 @@ import {
 } from "./commit-with-known-outcome";
 import { WRITES_MAX } from "./transaction-scope";
 
-/** The key of an internal option that lets the first commit of a `transact` call join a group commit. The key is a symbol, so that applications can't set this option. */
+/**
+ * The key of an internal option that lets the first commit of a `transact` call join a group commit. The key
+ * is a symbol, so that applications can't set this option.
+ */
 export const SHARING = Symbol("sharing");
 
 export interface Sharing {
   readonly commits: SharedCommits | undefined;
-  /** How many of the commit's conditions are on keys that only this call writes. A commit with more conditions than this can't join a group commit, and is sent alone. */
+  /**
+   * How many of the commit's conditions are on keys that only this call writes. A commit with more conditions
+   * than this can't join a group commit, and is sent alone.
+   */
   readonly ownConditionsMax: number;
 }
 
@@ -51,7 +57,10 @@ const GROUP_BYTES_MAX = 256 * 1024;
 
 export class SharedCommits {
   #waitingParts: WaitingPart[] = [];
-  /** The maximum number of writes in a group commit. The number is lowered if the cluster's limits turn out to be below the default. */
+  /**
+   * The maximum number of writes in a group commit. The number is lowered if the cluster's limits turn out to
+   * be below the default.
+   */
   #writesMax = WRITES_MAX;
 
   constructor(private readonly dependencies: SharedCommitsDependencies) {}
@@ -77,7 +86,11 @@ export class SharedCommits {
     let groupBytes = 0;
     for (const part of this.#waitingParts.splice(0)) {
       const size = estimatePartBytes(part);
-      if (part.signal?.aborted === true || size > GROUP_BYTES_MAX / 2 || part.keys.some((key) => groupKeys.has(key))) {
+      if (
+        part.signal?.aborted === true ||
+        size > GROUP_BYTES_MAX / 2 ||
+        part.keys.some((key) => groupKeys.has(key))
+      ) {
         part.resolve(undefined);
         continue;
       }
@@ -114,7 +127,11 @@ export class SharedCommits {
   }
 }
 
-/** Combines the abort signals of the parts of a group commit. The first part that is aborted cancels the shared request, because only cancelling shows whether the request was already sent. If it was sent, the search for its outcome continues as long as any part is still waiting. */
+/**
+ * Combines the abort signals of the parts of a group commit. The first part that is aborted cancels the
+ * shared request, because only cancelling shows whether the request was already sent. If it was sent, the
+ * search for its outcome continues as long as any part is still waiting.
+ */
 class SharedAborts implements Disposable {
   readonly #firstAbortController = new AbortController();
   readonly #allAbortedController = new AbortController();
@@ -148,7 +165,10 @@ class SharedAborts implements Disposable {
   };
 }
 
-/** Returns the error for the parts of a group commit that were not aborted. If another part has cancelled the shared request and the outcome is unknown, these parts get UNAVAILABLE, as in an outage. */
+/**
+ * Returns the error for the parts of a group commit that were not aborted. If another part has cancelled the
+ * shared request and the outcome is unknown, these parts get UNAVAILABLE, as in an outage.
+ */
 function errorForOtherParts(error: unknown, parts: readonly GroupCommitPart[]): unknown {
   const isAbort =
     error instanceof QuorateError &&
@@ -160,6 +180,9 @@ function errorForOtherParts(error: unknown, parts: readonly GroupCommitPart[]): 
 }
 
 function estimatePartBytes({ plan, keys }: GroupCommitPart): number {
-  const valueBytes = plan.then.reduce((sum, { message }) => sum + (message.requestPut?.value?.length ?? 0), 0);
+  const valueBytes = plan.then.reduce(
+    (sum, { message }) => sum + (message.requestPut?.value?.length ?? 0),
+    0,
+  );
   return keys.reduce((sum, key) => sum + key.length, valueBytes);
 }

@@ -49,13 +49,22 @@ export class InFlightWrite {
   }
 }
 
-/** A placeholder header for a speculative read. No caller sees this header, because each call ends with the header of a real response. */
+/**
+ * A placeholder header for a speculative read. No caller sees this header, because each call ends with the
+ * header of a real response.
+ */
 const NO_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, term: 0 };
 
-/** The predicted state of a key after an in-flight write. One run of a transaction function gets this state instead of reading the key. */
+/**
+ * The predicted state of a key after an in-flight write. One run of a transaction function gets this state
+ * instead of reading the key.
+ */
 export class SpeculativeRead {
   readonly keyValue: KeyValue;
-  /** True if the transaction function has read the key's revision before that revision was known. The function got 0, and must run again. */
+  /**
+   * True if the transaction function has read the key's revision before that revision was known. The function
+   * got 0, and must run again.
+   */
   wasRevisionNeeded = false;
   /** The write's revision, if it was read back because the write's outcome was unknown. */
   readBackRevision: number | undefined;
@@ -79,7 +88,10 @@ export class SpeculativeRead {
     Object.defineProperty(this.keyValue, "modRevision", { get: () => this.#revision() });
   }
 
-  /** Returns the error that aborts a transaction function at its next read, if its speculative read was wrong. The `transact` call doesn't fail with this error, but runs the function again. */
+  /**
+   * Returns the error that aborts a transaction function at its next read, if its speculative read was wrong.
+   * The `transact` call doesn't fail with this error, but runs the function again.
+   */
   static abortError(): QuorateError {
     const message =
       "the key was read before the last change of it was committed, so the function will be called again";
@@ -94,7 +106,10 @@ export class SpeculativeRead {
     return this.wasRevisionNeeded || (this.write.hasEnded && this.write.header === undefined);
   }
 
-  /** The conditions that a commit checks instead of the key's revision. `undefined` once that revision is known. */
+  /**
+   * The conditions that a commit checks instead of the key's revision. `undefined` once that revision is
+   * known.
+   */
   get conditions(): Condition[] | undefined {
     const { header, proof: appliedCondition, after } = this.write;
     if (header !== undefined) return undefined;

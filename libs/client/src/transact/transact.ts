@@ -23,13 +23,19 @@ import {
 
 export const TRANSACT_OPTIONS = {
   ...GUARD_OPTIONS,
-  /** Milliseconds after which no new attempt starts. Default: 30,000. While the call is queued for a busy key, the default timeout restarts whenever a call ahead of it succeeds, up to 5 minutes in total. */
+  /**
+   * Milliseconds after which no new attempt starts. Default: 30,000. While the call is queued for a busy key,
+   * the default timeout restarts whenever a call ahead of it succeeds, up to 5 minutes in total.
+   */
   timeoutMs: MILLISECONDS,
   /** The maximum number of times that the function is called. Default: as often as the timeout allows. */
   attemptsMax: POSITIVE_INTEGER,
   /** Cancels the transaction. The error's `outcome` says whether the last attempt may have taken effect. */
   signal: SIGNAL,
-  /** Called with the response header of the transaction, before the call resolves. The header's revision is the revision of the writes. */
+  /**
+   * Called with the response header of the transaction, before the call resolves. The header's revision is
+   * the revision of the writes.
+   */
   onHeader: callback<(header: ResponseHeader) => void>(),
 };
 export type TransactOptions = OptionsOf<typeof TRANSACT_OPTIONS>;

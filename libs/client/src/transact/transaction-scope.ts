@@ -43,9 +43,11 @@ export interface Transaction {
    */
   get(key: Bytes): Promise<KeyValue | undefined>;
   /**
-   * Reads a range of keys, in key order. A string means exactly this key. If another client creates a key in the range before the commit, that is a conflict too.
+   * Reads a range of keys, in key order. A string means exactly this key. If another client creates a key in
+   * the range before the commit, that is a conflict too.
    *
-   * @param options.limit The maximum number of keys to return. Changes after the last returned key cause no conflict. Default: no limit.
+   * @param options.limit The maximum number of keys to return. Changes after the last returned key cause no
+   *   conflict. Default: no limit.
    */
   range(range: Bytes | KeyRange, options?: { readonly limit?: number | undefined }): Promise<KeyValue[]>;
   /**
@@ -62,7 +64,10 @@ export interface Transaction {
  */
 export type SnapshotRead = (range: KeyRange, revision: number, limit: number) => Promise<RangeResult>;
 
-/** A condition that is added to the commit without a read. If it is given as a function, the function is called each time the commit is sent. */
+/**
+ * A condition that is added to the commit without a read. If it is given as a function, the function is
+ * called each time the commit is sent.
+ */
 type Assumption = Condition | (() => Condition[]);
 
 interface BufferedWrite {
@@ -80,11 +85,18 @@ export interface KeyHome {
   readonly keys: KeySpace;
 }
 
-/** The read set and the buffered writes of one attempt of a transaction. All keys are absolute, so one transaction can span several namespaces. Each namespace gets its own view of the transaction from {@link in}. */
+/**
+ * The read set and the buffered writes of one attempt of a transaction. All keys are absolute, so one
+ * transaction can span several namespaces. Each namespace gets its own view of the transaction from
+ * {@link in}.
+ */
 export class TransactionScope implements Transaction {
   /** The header of the first read. All reads of the transaction use this header's revision. */
   header: ResponseHeader | undefined;
-  /** True if a buffered put sets a TTL, or keeps the key's existing TTL. {@link keepLeases} and {@link attachLeases} must then be called before the commit. */
+  /**
+   * True if a buffered put sets a TTL, or keeps the key's existing TTL. {@link keepLeases} and
+   * {@link attachLeases} must then be called before the commit.
+   */
   hasExpiries = false;
   /** The root client, which owns the connection. */
   readonly root: object;
@@ -132,7 +144,9 @@ export class TransactionScope implements Transaction {
   #get(key: Bytes): Promise<KeyValue | undefined> {
     const binaryKey = binaryString(toBytes(key, "key"));
     const bufferedWrite = this.#writes.get(binaryKey);
-    return bufferedWrite === undefined ? this.#readStored(binaryKey, key) : Promise.resolve(bufferedWrite.after);
+    return bufferedWrite === undefined
+      ? this.#readStored(binaryKey, key)
+      : Promise.resolve(bufferedWrite.after);
   }
 
   async #readStored(binaryKey: string, key: Bytes): Promise<KeyValue | undefined> {
@@ -150,10 +164,15 @@ export class TransactionScope implements Transaction {
     TX_RANGE_CALL.check(options);
     const requestedRange = toKeyRange(keys);
     const limit = options.limit === Infinity ? 0 : (options.limit ?? 0);
-    const writes = [...this.#writes].filter(([binaryKey]) => rangeIncludes(requestedRange, binaryStringToBytes(binaryKey)));
+    const writes = [...this.#writes].filter(([binaryKey]) =>
+      rangeIncludes(requestedRange, binaryStringToBytes(binaryKey)),
+    );
     // Keys that the function has deleted don't count towards the limit, so read that many more keys.
     const deletedCount = writes.filter(([, { after }]) => after === undefined).length;
-    const { keyValues } = await this.#readAtOneRevision(requestedRange, limit === 0 ? 0 : limit + deletedCount);
+    const { keyValues } = await this.#readAtOneRevision(
+      requestedRange,
+      limit === 0 ? 0 : limit + deletedCount,
+    );
     const mergedKeyValues = new Map(keyValues.map((keyValue) => [binaryString(keyValue.key), keyValue]));
     for (const [binaryKey, { after }] of writes) {
       if (after === undefined) mergedKeyValues.delete(binaryKey);
@@ -162,7 +181,9 @@ export class TransactionScope implements Transaction {
     const sortedKeyValues = [...mergedKeyValues.values()].sort((a, b) => compareBytes(a.key, b.key));
     const lastWithinLimit = limit === 0 ? undefined : sortedKeyValues[limit - 1];
     const seenRange =
-      lastWithinLimit === undefined ? requestedRange : between(requestedRange.start, concatBytes([lastWithinLimit.key, Uint8Array.of(0)]));
+      lastWithinLimit === undefined
+        ? requestedRange
+        : between(requestedRange.start, concatBytes([lastWithinLimit.key, Uint8Array.of(0)]));
     this.#readRanges.push({ requested: requestedRange, seen: seenRange });
     for (const keyValue of keyValues) {
       if (rangeIncludes(seenRange, keyValue.key)) this.#readSet.set(binaryString(keyValue.key), keyValue);
@@ -177,7 +198,8 @@ export class TransactionScope implements Transaction {
     const keyCopy = toBytes(copyIfBytes(key), "key");
     const valueCopy = toBytes(copyIfBytes(value));
     const binaryKey = binaryString(keyCopy);
-    // A key that wasn't read gets a plain put, which drops its TTL. Finding the key's lease would need a round trip and the permission to read.
+    // A key that wasn't read gets a plain put, which drops its TTL. Finding the key's lease would need a
+    // round trip and the permission to read.
     const isLeaseKnown = this.#writes.has(binaryKey) || (this.#readSet.get(binaryKey)?.lease ?? 0n) !== 0n;
     const keepTtl = checkedOptions.keepTtl ?? (isLeaseKnown && keepsTtl(checkedOptions));
     const earlierWrite = keepTtl ? this.#writes.get(binaryKey) : undefined;
@@ -206,7 +228,8 @@ export class TransactionScope implements Transaction {
       if (expiry?.keepTtl !== true) return;
       const lease = (await this.#readStored(binaryKey, after!.key))?.lease ?? 0n;
       if (lease === 0n) return;
-      // Use `ignoreLease`, because a put that names the lease needs permission to write all keys of that lease.
+      // Use `ignoreLease`, because a put that names the lease needs permission to write all keys of that
+      // lease.
       const putOperation = operation.put(after!.key, after!.value, { ignoreLease: true });
       this.#writes.set(binaryKey, {
         ...createPut(after!.key, after!.value, { lease }),
@@ -220,7 +243,10 @@ export class TransactionScope implements Transaction {
   async attachLeases(leaseFor: (ttlSeconds: number) => Promise<bigint>): Promise<void> {
     const attachLease = async ([binaryKey, { after, expiry }]: [string, BufferedWrite]): Promise<void> => {
       if (expiry?.ttlSeconds === undefined) return;
-      this.#writes.set(binaryKey, createPut(after!.key, after!.value, { lease: await leaseFor(expiry.ttlSeconds) }));
+      this.#writes.set(
+        binaryKey,
+        createPut(after!.key, after!.value, { lease: await leaseFor(expiry.ttlSeconds) }),
+      );
     };
     await Promise.all([...this.#writes].map(attachLease));
   }
@@ -292,7 +318,10 @@ export class TransactionScope implements Transaction {
     return [...this.#writes.keys()];
   }
 
-  /** Returns the state of a key before and after the transaction, for a key that the function has read and then put. Returns `undefined` if the key is missing before or after. */
+  /**
+   * Returns the state of a key before and after the transaction, for a key that the function has read and
+   * then put. Returns `undefined` if the key is missing before or after.
+   */
   changeOf(key: Uint8Array): { readonly before: KeyValue; readonly after: KeyValue } | undefined {
     const binaryKey = binaryString(key);
     const before = this.#readSet.get(binaryKey);
@@ -320,13 +349,16 @@ export class TransactionScope implements Transaction {
     };
   }
 
-  /** The transaction to commit: the buffered writes, on the condition that nothing that was read has changed. */
+  /**
+   * The transaction to commit: the buffered writes, on the condition that nothing that was read has changed.
+   */
   get plan(): TransactionPlan {
     const keyConditions = [...this.#readSet].map(([binaryKey, keyValue]) =>
       compare.modRevision(binaryStringToBytes(binaryKey), "=", keyValue?.modRevision ?? 0),
     );
     const nextRevision = (this.header?.revision ?? 0) + 1;
-    // A range is unchanged if the keys that were read from it are unchanged, and if it has no key with a newer revision.
+    // A range is unchanged if the keys that were read from it are unchanged, and if it has no key with a
+    // newer revision.
     const rangeConditions = this.#readRanges.map(({ seen }) => compare.modRevision(seen, "<", nextRevision));
     return this.writesIf([...keyConditions, ...rangeConditions]);
   }
@@ -366,7 +398,10 @@ export class TransactionScope implements Transaction {
   }
 }
 
-/** A transaction as a namespace sees it. The view adds the namespace's prefix to keys, and strips the prefix from the keys that it returns. */
+/**
+ * A transaction as a namespace sees it. The view adds the namespace's prefix to keys, and strips the prefix
+ * from the keys that it returns.
+ */
 class NamespaceView implements Transaction {
   constructor(
     readonly scope: TransactionScope,
@@ -399,7 +434,10 @@ class NamespaceView implements Transaction {
     return this.keys.request({ key: toBytes(key, "key") }).key;
   }
 
-  /** Removes the prefix from a key-value's key. The getters are copied without being called, because a speculative read detects any access to its revision. */
+  /**
+   * Removes the prefix from a key-value's key. The getters are copied without being called, because a
+   * speculative read detects any access to its revision.
+   */
   #stripPrefix(keyValue: KeyValue): KeyValue {
     const fields = Object.getOwnPropertyDescriptors(keyValue);
     const key = { ...fields.key, value: keyValue.key.subarray(this.keys.prefix.length) };
@@ -434,11 +472,17 @@ function absoluteKey(tx: Transaction, key: Bytes): Bytes {
 }
 
 /**
- * Returns a view of a transaction in the namespace of a bucket or a queue. The transaction may have been started in any namespace.
+ * Returns a view of a transaction in the namespace of a bucket or a queue. The transaction may have been
+ * started in any namespace.
  *
- * @throws {QuorateError} INVALID_ARGUMENT: the transaction belongs to another connection, and so perhaps to another cluster or user.
+ * @throws {QuorateError} INVALID_ARGUMENT: the transaction belongs to another connection, and so perhaps to
+ *   another cluster or user.
  */
-export function transactionInNamespace({ root, keys }: KeyHome, tx: Transaction, ownerDescription: string): Transaction {
+export function transactionInNamespace(
+  { root, keys }: KeyHome,
+  tx: Transaction,
+  ownerDescription: string,
+): Transaction {
   const scope = scopeOf(tx);
   if (scope?.root === root) return scope.in(keys);
   throw invalidArgument(
@@ -453,7 +497,10 @@ export function trackStep<T>(tx: Transaction, step: () => Promise<T>): Promise<T
   return scopeOf(tx)?.trackStep(step) ?? step();
 }
 
-/** Adds a condition that is likely to hold to the commit of a `transact` transaction. This saves the round trip of a read. */
+/**
+ * Adds a condition that is likely to hold to the commit of a `transact` transaction. This saves the round
+ * trip of a read.
+ */
 export function assume(tx: Transaction, condition: Assumption): void {
   if (tx instanceof TransactionScope) return tx.assume(condition);
   if (!(tx instanceof NamespaceView)) throw new TypeError("A condition must never be dropped");
@@ -464,7 +511,10 @@ export function assume(tx: Transaction, condition: Assumption): void {
   );
 }
 
-/** The maximum number of writes in a caller's transaction. The cluster allows 128 operations by default, and one of them writes the commit marker. */
+/**
+ * The maximum number of writes in a caller's transaction. The cluster allows 128 operations by default, and
+ * one of them writes the commit marker.
+ */
 export const WRITES_MAX = 127;
 
 /** Returns whether a transaction can write this many more keys without exceeding the limit. */

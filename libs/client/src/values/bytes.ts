@@ -22,10 +22,15 @@ export function toBytes(value: Bytes, argumentName = "value"): Uint8Array {
   }
   const bytes = asUint8Array(value);
   if (bytes !== undefined) return bytes;
-  throw invalidArgument(`Cannot use ${describeValue(value)} as ${argumentName}: ${adviceFor(value, argumentName)}`);
+  throw invalidArgument(
+    `Cannot use ${describeValue(value)} as ${argumentName}: ${adviceFor(value, argumentName)}`,
+  );
 }
 
-/** Copies a key or value that a call uses later, because the caller may reuse its buffer. A value that isn't bytes is returned unchanged. */
+/**
+ * Copies a key or value that a call uses later, because the caller may reuse its buffer. A value that isn't
+ * bytes is returned unchanged.
+ */
 export function copyIfBytes(value: Bytes): Bytes {
   const bytes = asUint8Array(value);
   return bytes === undefined ? value : copyBytes(bytes);
@@ -39,7 +44,10 @@ function asUint8Array(value: unknown): Uint8Array | undefined {
   return undefined;
 }
 
-/** Describes an invalid argument for an error message. The description omits the content, which may be large or secret. */
+/**
+ * Describes an invalid argument for an error message. The description omits the content, which may be large
+ * or secret.
+ */
 export function describeValue(value: unknown): string {
   if (value === null || ["undefined", "number", "boolean"].includes(typeof value)) return String(value);
   if (typeof value !== "object") return `a ${typeof value}`;
@@ -51,7 +59,8 @@ export function describeValue(value: unknown): string {
 function adviceFor(value: unknown, argumentName: string): string {
   const basicAdvice = "give a string or a Uint8Array";
   if (types.isPromise(value)) return "await it first";
-  if (ArrayBuffer.isView(value)) return `${basicAdvice}, because the order of its bytes depends on the machine`;
+  if (ArrayBuffer.isView(value))
+    return `${basicAdvice}, because the order of its bytes depends on the machine`;
   if (argumentName === "key" && typeof value === "object" && value !== null && "start" in value)
     return "this call takes one key. A range goes to range, list or deleteRange";
   if (argumentName !== "value") return basicAdvice;

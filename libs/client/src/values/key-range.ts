@@ -43,13 +43,17 @@ export function looksLikePrefixError(key: string): QuorateError {
   );
 }
 
-/** The start of a range that was built from an empty prefix or an empty start. Only object identity distinguishes this value from the start of `everyKey()`. */
+/**
+ * The start of a range that was built from an empty prefix or an empty start. Only object identity
+ * distinguishes this value from the start of `everyKey()`.
+ */
 const EMPTY_START = Uint8Array.of(0);
 
 /**
  * Like {@link toKeyRange}, for a call that must not affect more keys than intended.
  *
- * @throws {QuorateError} INVALID_ARGUMENT: the range is unbounded only because a string is empty, which may come from an unset variable.
+ * @throws {QuorateError} INVALID_ARGUMENT: the range is unbounded only because a string is empty, which may
+ *   come from an unset variable.
  */
 export function toExplicitRange(range: Bytes | KeyRange, verb: "delete" | "grant"): KeyRange {
   const { start, end } = toKeyRange(range);
@@ -69,13 +73,20 @@ export function exactly(key: Bytes): KeyRange {
   return { start: toBytes(copyIfBytes(key), "key") };
 }
 
-/** Returns the range of all keys that start with `text`. An empty prefix means every key, but deletes and permission grants reject an empty prefix. */
+/**
+ * Returns the range of all keys that start with `text`. An empty prefix means every key, but deletes and
+ * permission grants reject an empty prefix.
+ */
 export function prefix(text: Bytes): KeyRange {
   const start = toBytes(copyIfBytes(text), "prefix");
   return start.length === 0 ? startingAt(start) : { start, end: afterPrefix(start) ?? UNBOUNDED_KEY };
 }
 
-/** Returns the range of keys from `start` (included) to `end` (excluded), in byte order. The range is empty unless `end` comes after `start`. As in etcd, an empty `end` or a zero byte means no upper bound, but deletes and permission grants reject an empty `end`. */
+/**
+ * Returns the range of keys from `start` (included) to `end` (excluded), in byte order. The range is empty
+ * unless `end` comes after `start`. As in etcd, an empty `end` or a zero byte means no upper bound, but
+ * deletes and permission grants reject an empty `end`.
+ */
 export function between(start: Bytes, end: Bytes): KeyRange {
   return { start: copyBound(start, "start"), end: copyBound(end, "end") };
 }
@@ -90,7 +101,10 @@ export function everyKey(): KeyRange {
   return { start: UNBOUNDED_KEY, end: UNBOUNDED_KEY };
 }
 
-/** Returns whether the `end` of a range means that there is no upper bound. As in etcd, both an empty end and a single zero byte mean that. */
+/**
+ * Returns whether the `end` of a range means that there is no upper bound. As in etcd, both an empty end and
+ * a single zero byte mean that.
+ */
 export function isUnbounded(end: Uint8Array): boolean {
   return end.length === 0 || (end.length === 1 && end[0] === 0);
 }

@@ -11,7 +11,8 @@ export interface KeyValueFields {
   readonly lease: bigint;
 }
 
-// These getters are defined as own properties of each object, because `{ ...keyValue }` skips the getters of a class. The bytes are decoded only when a getter is read.
+// These getters are defined as own properties of each object, because `{ ...keyValue }` skips the getters of
+// a class. The bytes are decoded only when a getter is read.
 export const KEY_TEXT_GETTER: PropertyDescriptor = {
   enumerable: true,
   configurable: true,
@@ -33,7 +34,10 @@ export class KeyValue implements KeyValueFields {
   readonly value: Uint8Array;
   /** The revision of the put that created the key. */
   readonly createRevision: number;
-  /** The revision of the put that wrote this version. Compare this revision in a transaction to write the key only if it is unchanged. */
+  /**
+   * The revision of the put that wrote this version. Compare this revision in a transaction to write the key
+   * only if it is unchanged.
+   */
   readonly modRevision: number;
   /** The number of puts since the key was created. */
   readonly version: number;
@@ -71,7 +75,10 @@ export class KeyValue implements KeyValueFields {
     }
   }
 
-  /** Returns the form that `JSON.stringify` writes. The key and the value are strings if they are UTF-8, and otherwise `{ base64 }`. */
+  /**
+   * Returns the form that `JSON.stringify` writes. The key and the value are strings if they are UTF-8, and
+   * otherwise `{ base64 }`.
+   */
   toJSON(): unknown {
     const { key, value, createRevision, modRevision, version, lease } = this;
     return toJsonValue({ key, value, createRevision, modRevision, version, lease });

@@ -12,7 +12,11 @@ import {
 import { KeyValue } from "./key-value";
 import { withJson } from "../json";
 
-/** The header of a response. `memberId` is the member whose id the gateway reports, or else the leader. The request may have been served by another member. In the results of a transaction's operations, all fields but the revision are 0. */
+/**
+ * The header of a response. `memberId` is the member whose id the gateway reports, or else the leader. The
+ * request may have been served by another member. In the results of a transaction's operations, all fields
+ * but the revision are 0.
+ */
 export interface ResponseHeader {
   readonly clusterId: bigint;
   readonly memberId: bigint;
@@ -84,15 +88,25 @@ export interface MemberStatus {
   readonly storageVersion: string;
   readonly isLearner: boolean;
   readonly errors: readonly string[];
-  /** The ids, in hex, of the members that this member reaches directly, without a broker. `undefined` if there are none. */
+  /**
+   * The ids, in hex, of the members that this member reaches directly, without a broker. `undefined` if there
+   * are none.
+   */
   readonly directPeers?: readonly string[];
-  /** What this voter knows about the tie-breaking object in the witness store, such as "open" or "claimed". `undefined` if the cluster has no witness. */
+  /**
+   * What this voter knows about the tie-breaking object in the witness store, such as "open" or "claimed".
+   * `undefined` if the cluster has no witness.
+   */
   readonly witness?: string;
 }
 
 /** An active alarm. */
 export interface Alarm {
-  /** NOSPACE: the quota is used up, so writes that need space are rejected. CORRUPT: the data of a member is corrupt. If the corrupt member is unknown, or the intact members are no majority, all changes are rejected. */
+  /**
+   * NOSPACE: the quota is used up, so writes that need space are rejected. CORRUPT: the data of a member is
+   * corrupt. If the corrupt member is unknown, or the intact members are no majority, all changes are
+   * rejected.
+   */
   readonly type: "NOSPACE" | "CORRUPT";
   /** The member with the problem, or 0 if it is unknown. */
   readonly memberId: bigint;
@@ -260,7 +274,9 @@ function headerFields(response: MessageWithHeader): {
   return { revision: header.revision, header };
 }
 
-/** Decodes only the header of a response. Every response message has the header in the same protobuf field. */
+/**
+ * Decodes only the header of a response. Every response message has the header in the same protobuf field.
+ */
 export function decodeHeader(response: Uint8Array): ResponseHeader {
   return responseHeader(decodeMessage("header", etcdserverpb.LeaseRevokeResponse, response));
 }

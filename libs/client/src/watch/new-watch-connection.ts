@@ -21,7 +21,10 @@ export interface WatchPorts {
   readonly pace?: WatchThrottles | undefined;
   /** Called when no fan-out has opened the stream, which may be a reason to move to another broker. */
   readonly unserved?: (() => void) | undefined;
-  /** What the client knows about the store's identity and revision. It is used to detect a restore from a backup. If it is omitted, a restore isn't noticed. */
+  /**
+   * What the client knows about the store's identity and revision. It is used to detect a restore from a
+   * backup. If it is omitted, a restore isn't noticed.
+   */
   readonly store?: KnownStore | undefined;
   readonly spans?: ClientSpans | undefined;
   readonly subjects: PublicSubjects;
@@ -60,13 +63,19 @@ const WINDOW_BYTES = 1024 * 1024;
 const HEARTBEAT_MS = 1000;
 const HEARTBEAT_TIMEOUT_MS = 1000;
 
-/** Opens a watch stream: either directly at a member's client address, or through the broker on the public subjects. */
+/**
+ * Opens a watch stream: either directly at a member's client address, or through the broker on the public
+ * subjects.
+ */
 export function newWatchConnection(ports: WatchPorts, listener: WatchListener): WatchStream {
   const span = ports.spans?.startCall("etcdserverpb.Watch/Create");
   return span === undefined ? connect(ports, listener) : connectInSpan(span, ports, listener);
 }
 
-/** Opens a watch stream inside a tracing span, which ends with the first response. Watchers that are created after that response are not part of the trace. */
+/**
+ * Opens a watch stream inside a tracing span, which ends with the first response. Watchers that are created
+ * after that response are not part of the trace.
+ */
 function connectInSpan(span: ClientSpan, ports: WatchPorts, listener: WatchListener): WatchStream {
   let headers: Headers | undefined = { traceparent: span.traceparent };
   const stream = connect(ports, {
@@ -121,7 +130,8 @@ function connect(ports: WatchPorts, listener: WatchListener): WatchStream {
       openSubject: subjects.api("watch", "create"),
       controlSubject: (source) => subjects.watchStream(source),
       get deliverSubject() {
-        // After a move to another broker, a new subject makes the stream reopen at once. The stream's old fan-out is probably unreachable from the new broker.
+        // After a move to another broker, a new subject makes the stream reopen at once. The stream's old
+        // fan-out is probably unreachable from the new broker.
         const moveSuffix =
           transport instanceof MovingTransport && transport.moves > 0 ? `-${transport.moves}` : "";
         return `${transport.inboxPrefix?.() ?? inboxPrefix}.${inboxToken}${moveSuffix}`;

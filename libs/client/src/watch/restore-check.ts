@@ -1,22 +1,33 @@
 /**
  * Detects that the store behind a watch has been replaced, for example by a restore from a backup.
  *
- * A watch resumes at a revision. In a restored store that revision means something else, or lies in the future. The watch would deliver nothing for a while, and then deliver changes to a state that the application has never seen.
+ * A watch resumes at a revision. In a restored store that revision means something else, or lies in the
+ * future. The watch would deliver nothing for a while, and then deliver changes to a state that the
+ * application has never seen.
  *
- * A different cluster id or `lineageMark` (a nonce that identifies the cluster's history) reveals the restore at once. If both are unchanged, or the store has no `lineageMark`, only a lower revision reveals the restore. A lagging fan-out (the process that serves watches) reports a lower revision too, so the leader is asked if the revision stays low.
+ * A different cluster id or `lineageMark` (a nonce that identifies the cluster's history) reveals the restore
+ * at once. If both are unchanged, or the store has no `lineageMark`, only a lower revision reveals the
+ * restore. A lagging fan-out (the process that serves watches) reports a lower revision too, so the leader is
+ * asked if the revision stays low.
  */
 import type { Clock } from "@quorate/base";
 import type { WatchOrigin } from "@quorate/protocol";
 import type { ResponseHeader } from "../values/results";
 
-/** The cluster id and revision of the store, as far as a client knows them. All watches of the client share this object. */
+/**
+ * The cluster id and revision of the store, as far as a client knows them. All watches of the client share
+ * this object.
+ */
 export class KnownStore {
   /**
    * The cluster id and revision of the last response. That revision need not be the newest, but the store has
    * reached it.
    */
   last: Pick<ResponseHeader, "clusterId" | "revision"> | undefined;
-  /** The next read of the store's revision, which is not sent yet. All callers that arrive before it is sent share its result. */
+  /**
+   * The next read of the store's revision, which is not sent yet. All callers that arrive before it is sent
+   * share its result.
+   */
   #unsentRead: Promise<number> | undefined;
   #lastRead: Promise<unknown> = Promise.resolve();
 
@@ -35,7 +46,10 @@ export class KnownStore {
   }
 }
 
-/** How long a watch fan-out may report an old revision before the client asks the leader whether the store was restored. A healthy fan-out often lags by a few milliseconds. */
+/**
+ * How long a watch fan-out may report an old revision before the client asks the leader whether the store was
+ * restored. A healthy fan-out often lags by a few milliseconds.
+ */
 const LAG_TOLERANCE_MS = 500;
 
 export class RestoreCheck {
@@ -54,7 +68,11 @@ export class RestoreCheck {
     private readonly restored: (revision: number) => void,
   ) {}
 
-  /** Records the start revision of a new watcher as a revision that the store has reached. The caller may have passed a future revision by mistake, so the value is clamped to the last revision that this client has seen. */
+  /**
+   * Records the start revision of a new watcher as a revision that the store has reached. The caller may have
+   * passed a future revision by mistake, so the value is clamped to the last revision that this client has
+   * seen.
+   */
   recordStartRevision(startRevision: number): void {
     const { last } = this.store;
     if (startRevision === 0 || last === undefined) return;
@@ -67,7 +85,10 @@ export class RestoreCheck {
     this.#confirmedRevision = 0;
   }
 
-  /** Checks a batch of watch events before the events are used. Returns false if the batch comes from a different store than earlier batches. */
+  /**
+   * Checks a batch of watch events before the events are used. Returns false if the batch comes from a
+   * different store than earlier batches.
+   */
   accepts(origin: WatchOrigin, revision: number): boolean {
     const knownOrigin = this.#knownStoreIdentity;
     if (
@@ -87,14 +108,19 @@ export class RestoreCheck {
     return true;
   }
 
-  /** Reads the leader's revision, to distinguish a restored store from a lagging fan-out. If the read fails, the watch stream's next heartbeat triggers another read. */
+  /**
+   * Reads the leader's revision, to distinguish a restored store from a lagging fan-out. If the read fails,
+   * the watch stream's next heartbeat triggers another read.
+   */
   #checkWithLeader(origin: WatchOrigin): void {
     const highestSeenRevision = this.#highestRevision;
     this.#isCheckingWithLeader = true;
     this.store
       .revision()
       .then((revision) =>
-        revision < highestSeenRevision ? this.#reportRestore(origin, revision) : (this.#confirmedRevision = revision),
+        revision < highestSeenRevision
+          ? this.#reportRestore(origin, revision)
+          : (this.#confirmedRevision = revision),
       )
       .catch(() => undefined)
       .finally(() => (this.#isCheckingWithLeader = false));

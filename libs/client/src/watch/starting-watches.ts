@@ -12,7 +12,11 @@ export interface StartingWatch {
 /** How long a write waits for earlier watches to start. A watch usually starts within this time. */
 const START_WAIT_MS = 200;
 
-/** Guarantees that a watch sees all writes that the same client makes after creating the watch. A write therefore waits until the earlier watches have started. If a watch is slow to start, the client reads the store's revision and makes the watch begin there, so a slow fan-out process can't block writes. */
+/**
+ * Guarantees that a watch sees all writes that the same client makes after creating the watch. A write
+ * therefore waits until the earlier watches have started. If a watch is slow to start, the client reads the
+ * store's revision and makes the watch begin there, so a slow fan-out process can't block writes.
+ */
 export class StartingWatches {
   readonly #watches = new Set<StartingWatch>();
   /** Resolves when the watches that earlier writes removed from `#watches` have a start revision. */
@@ -28,12 +32,18 @@ export class StartingWatches {
     void watch.settled.then(() => this.#watches.delete(watch));
   }
 
-  /** Returns a promise that a write must await so that earlier watches see the write, or `undefined` if no watch is starting. The promise rejects if the store's revision can't be read. */
+  /**
+   * Returns a promise that a write must await so that earlier watches see the write, or `undefined` if no
+   * watch is starting. The promise rejects if the store's revision can't be read.
+   */
   beforeWrite(): Promise<void> | undefined {
     if (this.#watches.size === 0) return this.#earlierWatchesStarted;
     const watches = [...this.#watches];
     this.#watches.clear();
-    const watchesStarted: Promise<void> = Promise.all([this.#earlierWatchesStarted, this.#ensureStartRevisions(watches)])
+    const watchesStarted: Promise<void> = Promise.all([
+      this.#earlierWatchesStarted,
+      this.#ensureStartRevisions(watches),
+    ])
       .then(() => undefined)
       .finally(() => {
         if (this.#earlierWatchesStarted === watchesStarted) this.#earlierWatchesStarted = undefined;
@@ -50,7 +60,8 @@ export class StartingWatches {
       const revision = await Promise.race([allStarted, this.readRevision()]);
       if (revision !== undefined) for (const watch of watches) watch.beginAfter(revision);
     } catch (error) {
-      for (const watch of watches) this.add(watch); // so that the next write tries again to give these watches a start revision
+      // So that the next write tries again to give these watches a start revision.
+      for (const watch of watches) this.add(watch);
       throw error;
     }
   }

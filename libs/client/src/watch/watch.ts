@@ -26,7 +26,10 @@ import {
   type OptionsOf,
 } from "../calls/options";
 
-/** The keys to watch: one range, or several ranges that don't overlap. A string or a byte array stands for a single key. */
+/**
+ * The keys to watch: one range, or several ranges that don't overlap. A string or a byte array stands for a
+ * single key.
+ */
 export type WatchedRanges = Bytes | KeyRange | readonly (Bytes | KeyRange)[];
 
 export const WATCH_OPTIONS = {
@@ -40,7 +43,10 @@ export const WATCH_OPTIONS = {
   previous: BOOLEAN,
   /** Leaves out all puts or all deletes. */
   without: oneOf("puts", "deletes"),
-  /** Called when no server has served the watch for some seconds. The watch keeps reconnecting, and misses no event. */
+  /**
+   * Called when no server has served the watch for some seconds. The watch keeps reconnecting, and misses no
+   * event.
+   */
   onInterrupted: callback<() => void>(),
   /** Ends the watch without an error. */
   signal: SIGNAL,
@@ -52,17 +58,26 @@ const WATCH_CALL = new CallDeclaration("watch", WATCH_OPTIONS, READ_ADVICE);
 export interface WatchEvent extends Traced {
   readonly type: "put" | "delete";
   readonly revision: number;
-  /** The value to pass as `fromRevision` to resume after this event without missing any event. If this event is not the last of its transaction, the resumed watch repeats the transaction's events. */
+  /**
+   * The value to pass as `fromRevision` to resume after this event without missing any event. If this event
+   * is not the last of its transaction, the resumed watch repeats the transaction's events.
+   */
   readonly resumeRevision: number;
   /** The new key-value. For a deleted key, only `key` and `modRevision` are set. */
   readonly keyValue: KeyValue;
   /** True if the key didn't exist before. */
   readonly isNew: boolean;
-  /** The previous key-value, if the option `previous` is set. `undefined` if the key didn't exist before, or if its previous version was compacted. */
+  /**
+   * The previous key-value, if the option `previous` is set. `undefined` if the key didn't exist before, or
+   * if its previous version was compacted.
+   */
   readonly previous: KeyValue | undefined;
 }
 
-/** The watch can't continue, because its next events were compacted or the store was restored from a backup. Read the keys again, and watch from the revision of that read. */
+/**
+ * The watch can't continue, because its next events were compacted or the store was restored from a backup.
+ * Read the keys again, and watch from the revision of that read.
+ */
 export class WatchCompactedError extends JsonError {
   override readonly name = "WatchCompactedError";
   readonly code = "compacted";
@@ -75,7 +90,10 @@ export class WatchCompactedError extends JsonError {
    */
   declare readonly isRestored?: true;
 
-  /** @param compactRevision The oldest revision that can be watched. After a restore, this is the next revision of the restored store. */
+  /**
+   * @param compactRevision The oldest revision that can be watched. After a restore, this is the next
+   *   revision of the restored store.
+   */
   constructor(
     readonly compactRevision: number,
     isRestored = false,
@@ -94,7 +112,10 @@ export interface WatchDependencies extends WatchPorts {
   readonly ended: (watch: AsyncDisposable) => void;
 }
 
-/** A batch of encoded watch events that a fan-out sent in one message. The client acknowledges the batch by its `number`. */
+/**
+ * A batch of encoded watch events that a fan-out sent in one message. The client acknowledges the batch by
+ * its `number`.
+ */
 interface EventBatch {
   readonly number: number;
   readonly events: readonly Uint8Array[];
@@ -107,14 +128,23 @@ interface EventBatch {
   lookahead?: WatchEvent | undefined;
 }
 
-/** The events of a watch: `for await (const event of watch)`. Only one loop can iterate over a watch. Every event comes once and in order, even after a lost connection. While the loop is busy, the client buffers up to 1 MiB of events, and later events wait in the store. */
+/**
+ * The events of a watch: `for await (const event of watch)`. Only one loop can iterate over a watch. Every
+ * event comes once and in order, even after a lost connection. While the loop is busy, the client buffers up
+ * to 1 MiB of events, and later events wait in the store.
+ */
 export class Watch
   implements AsyncIterable<WatchEvent>, AsyncIterator<WatchEvent, undefined>, AsyncDisposable
 {
-  /** Resolves when the watch is active, with the last revision before the watch's start. Rejects if the watch couldn't start, and never resolves if the watch is ended before it starts. */
+  /**
+   * Resolves when the watch is active, with the last revision before the watch's start. Rejects if the watch
+   * couldn't start, and never resolves if the watch is ended before it starts.
+   */
   readonly started: Promise<number>;
   #connection: WatchStream;
-  /** The request of a watch that has no `fromRevision`. Set only until the watch's first revision is known. */
+  /**
+   * The request of a watch that has no `fromRevision`. Set only until the watch's first revision is known.
+   */
   #startingRequest: WatchRequest | undefined;
   #hasReceivedEvents = false;
   readonly #startedOrEnded = Promise.withResolvers<void>();
@@ -135,7 +165,8 @@ export class Watch
       request = toWatchRequest(ranges, options);
       this.#connection = this.#connect(request);
     } catch (error) {
-      // The constructor doesn't throw. Like every other failure, this error is thrown where the caller awaits the watch.
+      // The constructor doesn't throw. Like every other failure, this error is thrown where the caller awaits
+      // the watch.
       this.#connection = NO_STREAM;
       this.#reader.end(error as Error);
       this.#started.reject(error);
@@ -147,7 +178,9 @@ export class Watch
     if (options.signal?.aborted === true) this.#abort();
   }
 
-  /** @internal A handle to set the watch's start revision, or `undefined` once the start revision is known. */
+  /**
+   * @internal A handle to set the watch's start revision, or `undefined` once the start revision is known.
+   */
   get starting(): StartingWatch | undefined {
     return (
       this.#startingRequest && {
@@ -175,7 +208,10 @@ export class Watch
     return this.#reader.next();
   }
 
-  /** Calls `handler` for each event in turn, within the trace of the write that caused the event. Resolves when the watch ends. If the handler throws, the watch ends. */
+  /**
+   * Calls `handler` for each event in turn, within the trace of the write that caused the event. Resolves
+   * when the watch ends. If the handler throws, the watch ends.
+   */
   forEach(handler: (event: WatchEvent) => unknown): Promise<void>;
   forEach(handler: (event: WatchEvent) => unknown, extra?: unknown): Promise<void> {
     return forEachInTrace(this, handler, extra);
@@ -208,18 +244,23 @@ export class Watch
       noDelete: options.without === "deletes",
     };
     for (const [index, { start, end }] of ranges.map((range) => dependencies.keys.range(range)).entries()) {
-      // The ranges are merged into one watcher. Separate watchers would replay past events one range after the other, and so out of revision order.
+      // The ranges are merged into one watcher. Separate watchers would replay past events one range after
+      // the other, and so out of revision order.
       const mergeWithNext = index < ranges.length - 1;
       connection.create({ range: { key: start, rangeEnd: end }, ...filters, mergeWithNext }, startRevision);
     }
     return connection;
   }
 
-  /** Fails the watch if its start revision is in the future. Such a watch would silently skip all changes before that revision. The current revision is read from the leader, because a fan-out may lag. */
+  /**
+   * Fails the watch if its start revision is in the future. Such a watch would silently skip all changes
+   * before that revision. The current revision is read from the leader, because a fan-out may lag.
+   */
   async #rejectFutureRevision(startRevision: number): Promise<void> {
     const { store, clock } = this.dependencies;
     if (store === undefined || startRevision <= (store.last?.revision ?? 1) + 1) return;
-    const shouldRetry = (error: unknown): boolean => !this.isEnded && !this.#hasReceivedEvents && isTemporary(error);
+    const shouldRetry = (error: unknown): boolean =>
+      !this.isEnded && !this.#hasReceivedEvents && isTemporary(error);
     // The read is retried without a time limit, because the watch stream already reports outages.
     const retryOptions: RetryOptions = { clock, shouldRetry, retryForMs: Number.MAX_SAFE_INTEGER };
     const revision = await retryWithBackoff(() => store.revision(), retryOptions).catch(() => Infinity);
@@ -257,13 +298,22 @@ export class Watch
         this.#hasReceivedEvents = true;
       } else if (item.kind === "compacted") compactRevision = item.compactRevision;
     }
-    this.#deliveries.push({ number: deliveryNumber, events, traces, isComplete: isLastRevisionComplete, next: 0 });
+    this.#deliveries.push({
+      number: deliveryNumber,
+      events,
+      traces,
+      isComplete: isLastRevisionComplete,
+      next: 0,
+    });
     this.#reader.wake();
     this.#ackConsumedDeliveries();
     if (compactRevision !== undefined) this.#finish(new WatchCompactedError(compactRevision));
   }
 
-  /** Returns the next buffered event. A batch is acknowledged to the fan-out after all its events have been returned. */
+  /**
+   * Returns the next buffered event. A batch is acknowledged to the fan-out after all its events have been
+   * returned.
+   */
   #nextEvent(): WatchEvent | undefined {
     this.#ackConsumedDeliveries();
     const delivery = this.#deliveries.peek();
@@ -281,7 +331,11 @@ export class Watch
   }
 
   #ackConsumedDeliveries(): void {
-    for (let oldestBatch = this.#deliveries.peek(); oldestBatch !== undefined; oldestBatch = this.#deliveries.peek()) {
+    for (
+      let oldestBatch = this.#deliveries.peek();
+      oldestBatch !== undefined;
+      oldestBatch = this.#deliveries.peek()
+    ) {
       if (oldestBatch.next < oldestBatch.events.length) return;
       this.#connection.consumed(oldestBatch.number);
       this.#deliveries.shift();
@@ -306,7 +360,9 @@ interface WatchRequest {
 
 function toWatchRequest(ranges: WatchedRanges, options: WatchOptions): WatchRequest {
   WATCH_CALL.check(options);
-  const rangeList: readonly (Bytes | KeyRange)[] = Array.isArray(ranges) ? ranges : [ranges as Bytes | KeyRange];
+  const rangeList: readonly (Bytes | KeyRange)[] = Array.isArray(ranges)
+    ? ranges
+    : [ranges as Bytes | KeyRange];
   if (rangeList.length === 0)
     throw invalidArgument("Cannot watch an empty list of ranges: it would never deliver");
   const startRevision = (options.fromRevision ?? 0) as Revision;

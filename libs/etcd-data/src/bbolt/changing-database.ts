@@ -11,7 +11,10 @@ class ConcurrentCommitError extends Error {}
 /**
  * Reads, without a lock, a bbolt database that a running etcd may change.
  *
- * bbolt is copy-on-write: the pages of the latest committed transaction are not overwritten by the next transaction. So if the meta pages are unchanged after a page was read, that page belongs to the transaction at which reading began. A defragmentation or a leader's snapshot replaces the whole file, which doesn't affect a file that is already open.
+ * bbolt is copy-on-write: the pages of the latest committed transaction are not overwritten by the next
+ * transaction. So if the meta pages are unchanged after a page was read, that page belongs to the transaction
+ * at which reading began. A defragmentation or a leader's snapshot replaces the whole file, which doesn't
+ * affect a file that is already open.
  */
 export class ChangingDatabase implements Disposable {
   #openDatabase:
@@ -21,7 +24,9 @@ export class ChangingDatabase implements Disposable {
   constructor(readonly path: string) {}
 
   /**
-   * Calls `use` with a reader of the latest committed transaction. If etcd commits meanwhile, a read inside `use` throws, and `use` is called again with a new reader. The data that `use` has read so far is valid for the earlier transaction, so `use` may continue where it stopped.
+   * Calls `use` with a reader of the latest committed transaction. If etcd commits meanwhile, a read inside
+   * `use` throws, and `use` is called again with a new reader. The data that `use` has read so far is valid
+   * for the earlier transaction, so `use` may continue where it stopped.
    *
    * @throws {CorruptDatabaseError}
    */

@@ -6,7 +6,10 @@ import { BUCKET_FLAG, BUCKET_HEADER_BYTES, PAGE_HEADER_BYTES, readUint64LE, toDa
 import type { ReadAt } from "../file/read-at";
 
 export interface DatabaseReaderOptions {
-  /** The maximum size of a page, including its overflow pages. A larger page is not read into memory, and counts as corruption. */
+  /**
+   * The maximum size of a page, including its overflow pages. A larger page is not read into memory, and
+   * counts as corruption.
+   */
   readonly largestPageBytes: number;
 }
 
@@ -15,7 +18,10 @@ export interface Row {
   readonly value: Uint8Array;
 }
 
-/** The maximum depth of a bucket's B+tree. Even 2^48 pages with only two children per branch need no more levels. */
+/**
+ * The maximum depth of a bucket's B+tree. Even 2^48 pages with only two children per branch need no more
+ * levels.
+ */
 const DEPTH_MAX = 48;
 /**
  * The default limit for the size of a page. By default etcd accepts requests of up to 1.5 MiB, and a row
@@ -71,7 +77,8 @@ export class BucketReader {
   constructor(private readonly treeRoot: BucketRoot) {}
 
   /**
-   * Yields the rows in key order, starting at the key `from`. Keys and values are not copied: they are views into the page buffers.
+   * Yields the rows in key order, starting at the key `from`. Keys and values are not copied: they are views
+   * into the page buffers.
    *
    * @throws {CorruptDatabaseError}
    */
@@ -91,7 +98,10 @@ export class BucketReader {
     const path = this.#pathTo((page) => findChildIndex(page, key));
     const { page: leaf } = path.pop()!;
     const leafFraction = leaf.count === 0 ? 1 : countKeysBelow(leaf, key) / leaf.count;
-    return path.reduceRight((fraction, { page, next: nextChildIndex }) => (nextChildIndex - 1 + fraction) / page.count, leafFraction);
+    return path.reduceRight(
+      (fraction, { page, next: nextChildIndex }) => (nextChildIndex - 1 + fraction) / page.count,
+      leafFraction,
+    );
   }
 
   *bucketNames(): Generator<Uint8Array> {
@@ -122,7 +132,8 @@ export class BucketReader {
 
   *#leaves(from: Uint8Array | undefined): Generator<Page> {
     const { pages } = this.treeRoot;
-    // Detects cycles in a corrupt tree: visiting more pages than the file has means that some pages are visited twice.
+    // Detects cycles in a corrupt tree: visiting more pages than the file has means that some pages are
+    // visited twice.
     let pagesLeft = pages.count;
     const path = this.#pathTo((page) => (from === undefined ? 0 : findChildIndex(page, from)));
     for (let node = path.at(-1); node !== undefined; node = path.at(-1)) {
@@ -139,7 +150,9 @@ export class BucketReader {
     }
   }
 
-  /** Returns the pages from the root to a leaf. `next` is the index of the next child to visit in each page. */
+  /**
+   * Returns the pages from the root to a leaf. `next` is the index of the next child to visit in each page.
+   */
   #pathTo(chooseChild: (branch: Page) => number): { readonly page: Page; next: number }[] {
     if ("inline" in this.treeRoot) {
       if (this.treeRoot.inline.kind !== "leaf")
@@ -207,7 +220,8 @@ class PageReader {
   /** Reads a page together with its overflow pages. */
   read(id: number): Page {
     const page = this.#cachedBranchPages.get(id) ?? this.#readFromFile(id);
-    if (page.kind === "branch" && this.#cachedBranchPages.size < CACHED_BRANCHES_MAX) this.#cachedBranchPages.set(id, page);
+    if (page.kind === "branch" && this.#cachedBranchPages.size < CACHED_BRANCHES_MAX)
+      this.#cachedBranchPages.set(id, page);
     return page;
   }
 

@@ -16,7 +16,10 @@ export interface DatabaseWriterOptions {
 }
 
 export interface DatabaseWriterDependencies {
-  /** Writes a page to the file. Pages come in ascending order, except that the two meta pages (0 and 1) come last. The callee may keep the bytes. */
+  /**
+   * Writes a page to the file. Pages come in ascending order, except that the two meta pages (0 and 1) come
+   * last. The callee may keep the bytes.
+   */
   readonly write: (offset: number, bytes: Uint8Array) => void;
 }
 
@@ -25,7 +28,11 @@ const PAGE_BYTES = 4096;
 /** Pages 0 and 1 are the meta pages. */
 const FIRST_DATA_PAGE_ID = 2;
 
-/** Writes a bbolt database in one pass, with only a few pages in memory. Buckets are written one after another, and the rows of a bucket in key order. The file has no free pages, and becomes a valid database only when {@link end} has written the two meta pages. */
+/**
+ * Writes a bbolt database in one pass, with only a few pages in memory. Buckets are written one after
+ * another, and the rows of a bucket in key order. The file has no free pages, and becomes a valid database
+ * only when {@link end} has written the two meta pages.
+ */
 export class DatabaseWriter {
   readonly #pageBytes: number;
   /** The root page id of each finished bucket, by bucket name. The id is `undefined` for an empty bucket. */
@@ -48,7 +55,10 @@ export class DatabaseWriter {
     this.#currentBucket = { name: bucketName, tree: this.#createTreeWriter() };
   }
 
-  /** Adds a row to the current bucket. Keys must be added in ascending order. `key` and `value` are not copied, so the caller must not modify them until their page is written. */
+  /**
+   * Adds a row to the current bucket. Keys must be added in ascending order. `key` and `value` are not
+   * copied, so the caller must not modify them until their page is written.
+   */
   put(key: Uint8Array, value: Uint8Array): void {
     invariant(this.#currentBucket !== undefined, "rows are in a bucket");
     this.#currentBucket.tree.put(key, value);

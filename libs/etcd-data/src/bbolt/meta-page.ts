@@ -51,7 +51,8 @@ export function encodeMetaPage(pageId: number, meta: Meta): Uint8Array {
  */
 export function readMeta(readAt: ReadAt): Meta {
   const metas = [tryReadMeta(readAt, 0)];
-  // The offset of the second meta page is the page size, which is stored in the first meta page. If the first meta page is invalid, every possible page size is tried.
+  // The offset of the second meta page is the page size, which is stored in the first meta page. If the first
+  // meta page is invalid, every possible page size is tried.
   if (metas[0] !== undefined) metas.push(tryReadMeta(readAt, metas[0].pageBytes));
   else
     for (let pageBytes = PAGE_BYTES_MIN; pageBytes <= PAGE_BYTES_MAX; pageBytes *= 2) {
@@ -63,7 +64,10 @@ export function readMeta(readAt: ReadAt): Meta {
   return newest;
 }
 
-/** Returns true if the file has bbolt's magic number, even if the database is corrupt. Returns false for any other kind of file. */
+/**
+ * Returns true if the file has bbolt's magic number, even if the database is corrupt. Returns false for any
+ * other kind of file.
+ */
 export function isDatabase(readAt: ReadAt): boolean {
   for (let offset = 0; offset <= PAGE_BYTES_MAX; offset = Math.max(PAGE_BYTES_MIN, offset * 2)) {
     const bytes = readAt(offset + PAGE_HEADER_BYTES, 4);
@@ -80,7 +84,8 @@ function tryReadMeta(readAt: ReadAt, offset: number): Meta | undefined {
   if (view.getBigUint64(CHECKSUM_OFFSET, true) !== fnv64a(bytes.subarray(0, CHECKSUM_OFFSET)))
     return undefined;
   const pageBytes = view.getUint32(8, true);
-  const isValidPageSize = pageBytes >= PAGE_BYTES_MIN && pageBytes <= PAGE_BYTES_MAX && isPowerOfTwo(pageBytes);
+  const isValidPageSize =
+    pageBytes >= PAGE_BYTES_MIN && pageBytes <= PAGE_BYTES_MAX && isPowerOfTwo(pageBytes);
   const root = readUint64LE(view, 16);
   const highWater = readUint64LE(view, 40);
   const transaction = readUint64LE(view, 48);

@@ -45,7 +45,9 @@ export function toDataView(bytes: Uint8Array): DataView {
 const FNV_OFFSET = 0xcbf29ce484222325n;
 const FNV_PRIME = 0x100000001b3n;
 
-/** Computes the 64-bit FNV-1a hash. Suitable only for a few dozen bytes, because bigint arithmetic is slow. */
+/**
+ * Computes the 64-bit FNV-1a hash. Suitable only for a few dozen bytes, because bigint arithmetic is slow.
+ */
 export function fnv64a(bytes: Uint8Array): bigint {
   let hash = FNV_OFFSET;
   for (const byte of bytes) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * FNV_PRIME);

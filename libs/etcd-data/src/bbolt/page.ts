@@ -14,7 +14,10 @@ export interface BranchElement {
   readonly child: number;
 }
 
-/** A branch or leaf page of a bbolt database, including its overflow pages. Every element is bounds-checked when it is read. */
+/**
+ * A branch or leaf page of a bbolt database, including its overflow pages. Every element is bounds-checked
+ * when it is read.
+ */
 export class Page {
   readonly #view: DataView;
   readonly count: number;

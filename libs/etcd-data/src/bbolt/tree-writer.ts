@@ -32,17 +32,27 @@ interface TreeLevel {
  * A branch with fewer elements is not split, even if its page exceeds the usual size. bbolt does the same.
  */
 const BRANCH_ELEMENTS_MIN = 4;
-/** The maximum fraction of a leaf page that may stay unused. A leaf is extended with overflow pages until it wastes no more than this fraction. Otherwise rows that are slightly larger than a page would double the file size. */
+/**
+ * The maximum fraction of a leaf page that may stay unused. A leaf is extended with overflow pages until it
+ * wastes no more than this fraction. Otherwise rows that are slightly larger than a page would double the
+ * file size.
+ */
 const UNUSED_FRACTION_MAX = 1 / 12;
 
-/** Writes a bbolt B+tree bottom-up from rows that are sorted by key. Each leaf or branch page is written as soon as it is full. So only one page per level is kept in memory, and no written page is changed later. */
+/**
+ * Writes a bbolt B+tree bottom-up from rows that are sorted by key. Each leaf or branch page is written as
+ * soon as it is full. So only one page per level is kept in memory, and no written page is changed later.
+ */
 export class TreeWriter {
   readonly #levels: TreeLevel[] = [];
   #lastKey: Uint8Array | undefined;
 
   constructor(private readonly dependencies: { readonly sink: PageSink }) {}
 
-  /** Adds a row. `key` and `value` are not copied, so the caller must not modify them until their page is written. */
+  /**
+   * Adds a row. `key` and `value` are not copied, so the caller must not modify them until their page is
+   * written.
+   */
   put(key: Uint8Array, value: Uint8Array, flags = 0): void {
     invariant(key.length > 0, "a key has at least one byte");
     invariant(
@@ -82,7 +92,10 @@ export class TreeWriter {
     level.bytes += elementBytes;
   }
 
-  /** Writes the full page of a level, and adds a reference to that page to the parent level. A branch level keeps its last element for its next page, so that the next page never has only one child. */
+  /**
+   * Writes the full page of a level, and adds a reference to that page to the parent level. A branch level
+   * keeps its last element for its next page, so that the next page never has only one child.
+   */
   #writeFullPage(height: number, level: TreeLevel): void {
     const retainedCount = height > 0 ? 1 : 0;
     if (retainedCount > 0 && level.elements.length < BRANCH_ELEMENTS_MIN) return;
@@ -93,7 +106,10 @@ export class TreeWriter {
     this.#add(height + 1, { flags: 0, key, value: EMPTY_BYTES, child });
   }
 
-  #writePage(height: number, elements: readonly PageElement[]): { readonly child: number; readonly key: Uint8Array } {
+  #writePage(
+    height: number,
+    elements: readonly PageElement[],
+  ): { readonly child: number; readonly key: Uint8Array } {
     const { sink } = this.dependencies;
     const level = this.#levels[height]!;
     level.writtenPageCount += 1;

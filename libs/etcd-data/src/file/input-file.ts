@@ -9,7 +9,8 @@ export class InputFile implements Disposable {
 
   constructor(readonly path: string) {
     this.#descriptor = openSync(path, "r");
-    readSync(this.#descriptor, new Uint8Array(1)); // fails early if the path is a directory, which can be opened but not read
+    // Fails early if the path is a directory, which can be opened but not read.
+    readSync(this.#descriptor, new Uint8Array(1));
     const { size, ino } = fstatSync(this.#descriptor, { bigint: true });
     this.size = Number(size);
     this.inode = ino;

@@ -14,10 +14,16 @@ import {
   type EtcdEntryId,
 } from "./raft-messages";
 
-/** One file of etcd's WAL. The file is named `SEQUENCE-INDEX.wal`, after its sequence number and the index of its first entry. */
+/**
+ * One file of etcd's WAL. The file is named `SEQUENCE-INDEX.wal`, after its sequence number and the index of
+ * its first entry.
+ */
 export interface EtcdLogFile {
   readonly name: string;
-  /** Reads the file, starting with the WAL frame at `offset`. A WAL file has at most 64 MB plus the size of one request. */
+  /**
+   * Reads the file, starting with the WAL frame at `offset`. A WAL file has at most 64 MB plus the size of
+   * one request.
+   */
   readonly read: (offset: number) => Uint8Array;
 }
 
@@ -28,7 +34,11 @@ export interface LoggedEntry extends EtcdEntryId {
     /** A request that changes no keys, leases, alarms, users or roles. */
     | { readonly kind: "other"; readonly request: Exclude<LoggedRequest, { readonly data: Uint8Array }> }
     | { readonly kind: "attributes"; readonly data: Uint8Array }
-    /** A request that changes keys, leases, alarms, users or roles. Only the request's location in the WAL is kept, because all such requests together may not fit into memory. `EtcdLog.changes` reads the request from that location. */
+    /**
+     * A request that changes keys, leases, alarms, users or roles. Only the request's location in the WAL is
+     * kept, because all such requests together may not fit into memory. `EtcdLog.changes` reads the request
+     * from that location.
+     */
     | { readonly kind: "change"; readonly location: EntryLocation };
 }
 
@@ -40,29 +50,46 @@ export interface EntryLocation {
   readonly length: number;
 }
 
-/** A resume point in etcd's WAL. A bookmark names a committed entry at which a later reader can start, and carries what that reader needs to know about the earlier log. A bookmark can be stored as JSON. */
+/**
+ * A resume point in etcd's WAL. A bookmark names a committed entry at which a later reader can start, and
+ * carries what that reader needs to know about the earlier log. A bookmark can be stored as JSON.
+ */
 export interface LogBookmark {
   readonly index: number;
   readonly file: string;
   /** The offset in `file` of the WAL frame that holds the entry. */
   readonly frame: number;
   readonly checksum: number;
-  /** The last committed entry when the bookmark was created, with the WAL's running checksum before that entry. A different WAL has a different checksum there, so a reader can verify that the bookmark belongs to its WAL. */
+  /**
+   * The last committed entry when the bookmark was created, with the WAL's running checksum before that
+   * entry. A different WAL has a different checksum there, so a reader can verify that the bookmark belongs
+   * to its WAL.
+   */
   readonly witness: EtcdEntryId & { readonly checksum: number };
   readonly memberId: string;
   readonly clusterId: string;
   readonly commit: number;
   readonly snapshots: readonly EtcdEntryId[];
-  /** The membership entries and etcd 2 requests between `outlineAfter` and `index`, in Base64. `EtcdLog.outline` needs them, because a reader that resumes at the bookmark doesn't read that part of the WAL. */
+  /**
+   * The membership entries and etcd 2 requests between `outlineAfter` and `index`, in Base64.
+   * `EtcdLog.outline` needs them, because a reader that resumes at the bookmark doesn't read that part of the
+   * WAL.
+   */
   readonly outline: readonly string[];
   readonly outlineAfter: number;
 }
 
 /** Specifies where `EtcdLog.createBookmark` places a resume point in etcd's WAL. */
 export interface BookmarkRequest {
-  /** The resume point is placed at or before the entry with this index. If the WAL begins later, its first entry is used. */
+  /**
+   * The resume point is placed at or before the entry with this index. If the WAL begins later, its first
+   * entry is used.
+   */
   readonly index: number;
-  /** How far before `index` the resume point is placed, in entries and in bytes. The limit that is reached first applies. The resume point never lies before the first entry that was read. */
+  /**
+   * How far before `index` the resume point is placed, in entries and in bytes. The limit that is reached
+   * first applies. The resume point never lies before the first entry that was read.
+   */
   readonly margin: { readonly entries: number; readonly bytes: number };
   /** The lowest index that will later be passed to `EtcdLog.outline`. */
   readonly outlineAfter: number;
@@ -73,27 +100,42 @@ interface LocatedEntry extends LoggedEntry {
   readonly file: number;
   readonly frame: number;
   readonly checksum: number;
-  /** The encoded WAL record. Kept only for membership entries and etcd 2 requests, which `EtcdLog.outline` returns. */
+  /**
+   * The encoded WAL record. Kept only for membership entries and etcd 2 requests, which `EtcdLog.outline`
+   * returns.
+   */
   readonly record: Uint8Array | undefined;
 }
 
-/** The maximum number of snapshot positions that a WAL resume point (`LogBookmark`) stores. etcd keeps five snapshot files by default. */
+/**
+ * The maximum number of snapshot positions that a WAL resume point (`LogBookmark`) stores. etcd keeps five
+ * snapshot files by default.
+ */
 const BOOKMARK_SNAPSHOTS_MAX = 100;
 const LOG_FILE_NAME = /^([0-9a-f]{16})-[0-9a-f]{16}\.wal$/;
 const NO_OP_CONTENT: LoggedEntry["content"] = { kind: "other", request: { kind: "nothing" } };
 
-/** Returns whether `name` is the name of a WAL file. The WAL directory also contains files that etcd preallocates, and copies of corrupt WAL files. */
+/**
+ * Returns whether `name` is the name of a WAL file. The WAL directory also contains files that etcd
+ * preallocates, and copies of corrupt WAL files.
+ */
 export function isLogFileName(name: string): boolean {
   return LOG_FILE_NAME.test(name);
 }
 
-/** The log (WAL) of an etcd member, as the member would read it at its next start. A later record replaces an earlier entry with the same index, which happens when a new leader overwrites a conflicting entry. */
+/**
+ * The log (WAL) of an etcd member, as the member would read it at its next start. A later record replaces an
+ * earlier entry with the same index, which happens when a new leader overwrites a conflicting entry.
+ */
 export class EtcdLog {
   readonly memberId: bigint;
   readonly clusterId: bigint;
   /** The last committed index that the member knew. */
   readonly commit: number;
-  /** The positions of the snapshots that the WAL records, in order. A snapshot file that the WAL doesn't record is incomplete. */
+  /**
+   * The positions of the snapshots that the WAL records, in order. A snapshot file that the WAL doesn't
+   * record is incomplete.
+   */
   readonly snapshots: readonly EtcdEntryId[];
   /** All entries that were read, with consecutive indexes. */
   readonly #entries: readonly LocatedEntry[];
@@ -118,7 +160,10 @@ export class EtcdLog {
     this.commit = contents.commit;
     this.snapshots = contents.snapshots;
     this.#entries = contents.entries;
-    if (resumePoint !== undefined && this.#entryAt(resumePoint.witness.index)?.checksum !== resumePoint.witness.checksum)
+    if (
+      resumePoint !== undefined &&
+      this.#entryAt(resumePoint.witness.index)?.checksum !== resumePoint.witness.checksum
+    )
       throw new CorruptLogError(resumePoint.file, "the log does not go on from the bookmark");
   }
 
@@ -129,7 +174,10 @@ export class EtcdLog {
 
   /** Returns whether the log has all entries after `afterIndex`, up to and including `lastIndex`. */
   covers(afterIndex: number, lastIndex: number): boolean {
-    return lastIndex <= afterIndex || (this.#entryAt(afterIndex + 1) !== undefined && this.#entryAt(lastIndex) !== undefined);
+    return (
+      lastIndex <= afterIndex ||
+      (this.#entryAt(afterIndex + 1) !== undefined && this.#entryAt(lastIndex) !== undefined)
+    );
   }
 
   /**
@@ -149,7 +197,8 @@ export class EtcdLog {
   }
 
   /**
-   * Returns the entries after `index` that are neither empty nor data changes (the log's "outline"). These are the membership entries and the requests of the etcd 2 API.
+   * Returns the entries after `index` that are neither empty nor data changes (the log's "outline"). These
+   * are the membership entries and the requests of the etcd 2 API.
    *
    * @throws {CorruptLogError} Entries are missing.
    */
@@ -198,7 +247,10 @@ export class EtcdLog {
     };
   }
 
-  /** Re-reads the requests of `entries` from the WAL files, in order, with one file in memory at a time. For an entry that changes no data, the yielded `data` is empty. */
+  /**
+   * Re-reads the requests of `entries` from the WAL files, in order, with one file in memory at a time. For
+   * an entry that changes no data, the yielded `data` is empty.
+   */
   *changes(entries: readonly LoggedEntry[]): Generator<EtcdEntryId & { readonly data: Uint8Array }> {
     let openFile: { readonly file: number; readonly start: number; readonly bytes: Uint8Array } | undefined;
     for (const { term, index, content } of entries) {
@@ -229,8 +281,12 @@ export class EtcdLog {
         0,
       ),
     );
-    const entriesFromWal = this.entriesAfter(startsBeforeBookmark ? resumePoint.index - 1 : index) as readonly LocatedEntry[];
-    return [...entriesFromBookmark, ...entriesFromWal].filter((entry) => entry.index > index && entry.record !== undefined);
+    const entriesFromWal = this.entriesAfter(
+      startsBeforeBookmark ? resumePoint.index - 1 : index,
+    ) as readonly LocatedEntry[];
+    return [...entriesFromBookmark, ...entriesFromWal].filter(
+      (entry) => entry.index > index && entry.record !== undefined,
+    );
   }
 
   #entryAt(index: number): LocatedEntry | undefined {
@@ -248,7 +304,10 @@ interface LogContents {
 
 function readWalFiles(files: readonly EtcdLogFile[], resumePoint: LogBookmark | undefined): LogContents {
   const contents: LogContents = {
-    ids: resumePoint && { memberId: parseHexId(resumePoint.memberId), clusterId: parseHexId(resumePoint.clusterId) },
+    ids: resumePoint && {
+      memberId: parseHexId(resumePoint.memberId),
+      clusterId: parseHexId(resumePoint.clusterId),
+    },
     commit: resumePoint?.commit ?? 0,
     snapshots: [...(resumePoint?.snapshots ?? [])],
     entries: [],
@@ -262,9 +321,15 @@ function readWalFiles(files: readonly EtcdLogFile[], resumePoint: LogBookmark | 
       throw new CorruptLogError(name, "the file before it is missing");
     const isLastFile = fileIndex === files.length - 1;
     const startOffset = fileIndex === 0 ? (resumePoint?.frame ?? 0) : 0;
-    const records = readLogRecords(read(startOffset), { name, isLast: isLastFile, checksum, start: startOffset });
+    const records = readLogRecords(read(startOffset), {
+      name,
+      isLast: isLastFile,
+      checksum,
+      start: startOffset,
+    });
     let nextRecord = records.next();
-    for (; !nextRecord.done; nextRecord = records.next()) addRecord(contents, nextRecord.value, { name, number: fileIndex });
+    for (; !nextRecord.done; nextRecord = records.next())
+      addRecord(contents, nextRecord.value, { name, number: fileIndex });
     checksum = nextRecord.value;
   }
   return contents;
@@ -301,7 +366,10 @@ function addRecord(
   }
 }
 
-/** Records a snapshot's position. A snapshot that the member took of its own state leaves the entries unchanged. A snapshot that a leader sent discards the entries read so far. */
+/**
+ * Records a snapshot's position. A snapshot that the member took of its own state leaves the entries
+ * unchanged. A snapshot that a leader sent discards the entries read so far.
+ */
 function addSnapshot(contents: LogContents, snapshot: EtcdEntryId): void {
   contents.snapshots.push(snapshot);
   const first = contents.entries[0];

@@ -42,16 +42,26 @@ const SECTOR_BYTES = 512;
 export interface LogFileOptions {
   /** The file's name, for error messages. */
   readonly name: string;
-  /** True for the last WAL file. Only the last file may end in a torn record, because etcd has synced all earlier files. */
+  /**
+   * True for the last WAL file. Only the last file may end in a torn record, because etcd has synced all
+   * earlier files.
+   */
   readonly isLast: boolean;
-  /** The running checksum at the end of the previous WAL file. `undefined` for the first file, whose initial checksum is accepted without a check. */
+  /**
+   * The running checksum at the end of the previous WAL file. `undefined` for the first file, whose initial
+   * checksum is accepted without a check.
+   */
   readonly checksum: number | undefined;
-  /** The file offset at which the given bytes begin, which must be the start of a frame. `checksum` is then the running checksum before that frame. The default is 0. */
+  /**
+   * The file offset at which the given bytes begin, which must be the start of a frame. `checksum` is then
+   * the running checksum before that frame. The default is 0.
+   */
   readonly start?: number;
 }
 
 /**
- * Yields the records of one WAL file. A torn record at the end of the last file is treated as the end of the log: a crash interrupted the write, so etcd had not acknowledged the record.
+ * Yields the records of one WAL file. A torn record at the end of the last file is treated as the end of the
+ * log: a crash interrupted the write, so etcd had not acknowledged the record.
  *
  * @returns The checksum at the end of the file.
  * @throws {CorruptLogError}
@@ -74,7 +84,8 @@ export function* readLogRecords(
       if (isLast) return runningChecksum;
       throw corruptionError(position, "the file ends in a record");
     }
-    const isTorn = (): boolean => isLast && hasZeroedSector(file, { from: recordOffset, to: frameEndOffset, offset: start });
+    const isTorn = (): boolean =>
+      isLast && hasZeroedSector(file, { from: recordOffset, to: frameEndOffset, offset: start });
     const record = tryDecodeRecord(file.subarray(recordOffset, recordOffset + length));
     if (record === undefined) {
       if (isTorn()) return runningChecksum;
@@ -101,7 +112,10 @@ export function* readLogRecords(
   return runningChecksum;
 }
 
-/** Returns the offset at which the WAL frame at `offset` ends. Returns `undefined` if there is no frame at `offset`, but only the zeros that follow the last frame. */
+/**
+ * Returns the offset at which the WAL frame at `offset` ends. Returns `undefined` if there is no frame at
+ * `offset`, but only the zeros that follow the last frame.
+ */
 export function frameEnd(view: DataView, offset: number): number | undefined {
   const highWord = view.getUint32(offset + 4, true);
   if (highWord === 0 && view.getUint32(offset, true) === 0) return undefined;
@@ -125,7 +139,11 @@ function tryDecodeRecord(
   }
 }
 
-/** Returns whether any disk sector of the frame holds only zeros, which indicates a torn write. Disks write whole sectors, so a sector that a crash left unwritten still has the zeros from preallocation. A bad frame without such a sector is corrupt. */
+/**
+ * Returns whether any disk sector of the frame holds only zeros, which indicates a torn write. Disks write
+ * whole sectors, so a sector that a crash left unwritten still has the zeros from preallocation. A bad frame
+ * without such a sector is corrupt.
+ */
 function hasZeroedSector(
   file: Uint8Array,
   { from, to, offset }: { readonly from: number; readonly to: number; readonly offset: number },

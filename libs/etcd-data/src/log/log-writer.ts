@@ -4,7 +4,10 @@ import { FRAME_LENGTH_BYTES, LOG_RECORD_KINDS, type LogRecordKind } from "./log-
 /** A protobuf field: its number and its value. A numeric value is written as a varint. */
 export type MessageField = readonly [number: number, value: number | bigint | Uint8Array];
 
-/** Encodes a protobuf message by hand. The generated protobuf code for etcd's WAL has no encoders, because every member loads that code and it should stay small. */
+/**
+ * Encodes a protobuf message by hand. The generated protobuf code for etcd's WAL has no encoders, because
+ * every member loads that code and it should stay small.
+ */
 export function encodeFields(...fields: readonly MessageField[]): Uint8Array {
   return Buffer.concat(
     fields.flatMap(([fieldNumber, value]) =>
@@ -40,7 +43,10 @@ export class LogWriter {
   }
 }
 
-/** Formats the name of a WAL file (sequence and index) or of a snapshot file (term and index), without the extension. */
+/**
+ * Formats the name of a WAL file (sequence and index) or of a snapshot file (term and index), without the
+ * extension.
+ */
 export function fileStem(first: number, second: number): string {
   return [first, second].map((number) => number.toString(16).padStart(16, "0")).join("-");
 }

@@ -3,7 +3,10 @@ import { Reader } from "protobufjs/minimal";
 import { decodeMessage, saturatingNumber, unsignedId } from "@quorate/protocol";
 import { etcdlog } from "../../gen/log";
 
-/** The request in an entry of etcd's Raft log: an `etcdserverpb.InternalRaftRequest`, or an `etcdserverpb.Request` of the etcd v2 API. */
+/**
+ * The request in an entry of etcd's Raft log: an `etcdserverpb.InternalRaftRequest`, or an
+ * `etcdserverpb.Request` of the etcd v2 API.
+ */
 export type LoggedRequest =
   /** A request that changes data. `data` is the client's encoded request. */
   | { readonly kind: ChangeKind; readonly data: Uint8Array }
@@ -31,7 +34,9 @@ export interface V2Request {
   readonly prevIndex: number;
   readonly prevExists: boolean | undefined;
   readonly expiresAt: number | undefined;
-  /** The leader's time in a SYNC request. Applying the SYNC deletes the keys that have expired by this time. */
+  /**
+   * The leader's time in a SYNC request. Applying the SYNC deletes the keys that have expired by this time.
+   */
   readonly time: number;
 }
 
@@ -60,7 +65,10 @@ const CHANGE_KINDS = {
   roleGrantPermission: "role-grant-permission",
   roleRevokePermission: "role-revoke-permission",
 } as const satisfies Partial<Record<keyof etcdlog.Request, string>>;
-/** The methods of the etcd v2 API. They identify a bare v2 request: such a request has its method string in the protobuf field where an `InternalRaftRequest` has a nested message. */
+/**
+ * The methods of the etcd v2 API. They identify a bare v2 request: such a request has its method string in
+ * the protobuf field where an `InternalRaftRequest` has a nested message.
+ */
 const V2_METHODS: readonly string[] = ["GET", "PUT", "POST", "DELETE", "QGET", "SYNC", "HEAD"];
 
 /**
@@ -83,7 +91,9 @@ export function decodeLoggedRequest(data: Uint8Array): LoggedRequest {
   if (field === "memberAttributes") return { kind: "member-attributes", data: request.memberAttributes };
   if (field !== undefined && isChangeField(field)) return { kind: CHANGE_KINDS[field], data: request[field] };
   const unknownField = field === undefined ? request.$unknowns?.[0] : undefined;
-  return unknownField ? { kind: "unknown", field: Reader.create(unknownField).uint32() >>> 3 } : { kind: "nothing" };
+  return unknownField
+    ? { kind: "unknown", field: Reader.create(unknownField).uint32() >>> 3 }
+    : { kind: "nothing" };
 }
 
 function isChangeField(field: string): field is keyof typeof CHANGE_KINDS {

@@ -1,7 +1,8 @@
 import { decodeMessage, saturatingNumber, unsignedId } from "@quorate/protocol";
 import { etcdlog } from "../../gen/log";
 
-// The messages of raftpb, walpb and snappb that etcd stores in its WAL and its snapshot files. Decoded byte fields are views into the input, not copies.
+// The messages of raftpb, walpb and snappb that etcd stores in its WAL and its snapshot files. Decoded byte
+// fields are views into the input, not copies.
 
 /** The position of a log entry. Logs are compared by term first, and then by index. */
 export interface EtcdEntryId {

@@ -4,7 +4,10 @@ import { frameEnd, FRAME_LENGTH_BYTES } from "./log-file";
 
 const READ_BLOCK_BYTES = 1024 * 1024;
 
-/** Reads an etcd WAL file, starting with the frame at `offset`. Reading stops soon after the last frame, so most of the preallocated zeros are not read. */
+/**
+ * Reads an etcd WAL file, starting with the frame at `offset`. Reading stops soon after the last frame, so
+ * most of the preallocated zeros are not read.
+ */
 export function readLogFile(path: string, offset: number): Uint8Array {
   using file = new InputFile(path);
   // The buffer has the size of the whole file, but the operating system commits only the pages that are

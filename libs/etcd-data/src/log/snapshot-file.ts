@@ -4,7 +4,10 @@ import { etcdlog } from "../../gen/log";
 import { CorruptLogError } from "../file/errors";
 import { toEntryId, type EtcdEntryId } from "./raft-messages";
 
-/** The content of an etcd snapshot file, `TERM-INDEX.snap`. The file holds the membership and the etcd v2 keys as of one log index. The v3 keys are in the bbolt database. */
+/**
+ * The content of an etcd snapshot file, `TERM-INDEX.snap`. The file holds the membership and the etcd v2 keys
+ * as of one log index. The v3 keys are in the bbolt database.
+ */
 export interface EtcdSnapshotFile {
   /** The term and index of the last entry that the snapshot covers. */
   readonly at: EtcdEntryId;

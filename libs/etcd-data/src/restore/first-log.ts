@@ -47,7 +47,11 @@ export function buildInitialLog(cluster: RestoredCluster): {
     ...writer.headerFrames(cluster),
     writer.encodeFrame("snapshot", encodeFields([1, 0], [2, 0])),
     ...members.map((member, memberIndex) => {
-      const change = encodeFields([2, CONF_CHANGE_ADD_VOTER], [3, member.id], [4, utf8(encodeMemberJson(member))]);
+      const change = encodeFields(
+        [2, CONF_CHANGE_ADD_VOTER],
+        [3, member.id],
+        [4, utf8(encodeMemberJson(member))],
+      );
       return writer.encodeFrame(
         "entry",
         encodeFields([1, ENTRY_TYPE_CONF_CHANGE], [2, term], [3, memberIndex + 1], [4, change]),
@@ -80,7 +84,9 @@ function encodeV2Store(members: readonly RestoredMember[]): string {
     const raftAttributes = { Path: `${path}/raftAttributes`, Value: value, Children: null };
     return [hexId(id), directoryNode(path, { raftAttributes })];
   });
-  const clusterDirectory = directoryNode("/0", { members: directoryNode("/0/members", Object.fromEntries(memberNodes)) });
+  const clusterDirectory = directoryNode("/0", {
+    members: directoryNode("/0/members", Object.fromEntries(memberNodes)),
+  });
   return JSON.stringify({
     Root: directoryNode("/", { 0: clusterDirectory, 1: directoryNode("/1", {}) }),
     CurrentIndex: members.length,

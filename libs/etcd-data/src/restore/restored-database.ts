@@ -8,12 +8,16 @@ import { revisionKey } from "../rows/revision-key";
 import { restoredPosition, type RestoredCluster } from "./first-log";
 
 export interface RestoreRequest extends RestoredCluster {
-  /** The amount by which the restore raises the revision, like etcd's `--bump-revision`. All history before the new revision then counts as compacted. With 0, the revision and the history stay unchanged. */
+  /**
+   * The amount by which the restore raises the revision, like etcd's `--bump-revision`. All history before
+   * the new revision then counts as compacted. With 0, the revision and the history stay unchanged.
+   */
   readonly revisionBump: number;
 }
 
 /**
- * Writes the database of a restored member: a copy of the snapshot's database, with the membership and the Raft position of the new cluster.
+ * Writes the database of a restored member: a copy of the snapshot's database, with the membership and the
+ * Raft position of the new cluster.
  *
  * @throws {CorruptDatabaseError}
  */

@@ -15,7 +15,10 @@ export function memberRows(members: readonly StoredMember[]): Row[] {
     .map((member) => ({ key: utf8(hexId(member.id)), value: utf8(encodeMemberJson(member)) }));
 }
 
-/** Encodes a member as JSON, as etcd does. The id is formatted without `JSON.stringify`, since a JavaScript number can't hold 64 bits. */
+/**
+ * Encodes a member as JSON, as etcd does. The id is formatted without `JSON.stringify`, since a JavaScript
+ * number can't hold 64 bits.
+ */
 export function encodeMemberJson({ id, name, peerUrls, clientUrls }: StoredMember): string {
   const otherFields = JSON.stringify({ peerURLs: peerUrls, name, clientURLs: clientUrls });
   return `{"id":${BigInt.asUintN(64, id)},${otherFields.slice(1)}`;

@@ -99,7 +99,10 @@ export class EtcdHistory {
    * @throws {DecodeError}
    */
   *changes(mainRevision = 0, subRevision = 0): Generator<EtcdChange> {
-    const startKey = mainRevision === 0 && subRevision === 0 ? undefined : revisionKey({ main: mainRevision, sub: subRevision, isTombstone: false });
+    const startKey =
+      mainRevision === 0 && subRevision === 0
+        ? undefined
+        : revisionKey({ main: mainRevision, sub: subRevision, isTombstone: false });
     for (const row of this.#bucket.rows(startKey)) {
       const { main, sub, isTombstone } = parseRevisionOrThrow(row.key);
       yield { main, sub, isTombstone, row, stored: decodeMessage("KeyValue", mvccpb.KeyValue, row.value) };
@@ -107,7 +110,8 @@ export class EtcdHistory {
   }
 
   /**
-   * Yields the selected key-values as they were at a revision, in key order. All selected keys are held in memory, but only one value at a time.
+   * Yields the selected key-values as they were at a revision, in key order. All selected keys are held in
+   * memory, but only one value at a time.
    *
    * @param revision A revision that is not compacted.
    */

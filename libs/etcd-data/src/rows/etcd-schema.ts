@@ -15,7 +15,10 @@ export const EtcdBucket = {
   AUTH_ROLES: utf8("authRoles"),
 } as const;
 
-/** The bucket in which Quorate stores its quotas, and which etcd ignores. A row's key is an 8-byte sequence number, and its value is the `QuotaCommand` that sets the quota. */
+/**
+ * The bucket in which Quorate stores its quotas, and which etcd ignores. A row's key is an 8-byte sequence
+ * number, and its value is the `QuotaCommand` that sets the quota.
+ */
 export const QUOTA_BUCKET = utf8("quorateQuotas");
 
 /** Keys of the bucket `meta`. */
@@ -25,16 +28,25 @@ export const EtcdMeta = {
   TERM: utf8("term"),
   /** `raftpb.ConfState` in JSON, since etcd 3.5. */
   CONF_STATE: utf8("confState"),
-  /** The revisions of the last requested compaction and of the last finished compaction, encoded like keys of the bucket `key`. */
+  /**
+   * The revisions of the last requested compaction and of the last finished compaction, encoded like keys of
+   * the bucket `key`.
+   */
   SCHEDULED_COMPACTION: utf8("scheduledCompactRev"),
   FINISHED_COMPACTION: utf8("finishedCompactRev"),
 } as const;
 
-/** The size of the SHA-256 digest that follows the database in a snapshot. The file's size shows whether the file ends with a digest. */
+/**
+ * The size of the SHA-256 digest that follows the database in a snapshot. The file's size shows whether the
+ * file ends with a digest.
+ */
 export const SNAPSHOT_DIGEST_BYTES = 32;
 const BLOCK_BYTES = 512;
 
-/** Returns true if a file of this size ends with a SHA-256 digest. A snapshot that a client saved has a digest, and a copied database file has none. */
+/**
+ * Returns true if a file of this size ends with a SHA-256 digest. A snapshot that a client saved has a
+ * digest, and a copied database file has none.
+ */
 export function hasSnapshotDigest(fileBytes: number): boolean {
   return fileBytes % BLOCK_BYTES === SNAPSHOT_DIGEST_BYTES;
 }

@@ -37,7 +37,8 @@ export function encodeLeaseRow(lease: EtcdLease): Uint8Array {
 }
 
 /**
- * Decodes a value of etcd's bucket `lease`. Unknown fields are skipped if they are varints. In all etcd versions so far, every lease field is a varint.
+ * Decodes a value of etcd's bucket `lease`. Unknown fields are skipped if they are varints. In all etcd
+ * versions so far, every lease field is a varint.
  *
  * @throws {CorruptDatabaseError}
  */

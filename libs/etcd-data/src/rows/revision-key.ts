@@ -11,7 +11,10 @@ const REVISION_BYTES = 17;
 const SEPARATOR = 0x5f; // "_"
 const TOMBSTONE_SUFFIX = 0x74; // "t"
 
-/** Encodes a revision as a key of etcd's bucket `key`: main revision (8 bytes, big endian), "_", sub revision (8 bytes). The key of a delete ends with an additional "t". */
+/**
+ * Encodes a revision as a key of etcd's bucket `key`: main revision (8 bytes, big endian), "_", sub revision
+ * (8 bytes). The key of a delete ends with an additional "t".
+ */
 export function revisionKey({ main, sub, isTombstone }: EtcdRevision): Uint8Array {
   const key = new Uint8Array(REVISION_BYTES + (isTombstone ? 1 : 0));
   writeUint64(key, 0, main);

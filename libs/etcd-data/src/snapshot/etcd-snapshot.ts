@@ -37,9 +37,11 @@ export interface EtcdSnapshotOptions {
 const PENDING_BYTES_MAX = 1024 * 1024;
 
 /**
- * Converts the RocksDB rows of a member's state to an etcd (bbolt) database. The column families must come in the order `meta` (which has the compact revision), `lease`, `latest`, `history`, `event`.
+ * Converts the RocksDB rows of a member's state to an etcd (bbolt) database. The column families must come in
+ * the order `meta` (which has the compact revision), `lease`, `latest`, `history`, `event`.
  *
- * etcd stores changes by revision. The changes after the compact revision arrive in that order already. Older versions arrive by key and without sub revisions, so {@link RetainedVersionWriter} sorts them.
+ * etcd stores changes by revision. The changes after the compact revision arrive in that order already. Older
+ * versions arrive by key and without sub revisions, so {@link RetainedVersionWriter} sorts them.
  */
 export class EtcdSnapshot implements AsyncDisposable {
   readonly #writer: DatabaseWriter;
@@ -61,7 +63,8 @@ export class EtcdSnapshot implements AsyncDisposable {
   }
 
   /**
-   * Adds rows of the member's state. Keys and values are not copied, so the caller must not reuse their buffers.
+   * Adds rows of the member's state. Keys and values are not copied, so the caller must not reuse their
+   * buffers.
    *
    * @throws {UnsupportedVersionError} A newer build wrote the rows.
    */
@@ -203,14 +206,20 @@ export class EtcdSnapshot implements AsyncDisposable {
     const quotas = storedQuotas(this.#metaRows);
     if (quotas.length > 0) this.#writer.beginBucket(QUOTA_BUCKET);
     for (const [index, quota] of quotas.entries())
-      this.#writer.put(encodeUint64BigEndian(index), copyBytes(encodeQuotaCommand({ action: "set", ...quota })));
+      this.#writer.put(
+        encodeUint64BigEndian(index),
+        copyBytes(encodeQuotaCommand({ action: "set", ...quota })),
+      );
   }
 
   #compactRevision(): Revision {
     return this.#loadState().position.compactRevision;
   }
 
-  /** Returns a state machine that is loaded from the `meta` rows. Call this method only after all `meta` rows have been added. */
+  /**
+   * Returns a state machine that is loaded from the `meta` rows. Call this method only after all `meta` rows
+   * have been added.
+   */
   #loadState(): StateMachine {
     return (this.#stateMachine ??= new StateMachine({}, { view: this.#metaRows }));
   }

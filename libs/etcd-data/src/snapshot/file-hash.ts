@@ -19,7 +19,10 @@ export interface FileHash {
  * @param requestedRevision The revision to hash. 0 means the newest revision.
  * @throws {CorruptDatabaseError | DecodeError}
  */
-export function fileHash(reader: DatabaseReader, requestedRevision: number): FileHash | "compacted" | "future" {
+export function fileHash(
+  reader: DatabaseReader,
+  requestedRevision: number,
+): FileHash | "compacted" | "future" {
   const { revision, compactRevision } = readEtcdRevisions(reader);
   const newestRevision = Math.max(revision, 1);
   const hashRevision = requestedRevision || newestRevision;

@@ -4,11 +4,14 @@ import { revisionKey } from "../rows/revision-key";
 import { VersionSorter, type SortedVersion, type VersionSorterOptions } from "./version-sorter";
 
 /**
- * Writes the key versions that compaction retains (those readable at the compact revision) in etcd's order: by main revision, with sub revisions assigned in key order. The methods are called in this sequence:
+ * Writes the key versions that compaction retains (those readable at the compact revision) in etcd's order:
+ * by main revision, with sub revisions assigned in key order. The methods are called in this sequence:
  *
  * `add(version)` for each version, then `addValue(kv)` for each large value, then `end()`.
  *
- * The versions arrive in key order, so this class must sort them by revision. Large values (which are stored apart from their versions) arrive afterwards in revision order. So large values need no sorting, and only those of one revision are buffered.
+ * The versions arrive in key order, so this class must sort them by revision. Large values (which are stored
+ * apart from their versions) arrive afterwards in revision order. So large values need no sorting, and only
+ * those of one revision are buffered.
  */
 export class RetainedVersionWriter implements AsyncDisposable {
   readonly #sorter: VersionSorter;
@@ -24,7 +27,10 @@ export class RetainedVersionWriter implements AsyncDisposable {
     options: VersionSorterOptions,
     private readonly output: {
       readonly put: (key: Uint8Array, value: Uint8Array) => void;
-      /** Flushes the output if its buffer is full. Called between rows, so that written rows don't pile up in memory. */
+      /**
+       * Flushes the output if its buffer is full. Called between rows, so that written rows don't pile up in
+       * memory.
+       */
       readonly flushIfFull: () => Promise<void>;
     },
   ) {
@@ -48,7 +54,10 @@ export class RetainedVersionWriter implements AsyncDisposable {
     await this.#sorter.spillIfFull();
   }
 
-  /** Supplies the large value of a version that `add` received without its value. The value is ignored if no such version was added. */
+  /**
+   * Supplies the large value of a version that `add` received without its value. The value is ignored if no
+   * such version was added.
+   */
   async addValue(kv: KeyValue): Promise<void> {
     if (kv.modRevision > this.#largeValuesRevision) await this.#writeVersionsBefore(kv.modRevision);
     this.#largeValuesByKey.set(binaryString(kv.key), encodeEtcdChange({ kind: "put", kv }));
@@ -82,10 +91,14 @@ export class RetainedVersionWriter implements AsyncDisposable {
   }
 
   #write({ main, key, value }: SortedVersion): void {
-    const largeValueRow = main === this.#largeValuesRevision ? this.#largeValuesByKey.get(binaryString(key)) : undefined;
+    const largeValueRow =
+      main === this.#largeValuesRevision ? this.#largeValuesByKey.get(binaryString(key)) : undefined;
     const change = value.length > 0 ? value : largeValueRow;
     invariant(change !== undefined, "each large value is in the snapshot", { main });
-    this.#lastWrittenRevision = { main, sub: main === this.#lastWrittenRevision.main ? this.#lastWrittenRevision.sub + 1 : 0 };
+    this.#lastWrittenRevision = {
+      main,
+      sub: main === this.#lastWrittenRevision.main ? this.#lastWrittenRevision.sub + 1 : 0,
+    };
     this.output.put(revisionKey({ ...this.#lastWrittenRevision, isTombstone: false }), change);
   }
 }

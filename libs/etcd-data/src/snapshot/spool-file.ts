@@ -26,7 +26,8 @@ export class SpoolFile implements AsyncDisposable {
     const path = join(directory, `quorate-spool-${randomUUID()}`);
     const handle = await open(path, "wx+", 0o600);
     await unlink(path).catch(async (error: unknown) => {
-      // The handle must be closed, because Node.js ends the process if it garbage-collects an open file handle.
+      // The handle must be closed, because Node.js ends the process if it garbage-collects an open file
+      // handle.
       await handle.close();
       throw error;
     });
@@ -54,7 +55,9 @@ export class SpoolFile implements AsyncDisposable {
     for (const { offset, bytes, chunks } of regions) {
       const writeResult = await this.handle.writev(chunks, offset);
       if (writeResult.bytesWritten !== bytes)
-        throw new SpoolError(`${writeResult.bytesWritten} of ${bytes} bytes were written: the disk may be full`);
+        throw new SpoolError(
+          `${writeResult.bytesWritten} of ${bytes} bytes were written: the disk may be full`,
+        );
     }
   }
 

@@ -32,7 +32,10 @@ const RUN_BUFFER_BYTES_MIN = 8 * 1024;
 const BATCH_VERSIONS_MAX = 512;
 const BATCH_BYTES_MAX = 512 * 1024;
 
-/** Sorts key versions by revision, then by key, with an external merge sort: sorted runs are written to disk and then merged. So the versions need not fit into memory. */
+/**
+ * Sorts key versions by revision, then by key, with an external merge sort: sorted runs are written to disk
+ * and then merged. So the versions need not fit into memory.
+ */
 export class VersionSorter implements AsyncDisposable {
   #unsortedVersions: SortedVersion[] = [];
   #unsortedBytes = 0;
@@ -65,7 +68,8 @@ export class VersionSorter implements AsyncDisposable {
 
   /** Yields all versions in order, in batches. No version may be added afterwards. */
   async *sorted(): AsyncGenerator<readonly SortedVersion[]> {
-    // A large store has hundreds of sorted runs. To bound the memory, their read buffers together get the memory budget of one run.
+    // A large store has hundreds of sorted runs. To bound the memory, their read buffers together get the
+    // memory budget of one run.
     const bytesPerRun = Math.floor(this.options.runBytesMax / this.#runs.length);
     const readBytes = Math.max(RUN_BUFFER_BYTES_MIN, Math.min(RUN_BUFFER_BYTES_MAX, bytesPerRun));
     const sources: SortedRun[] = this.#runs.map((run) => new RunReader(this.#file!, run, readBytes));
@@ -76,7 +80,11 @@ export class VersionSorter implements AsyncDisposable {
     for (;;) {
       let runWithSmallestHead: SortedRun | undefined;
       for (const source of sources)
-        if (source.head && (runWithSmallestHead?.head === undefined || compareVersions(source.head, runWithSmallestHead.head) < 0))
+        if (
+          source.head &&
+          (runWithSmallestHead?.head === undefined ||
+            compareVersions(source.head, runWithSmallestHead.head) < 0)
+        )
           runWithSmallestHead = source;
       if (runWithSmallestHead?.head === undefined) break;
       batch.push(runWithSmallestHead.head);

@@ -141,7 +141,10 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.#frameWriter = new Http2FrameWriter(socket, chunks, () => this.#resumeBlockedStreams());
     // Until the client has received the server's settings, the client may use HTTP/2's default window of
     // 65,535 bytes.
-    this.#initialWindows = { send: DEFAULT_WINDOW_BYTES, receive: Math.max(streamWindowBytes, DEFAULT_WINDOW_BYTES) };
+    this.#initialWindows = {
+      send: DEFAULT_WINDOW_BYTES,
+      receive: Math.max(streamWindowBytes, DEFAULT_WINDOW_BYTES),
+    };
     this.#reader = new FrameReader(this.#createFrameHandler());
     const settings = settingsPayload({
       [Setting.MAX_CONCURRENT_STREAMS]: options.streamsMax,
@@ -150,7 +153,8 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     });
     this.#frameWriter.frame(FrameType.SETTINGS, 0, 0, settings);
     const windowIncrement = connectionWindowBytes - DEFAULT_WINDOW_BYTES;
-    if (windowIncrement > 0) this.#frameWriter.frame(FrameType.WINDOW_UPDATE, 0, 0, encodeUint32s(windowIncrement));
+    if (windowIncrement > 0)
+      this.#frameWriter.frame(FrameType.WINDOW_UPDATE, 0, 0, encodeUint32s(windowIncrement));
     socket.on("error", () => socket.destroy());
     socket.on("close", () => this.#handleClose());
     socket.on("data", (chunk: Buffer) => this.#read(chunk));
@@ -251,7 +255,12 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     let type: number = FrameType.HEADERS;
     let offset = 0;
     for (; headerBlock.length - offset > DEFAULT_FRAME_BYTES_MAX; offset += DEFAULT_FRAME_BYTES_MAX) {
-      this.#frameWriter.frame(type, flags, stream.id, headerBlock.subarray(offset, offset + DEFAULT_FRAME_BYTES_MAX));
+      this.#frameWriter.frame(
+        type,
+        flags,
+        stream.id,
+        headerBlock.subarray(offset, offset + DEFAULT_FRAME_BYTES_MAX),
+      );
       type = FrameType.CONTINUATION;
       flags = 0;
     }
@@ -327,7 +336,12 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   }
 
   #sendGoaway(lastStreamId: number, code: number, reason: Uint8Array): void {
-    this.#frameWriter.frame(FrameType.GOAWAY, 0, 0, Buffer.concat([encodeUint32s(lastStreamId, code), reason]));
+    this.#frameWriter.frame(
+      FrameType.GOAWAY,
+      0,
+      0,
+      Buffer.concat([encodeUint32s(lastStreamId, code), reason]),
+    );
   }
 
   #removeStream(stream: Http2Stream): void {
@@ -347,7 +361,8 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   #resumeBlockedStreams(): void {
     for (const stream of [...this.#blockedStreams]) {
       if (this.#frameWriter.isFull || this.#sendWindow <= 0) return;
-      this.#blockedStreams.delete(stream); // `pump` re-adds the stream at the end of the set if it is still blocked
+      // `pump` re-adds the stream at the end of the set if it is still blocked.
+      this.#blockedStreams.delete(stream);
       this.pump(stream);
     }
   }
@@ -389,7 +404,11 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
    */
   #updateHeadersTimer(): void {
     const { isAwaitingHeaders, completedFrameCount } = this.#reader;
-    if (isAwaitingHeaders && this.#headersTimer !== undefined && completedFrameCount === this.#framesAtTimerStart)
+    if (
+      isAwaitingHeaders &&
+      this.#headersTimer !== undefined &&
+      completedFrameCount === this.#framesAtTimerStart
+    )
       return;
     this.#headersTimer?.cancel();
     this.#headersTimer = undefined;

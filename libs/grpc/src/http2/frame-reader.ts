@@ -1,5 +1,13 @@
 import { ConnectionError } from "./errors";
-import { ErrorCode, Flag, DEFAULT_FRAME_BYTES_MAX, FRAME_HEAD_BYTES, FrameType, PREFACE, STREAM_ID_MAX } from "./frames";
+import {
+  ErrorCode,
+  Flag,
+  DEFAULT_FRAME_BYTES_MAX,
+  FRAME_HEAD_BYTES,
+  FrameType,
+  PREFACE,
+  STREAM_ID_MAX,
+} from "./frames";
 
 /**
  * Handles the HTTP/2 frames that a client sends. The frames' format is already validated. The handler must
@@ -112,7 +120,8 @@ export class FrameReader {
     }
     while (!this.#isStopped && bytes.length - offset >= FRAME_HEAD_BYTES) {
       const length = bytes.readUIntBE(offset, 3);
-      if (length > DEFAULT_FRAME_BYTES_MAX) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "frame too large");
+      if (length > DEFAULT_FRAME_BYTES_MAX)
+        throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "frame too large");
       const end = offset + FRAME_HEAD_BYTES + length;
       if (end > bytes.length) break;
       const streamId = bytes.readUInt32BE(offset + 5) & STREAM_ID_MAX;

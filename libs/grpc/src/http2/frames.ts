@@ -73,7 +73,9 @@ export function writeFrameHead(
 /** Encodes the payload of a SETTINGS frame. */
 export function settingsPayload(settings: Readonly<Record<number, number>>): Buffer {
   return Buffer.concat(
-    Object.entries(settings).map(([id, value]) => Buffer.concat([Buffer.of(0, Number(id)), encodeUint32s(value)])),
+    Object.entries(settings).map(([id, value]) =>
+      Buffer.concat([Buffer.of(0, Number(id)), encodeUint32s(value)]),
+    ),
   );
 }
 

@@ -56,18 +56,24 @@ export class HeaderDecoder {
         continue;
       }
       const field =
-        (firstByte & 0x80) !== 0 ? this.#readIndexedField() : this.#readLiteralField((firstByte & 0x40) !== 0);
+        (firstByte & 0x80) !== 0
+          ? this.#readIndexedField()
+          : this.#readLiteralField((firstByte & 0x40) !== 0);
       if (field === undefined) return "undecodable";
       const { name, value, roles: fieldRoles } = field;
       headerListBytes += name.length + value.length + FIELD_OVERHEAD_BYTES;
-      if (headerListBytes > HEADER_LIST_BYTES_MAX) continue; // keeps decoding, because later fields may change the dynamic table
+      // Keeps decoding, because later fields may change the dynamic table.
+      if (headerListBytes > HEADER_LIST_BYTES_MAX) continue;
       const previousValue = headers[name];
       headers[name] =
         previousValue === undefined ? value : `${previousValue}${name === "cookie" ? "; " : ", "}${value}`;
       // Pseudo-header fields must come before regular fields, and must not repeat (RFC 9113, section 8.3).
       // `content-length` must not repeat either.
       const uniqueRoles = fieldRoles & (PSEUDO_HEADER_MASK | Role.CONTENT_LENGTH);
-      if ((uniqueRoles & roles) !== 0 || ((fieldRoles & PSEUDO_HEADER_MASK) !== 0 && (roles & Role.REGULAR) !== 0))
+      if (
+        (uniqueRoles & roles) !== 0 ||
+        ((fieldRoles & PSEUDO_HEADER_MASK) !== 0 && (roles & Role.REGULAR) !== 0)
+      )
         roles |= Role.MALFORMED;
       roles |= fieldRoles;
     }

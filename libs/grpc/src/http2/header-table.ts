@@ -107,7 +107,8 @@ export class HeaderTable {
   }
 
   #evict(): void {
-    while (this.#dynamicTableBytes > this.#bytesMax) this.#dynamicTableBytes -= sizeOf(this.#dynamicFields.pop()!);
+    while (this.#dynamicTableBytes > this.#bytesMax)
+      this.#dynamicTableBytes -= sizeOf(this.#dynamicFields.pop()!);
   }
 }
 

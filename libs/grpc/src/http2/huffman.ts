@@ -19,7 +19,9 @@ const CODE_LENGTH_MAX = 30;
 const PADDING_BITS_MAX = 7;
 
 /** All 256 byte values, sorted by their Huffman code. */
-const SYMBOLS = CODE_LENGTHS.map((_length, byte) => byte).sort((a, b) => CODE_LENGTHS[a]! - CODE_LENGTHS[b]! || a - b);
+const SYMBOLS = CODE_LENGTHS.map((_length, byte) => byte).sort(
+  (a, b) => CODE_LENGTHS[a]! - CODE_LENGTHS[b]! || a - b,
+);
 /**
  * Three tables indexed by code length: the first code of that length, that code's index in {@link SYMBOLS},
  * and the number of codes of that length.

@@ -214,7 +214,10 @@ export class Http2Stream extends EventEmitter {
    *
    * @returns false if data remains in the queue.
    */
-  send(allowedBytes: () => number, send: (part: Uint8Array, sent: WriteCallback | undefined) => void): boolean {
+  send(
+    allowedBytes: () => number,
+    send: (part: Uint8Array, sent: WriteCallback | undefined) => void,
+  ): boolean {
     for (let firstItem = this.#sendQueue[0]; firstItem !== undefined; firstItem = this.#sendQueue[0]) {
       const remainingBytes = firstItem.bytes.length - this.#sentBytesOfFirstItem;
       const length = Math.min(remainingBytes, allowedBytes());
@@ -253,9 +256,10 @@ export class Http2Stream extends EventEmitter {
       this.#hasUndeliveredEnd = true;
     }
     if (payload.length > 0) this.#undeliveredChunks.push(payload);
-    // Merges small chunks while paused, except into the empty chunk that `emitEmptyDataOnResume` queued, which
-    // must stay empty.
-    if (this.#isPaused && this.#undeliveredChunks.at(-2)?.length !== 0) compactLastChunk(this.#undeliveredChunks);
+    // Merges small chunks while paused, except into the empty chunk that `emitEmptyDataOnResume` queued,
+    // which must stay empty.
+    if (this.#isPaused && this.#undeliveredChunks.at(-2)?.length !== 0)
+      compactLastChunk(this.#undeliveredChunks);
     this.#emitReceivedData();
   }
 

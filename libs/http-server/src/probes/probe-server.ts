@@ -85,7 +85,12 @@ export class ProbeServer implements AsyncDisposable {
    */
   static async listen(
     { urls, tls }: ProbeServerOptions,
-    { ready: readinessChecks, live: livenessChecks = [], registry = new MetricRegistry(), logger }: ProbeServerDependencies,
+    {
+      ready: readinessChecks,
+      live: livenessChecks = [],
+      registry = new MetricRegistry(),
+      logger,
+    }: ProbeServerDependencies,
   ): Promise<ProbeServer> {
     registerProcessMetrics(registry);
     const routes = new Map([

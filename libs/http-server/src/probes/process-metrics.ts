@@ -10,7 +10,10 @@ import {
 } from "@quorate/telemetry";
 
 /** Adds metrics of the process, with the names that Prometheus's client libraries use. */
-export function registerProcessMetrics(registry: MetricRegistry, listCredentialExpiries = credentialExpiries): void {
+export function registerProcessMetrics(
+  registry: MetricRegistry,
+  listCredentialExpiries = credentialExpiries,
+): void {
   registry.observe("counter", "process_cpu_seconds_total", "CPU time spent, in seconds.", () => {
     const { user, system } = process.cpuUsage();
     return (user + system) / 1e6;
@@ -25,13 +28,18 @@ export function registerProcessMetrics(registry: MetricRegistry, listCredentialE
     "gauge",
     "quorate_credential_expiry_timestamp_seconds",
     "When a credential for the brokers or for S3 expires, in seconds since 1970.",
-    () => listCredentialExpiries().map(({ source, expiresAt }) => ({ labels: { source }, value: expiresAt / 1000 })),
+    () =>
+      listCredentialExpiries().map(({ source, expiresAt }) => ({
+        labels: { source },
+        value: expiresAt / 1000,
+      })),
   );
   registry.observe(
     "gauge",
     "quorate_credential_renew_by_timestamp_seconds",
     "When the renewal of a credential for the brokers or for S3 is overdue, in seconds since 1970.",
-    () => listCredentialExpiries().map(({ source, renewBy }) => ({ labels: { source }, value: renewBy / 1000 })),
+    () =>
+      listCredentialExpiries().map(({ source, renewBy }) => ({ labels: { source }, value: renewBy / 1000 })),
   );
   const startSeconds = Date.now() / 1000 - process.uptime();
   registry.observe(
@@ -94,7 +102,11 @@ function registerMemoryMetrics(registry: MetricRegistry): void {
     "gauge",
     "quorate_memory_bytes",
     "Resident memory by its use: heaps (JavaScript objects), buffers (messages and cached rows), databases (RocksDB and other native code), code, broker.",
-    () => Object.entries({ ...processMemory()?.usageBreakdown() }).map(([use, value]) => ({ labels: { use }, value })),
+    () =>
+      Object.entries({ ...processMemory()?.usageBreakdown() }).map(([use, value]) => ({
+        labels: { use },
+        value,
+      })),
   );
   registry.observe(
     "counter",

@@ -50,7 +50,8 @@ export function differenceLines({ path, change, before, after, isHidden, lines }
   const oldText = valueText(before);
   const newText = valueText(after);
   let commonPrefixLength = 0;
-  while (commonPrefixLength < oldText.length && oldText[commonPrefixLength] === newText[commonPrefixLength]) commonPrefixLength += 1;
+  while (commonPrefixLength < oldText.length && oldText[commonPrefixLength] === newText[commonPrefixLength])
+    commonPrefixLength += 1;
   return [`${label}: ${excerpt(oldText, commonPrefixLength)} -> ${excerpt(newText, commonPrefixLength)}`];
 }
 
@@ -68,7 +69,10 @@ function pathText(path: readonly PathStep[]): string {
  */
 function changedLines(before: string, after: string): string[] | undefined {
   if (![before, after].some((text) => text.slice(0, -1).includes("\n"))) return undefined;
-  const patch = structuredPatch("", "", before, after, "", "", { context: 1, maxEditLength: EDIT_DISTANCE_MAX });
+  const patch = structuredPatch("", "", before, after, "", "", {
+    context: 1,
+    maxEditLength: EDIT_DISTANCE_MAX,
+  });
   return patch?.hunks.flatMap(({ lines }, index) => [
     ...(index === 0 ? [] : ["..."]),
     ...lines.map((line) => (line.startsWith("\\") ? line : `${line[0]} ${line.slice(1)}`)),

@@ -49,7 +49,11 @@ export function jsonDifferences(before: Json, after: Json, schema?: MessageSchem
   return differences;
 }
 
-function collectDifferences(valuePair: JsonDifference, typeInfo: TypeInfo, differences: JsonDifference[]): void {
+function collectDifferences(
+  valuePair: JsonDifference,
+  typeInfo: TypeInfo,
+  differences: JsonDifference[],
+): void {
   const { path, before, after } = valuePair;
   if (equalJson(before, after)) return;
   // A missing object or list is treated as empty, so that each added or removed entry is reported separately.
@@ -68,10 +72,17 @@ function collectDifferences(valuePair: JsonDifference, typeInfo: TypeInfo, diffe
     }
   } else if (isList(oldValue) && isList(newValue)) {
     const pairs =
-      pairItemsByMergeKey(oldValue, newValue, typeInfo.mergeKeys ?? []) ?? pairItemsByPosition(oldValue, newValue);
+      pairItemsByMergeKey(oldValue, newValue, typeInfo.mergeKeys ?? []) ??
+      pairItemsByPosition(oldValue, newValue);
     for (const itemPair of pairs)
-      if (itemPair.path[0] === REORDERED_PATH_STEP) differences.push({ ...itemPair, path: [...path, REORDERED_PATH_STEP] });
-      else collectDifferences({ ...itemPair, path: [...path, ...itemPair.path] }, { schema: typeInfo.schema }, differences);
+      if (itemPair.path[0] === REORDERED_PATH_STEP)
+        differences.push({ ...itemPair, path: [...path, REORDERED_PATH_STEP] });
+      else
+        collectDifferences(
+          { ...itemPair, path: [...path, ...itemPair.path] },
+          { schema: typeInfo.schema },
+          differences,
+        );
   }
   if (differences.length === countBefore) differences.push(valuePair);
 }
@@ -108,7 +119,8 @@ function pairItemsByMergeKey(
     // The order of items matters for init containers and environment variables.
     const oldOrder = [...oldItems.keys()].filter((item) => newItems.has(item));
     const newOrder = [...newItems.keys()].filter((item) => oldItems.has(item));
-    if (!equalJson(oldOrder, newOrder)) pairs.push({ path: [REORDERED_PATH_STEP], before: oldOrder, after: newOrder });
+    if (!equalJson(oldOrder, newOrder))
+      pairs.push({ path: [REORDERED_PATH_STEP], before: oldOrder, after: newOrder });
     return pairs;
   }
   return undefined;
@@ -119,7 +131,10 @@ function itemsByKey(items: readonly Json[], keys: readonly string[]): Map<string
   for (const item of items) {
     const mergeKeyValues = keys.map((key) => valueAt(item, key)).filter((part) => part !== undefined);
     if (mergeKeyValues.length === 0) return undefined;
-    byKey.set(mergeKeyValues.map((part) => (typeof part === "string" ? part : jsonText(part))).join("/"), item);
+    byKey.set(
+      mergeKeyValues.map((part) => (typeof part === "string" ? part : jsonText(part))).join("/"),
+      item,
+    );
   }
   return byKey.size === items.length ? byKey : undefined;
 }
@@ -129,13 +144,16 @@ function itemsByKey(items: readonly Json[], keys: readonly string[]): Map<string
  * difference. The path of a removed item has the item's old index.
  */
 function pairItemsByPosition(before: readonly Json[], after: readonly Json[]): JsonDifference[] {
-  const diffRuns = diffArrays(before.map(jsonText), after.map(jsonText), { maxEditLength: EDIT_DISTANCE_MAX }) ?? [];
+  const diffRuns =
+    diffArrays(before.map(jsonText), after.map(jsonText), { maxEditLength: EDIT_DISTANCE_MAX }) ?? [];
   const pairs: JsonDifference[] = [];
   const unpairedStart = { before: 0, after: 0 };
   const unpairedEnd = { before: 0, after: 0 };
   const pairChangedItems = (): void => {
     while (unpairedStart.before < unpairedEnd.before || unpairedStart.after < unpairedEnd.after) {
-      const item = String(unpairedStart.after < unpairedEnd.after ? unpairedStart.after : unpairedStart.before);
+      const item = String(
+        unpairedStart.after < unpairedEnd.after ? unpairedStart.after : unpairedStart.before,
+      );
       const oldItem = unpairedStart.before < unpairedEnd.before ? before[unpairedStart.before++] : undefined;
       const newItem = unpairedStart.after < unpairedEnd.after ? after[unpairedStart.after++] : undefined;
       pairs.push({ path: [{ item }], before: oldItem, after: newItem });

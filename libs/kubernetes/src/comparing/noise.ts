@@ -31,7 +31,8 @@ export function noiseOfKey({ group, resource }: RegistryKey): "lease" | "event" 
  */
 export function withoutNoise(differences: readonly JsonDifference[]): JsonDifference[] {
   const relevantDifferences = differences.filter(
-    ({ path: [first, second] }) => first !== "status" && !(first === "metadata" && BOOKKEEPING_FIELDS.has(second)),
+    ({ path: [first, second] }) =>
+      first !== "status" && !(first === "metadata" && BOOKKEEPING_FIELDS.has(second)),
   );
   // The last-applied-configuration annotation of `kubectl apply` only repeats the other differences. So it is
   // shown only if nothing else changed.

@@ -54,11 +54,15 @@ export function findWriter(
     earliest - CLOCK_SKEW_MS,
   );
   // A write through the `scale` subresource leaves an entry without a time.
-  const recentEntries = newManagedFields.filter((entry) => (entryTime(entry) ?? Infinity) >= earliestWriteTime);
+  const recentEntries = newManagedFields.filter(
+    (entry) => (entryTime(entry) ?? Infinity) >= earliestWriteTime,
+  );
   if (before === undefined && recentEntries.length < newManagedFields.length) return undefined;
   // In Kubernetes, the manager that changes a field becomes the field's owner. So the writer must own a
   // changed field.
-  const entriesOwningChange = recentEntries.filter((entry) => ownsChange(valueAt(entry, "fieldsV1"), before, after));
+  const entriesOwningChange = recentEntries.filter((entry) =>
+    ownsChange(valueAt(entry, "fieldsV1"), before, after),
+  );
   // An unchanged `managedFields` entry doesn't identify the writer, because a put that bypasses the API
   // server also leaves the entry unchanged.
   const provenManagerOf = (entries: readonly Json[]): string | undefined =>
@@ -102,7 +106,9 @@ function ownsChange(fields: Json | undefined, before: Json | undefined, after: J
   if (!isObject(fields) || after === undefined || equalJson(before, after)) return false;
   const steps = Object.entries(fields);
   if (steps.length === 0) return !isObject(after);
-  return steps.some(([step, nestedFields]) => ownsChange(nestedFields, resolveFieldsV1Step(before, step), resolveFieldsV1Step(after, step)));
+  return steps.some(([step, nestedFields]) =>
+    ownsChange(nestedFields, resolveFieldsV1Step(before, step), resolveFieldsV1Step(after, step)),
+  );
 }
 
 function resolveFieldsV1Step(json: Json | undefined, step: string): Json | undefined {

@@ -27,7 +27,8 @@ export function decodeCbor(bytes: Uint8Array): Json | undefined {
   function readItem(depth: number, isBase64 = false): Json {
     const initialByte = readBytes(1)[0]!;
     const additionalInfo = initialByte & 0x1f;
-    if (depth > DEPTH_MAX || additionalInfo > 27) throw new RangeError("The value is too deep, or has no length.");
+    if (depth > DEPTH_MAX || additionalInfo > 27)
+      throw new RangeError("The value is too deep, or has no length.");
     const argumentOffset = offset;
     const argument =
       additionalInfo < 24

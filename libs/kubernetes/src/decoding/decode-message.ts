@@ -29,9 +29,13 @@ interface WrapperType {
 const WRAPPER_TYPES: ReadonlyMap<string, WrapperType> = new Map([
   defineWrapperType("quantity", "1 text string", ({ text = "0" }) => text),
   defineWrapperType("strings", "1 items []string", ({ items = [] }) => items),
-  defineWrapperType("json", "1 text string", ({ text = "" }) => (text === "" ? null : parseJson(text as string))),
-  defineWrapperType("intOrString", "1 type int,2 number int,3 text string", ({ type, number = 0, text = "" }) =>
-    type === 1 ? text : number,
+  defineWrapperType("json", "1 text string", ({ text = "" }) =>
+    text === "" ? null : parseJson(text as string),
+  ),
+  defineWrapperType(
+    "intOrString",
+    "1 type int,2 number int,3 text string",
+    ({ type, number = 0, text = "" }) => (type === 1 ? text : number),
   ),
   defineWrapperType("time", "1 seconds int,2 nanos int", (fields) => timestampToJson(fields, false)),
   defineWrapperType("microTime", "1 seconds int,2 nanos int", (fields) => timestampToJson(fields, true)),
@@ -48,7 +52,9 @@ export function decodeMessage(bytes: Uint8Array, schema: MessageSchema): Record<
     if (fieldSchema === undefined || !addField(object, field, fieldSchema)) fieldsWithoutSchema.push(field);
   }
   for (const { name, isNullIfMissing } of schema.values()) if (isNullIfMissing) object[name!] ??= null;
-  return fieldsWithoutSchema.length === 0 ? object : Object.assign(object, decodeUnknownFields(fieldsWithoutSchema, 0));
+  return fieldsWithoutSchema.length === 0
+    ? object
+    : Object.assign(object, decodeUnknownFields(fieldsWithoutSchema, 0));
 }
 
 /** Decodes a field and adds it to `object`. Returns false if the bytes don't fit the field's type. */
@@ -71,7 +77,11 @@ function addField(object: Record<string, Json>, field: ProtobufField, schema: Fi
  * Adds a map entry to `object`. In protobuf, an entry is a message with the key in field 1 and the value in
  * field 2.
  */
-function addMapEntry(object: Record<string, Json>, entry: ProtobufField, { name, type }: FieldSchema): boolean {
+function addMapEntry(
+  object: Record<string, Json>,
+  entry: ProtobufField,
+  { name, type }: FieldSchema,
+): boolean {
   const fields = entry.wireType === WIRE_TYPE.lengthDelimited ? protobufFields(entry.bytes) : undefined;
   const [keyField, valueField, extraField] = fields ?? [];
   if (keyField?.number !== 1 || (valueField?.number ?? 2) !== 2 || extraField !== undefined) return false;
@@ -117,7 +127,9 @@ function decodeUnknownValue({ wireType, bytes }: ProtobufField, depth: number): 
   // line feed may be a nested message, even if they are valid text.
   if (text !== undefined && !/^\n|[^\P{Cc}\t\n\r]/u.test(text)) return text;
   const fields = depth < UNKNOWN_DEPTH_MAX ? protobufFields(bytes) : undefined;
-  return fields === undefined ? (text ?? { "#base64": base64Text(bytes) }) : decodeUnknownFields(fields, depth + 1);
+  return fields === undefined
+    ? (text ?? { "#base64": base64Text(bytes) })
+    : decodeUnknownFields(fields, depth + 1);
 }
 
 /** Formats a protobuf timestamp as Go does. A timestamp without fields becomes `null`. */
@@ -134,6 +146,10 @@ function timestampToJson(fields: JsonObject, hasMicroseconds: boolean): Json | u
     : `${dateAndTime}Z`;
 }
 
-function defineWrapperType(type: string, fieldDefinitions: string, toJson: WrapperType["toJson"]): [string, WrapperType] {
+function defineWrapperType(
+  type: string,
+  fieldDefinitions: string,
+  toJson: WrapperType["toJson"],
+): [string, WrapperType] {
   return [type, { schema: parseFields(fieldDefinitions), toJson }];
 }

@@ -42,7 +42,9 @@ export function describeObject(
   }
   if (stored.format === "other") {
     const isHidden = !showSecrets && isKeyOfSecret(key, prefix);
-    return isHidden ? { ...unreadableDescription, title: "A Secret that can't be decoded", hasHidden: true } : undefined;
+    return isHidden
+      ? { ...unreadableDescription, title: "A Secret that can't be decoded", hasHidden: true }
+      : undefined;
   }
   const pathsToRedact = showSecrets ? [] : secretPaths([stored.object]);
   const redactedObject = redact(stored.object, pathsToRedact);

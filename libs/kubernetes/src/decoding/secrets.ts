@@ -72,7 +72,8 @@ export function redact(object: JsonObject, paths: readonly PropertyPath[]): Json
     const propertyValue = valueAt(object, name);
     const subpaths = pathsOfProperty.map((path) => path.slice(1));
     const hidesWholeProperty = !isObject(propertyValue) || subpaths.some((path) => path.length === 0);
-    if (propertyValue !== undefined) setProperty(copy, name, hidesWholeProperty ? REDACTED_PLACEHOLDER : redact(propertyValue, subpaths));
+    if (propertyValue !== undefined)
+      setProperty(copy, name, hidesWholeProperty ? REDACTED_PLACEHOLDER : redact(propertyValue, subpaths));
   }
   return copy;
 }

@@ -86,7 +86,9 @@ export function jsonText(json: Json): string {
   if (typeof json === "bigint") return String(json);
   if (isList(json)) return `[${json.map(jsonText).join(",")}]`;
   if (!isObject(json)) return printable(JSON.stringify(json));
-  const formattedProperties = Object.entries(json).map(([name, value]) => `${jsonText(name)}:${jsonText(value)}`);
+  const formattedProperties = Object.entries(json).map(
+    ([name, value]) => `${jsonText(name)}:${jsonText(value)}`,
+  );
   return `{${formattedProperties.join(",")}}`;
 }
 

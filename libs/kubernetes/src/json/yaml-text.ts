@@ -21,7 +21,9 @@ export function yamlText(json: Json): string {
  */
 function appendYamlLines(json: Json, firstLinePrefix: string, indent: string, lines: string[]): void {
   if (isList(json) && json.length > 0) {
-    json.forEach((item, index) => appendYamlLines(item, `${index === 0 ? firstLinePrefix : indent}- `, `${indent}  `, lines));
+    json.forEach((item, index) =>
+      appendYamlLines(item, `${index === 0 ? firstLinePrefix : indent}- `, `${indent}  `, lines),
+    );
   } else if (isObject(json) && Object.keys(json).length > 0) {
     for (const [index, name] of Object.keys(json).sort().entries()) {
       const value = json[name]!;
@@ -45,10 +47,16 @@ function appendYamlLines(json: Json, firstLinePrefix: string, indent: string, li
  */
 function fitsBlockScalar(text: string): boolean {
   const withoutNewlinesAndTabs = text.replaceAll(/[\n\t]/g, "");
-  return text.includes("\n") && /^\S/.test(text) && /\S\n?$/.test(text) && printable(withoutNewlinesAndTabs) === withoutNewlinesAndTabs;
+  return (
+    text.includes("\n") &&
+    /^\S/.test(text) &&
+    /\S\n?$/.test(text) &&
+    printable(withoutNewlinesAndTabs) === withoutNewlinesAndTabs
+  );
 }
 
 function scalarText(json: Json): string {
-  const isPlain = typeof json === "string" && json.length < 1000 && PLAIN_SCALAR.test(json) && !YAML_KEYWORD.test(json);
+  const isPlain =
+    typeof json === "string" && json.length < 1000 && PLAIN_SCALAR.test(json) && !YAML_KEYWORD.test(json);
   return isPlain ? json : jsonText(json);
 }

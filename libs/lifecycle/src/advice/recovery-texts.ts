@@ -51,7 +51,15 @@ export function signOfLifeText(sign: SignOfLife): string {
 
 /** Returns the lines that tell the operator which writes a recovery loses, or may lose. */
 export function lossLines(report: LossReport): string[] {
-  const { chosen, lost: lostWrites, unqueriedMembers, isSuccessorMissing, uncomparedCopies, alternatives, restartableVoters } = report;
+  const {
+    chosen,
+    lost: lostWrites,
+    unqueriedMembers,
+    isSuccessorMissing,
+    uncomparedCopies,
+    alternatives,
+    restartableVoters,
+  } = report;
   // The chosen data may come from a deposed leader. The next leader then reused the uncommitted revision
   // numbers for other, acknowledged writes. So the report counts from the last committed revision.
   const committedRevision = chosen.committed?.revision ?? chosen.revision;

@@ -8,7 +8,10 @@ export interface MemberLocation {
 }
 
 /** Returns the remedy for a conflict with another cluster of the same name. */
-export function remedyFor({ twin: cloneRole, split: splitBrainState, restorePoints }: OtherCluster, location?: MemberLocation): Remedy {
+export function remedyFor(
+  { twin: cloneRole, split: splitBrainState, restorePoints }: OtherCluster,
+  location?: MemberLocation,
+): Remedy {
   if (restorePoints !== undefined) return { kind: "choose-restore" };
   if (splitBrainState !== undefined)
     return splitBrainState === "cancelling" ? { kind: "await-cancel" } : { kind: "keep-side", at: location };
@@ -17,7 +20,14 @@ export function remedyFor({ twin: cloneRole, split: splitBrainState, restorePoin
 
 /** Describes the conflict with another cluster, for the log, the health pages and `quorate doctor`. */
 export function otherClusterText(otherCluster: OtherCluster): string {
-  const { url, isSuccessor, isUnrelated, twin: cloneRole, split: splitBrainState, restorePoints } = otherCluster;
+  const {
+    url,
+    isSuccessor,
+    isUnrelated,
+    twin: cloneRole,
+    split: splitBrainState,
+    restorePoints,
+  } = otherCluster;
   if (restorePoints !== undefined)
     return `the members were not restored to the same point, and refuse each other. ${restorePoints.map(restoredSideText).join("; ")}`;
   if (splitBrainState === "held")
@@ -139,7 +149,9 @@ export function remedyText(remedy: Remedy): string {
     case "restore-majority": {
       const { silent: unresponsive = [], at: recoveryLocation, standbySite } = remedy;
       const onMachineText =
-        standbySite === undefined ? ` on the machine of ${recoveryLocation?.name ?? "a member that has its data"}` : "";
+        standbySite === undefined
+          ? ` on the machine of ${recoveryLocation?.name ?? "a member that has its data"}`
+          : "";
       return (
         `If ${unresponsive.join(", ") || "the other members"} still ${unresponsive.length === 1 ? "has its" : "have their"} data, start ${unresponsive.length === 1 ? "it" : "them"}, or repair the network: that loses nothing. ` +
         "Members with empty disks can't bring the quorum back, also if they run. If it is lost for good, " +

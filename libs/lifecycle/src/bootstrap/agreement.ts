@@ -81,14 +81,21 @@ export function decideBootstrap(input: BootstrapInput): BootstrapDecision {
     : unresponsive;
   if (missingMembers.length > 0) return { kind: "wait", missing: missingMembers.map(({ name }) => name) };
 
-  const directoryIdsByMember = new Map(respondingMembers.map((initialMember) => [initialMember.id, initialMember.directoryId]));
+  const directoryIdsByMember = new Map(
+    respondingMembers.map((initialMember) => [initialMember.id, initialMember.directoryId]),
+  );
   const eligibleIds = respondingMembers.map(({ id }) => id).filter((id) => !allExcludedIds.has(id));
   if (eligibleIds.some((id) => id < ownMemberId) || !eligibleIds.includes(ownMemberId))
     return { kind: "wait", missing: [] };
-  const hasInitialBackup = respondingMembers.some((initialMember) => initialMember.hasInitialBackup) || undefined;
+  const hasInitialBackup =
+    respondingMembers.some((initialMember) => initialMember.hasInitialBackup) || undefined;
   return {
     kind: "begin",
-    agreement: { clusterId: deriveClusterId(directoryIdsByMember), directories: directoryIdsByMember, hasInitialBackup },
+    agreement: {
+      clusterId: deriveClusterId(directoryIdsByMember),
+      directories: directoryIdsByMember,
+      hasInitialBackup,
+    },
     isNew: true,
   };
 }

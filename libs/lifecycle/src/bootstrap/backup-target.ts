@@ -17,13 +17,18 @@ import { ask, refuse, wait, type Step } from "../step";
  *
  * @param ignoreUntil The value of `--ignore-backups-until`.
  */
-export function areAllBackupsIgnored({ last: lastBackup, listedAt }: ListedBackups, ignoreUntil: number | undefined): boolean {
+export function areAllBackupsIgnored(
+  { last: lastBackup, listedAt }: ListedBackups,
+  ignoreUntil: number | undefined,
+): boolean {
   // An `--ignore-backups-until` in the future is not accepted, because it would also cover backups that are
   // yet to be made. The time of the last backup is always accepted, because the backup agent's clock may have
   // been ahead.
   return (
     lastBackup === undefined ||
-    (ignoreUntil !== undefined && lastBackup.time <= ignoreUntil && ignoreUntil <= Math.max(listedAt, lastBackup.time))
+    (ignoreUntil !== undefined &&
+      lastBackup.time <= ignoreUntil &&
+      ignoreUntil <= Math.max(listedAt, lastBackup.time))
   );
 }
 

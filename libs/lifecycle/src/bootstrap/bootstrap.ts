@@ -23,7 +23,12 @@ export function bootstrap(input: StartInput): Step {
   if (listenStep !== undefined) return listenStep;
   if (responses.initialMembers === undefined) return ask({ about: "initialMembers", self: ownMemberId });
 
-  const decision = decideBootstrap({ ...flags, self: ownMemberId, directoryId, others: responses.initialMembers });
+  const decision = decideBootstrap({
+    ...flags,
+    self: ownMemberId,
+    directoryId,
+    others: responses.initialMembers,
+  });
   if (decision.kind === "begin" && !decision.isNew) return storeAgreement(input, decision.agreement);
   const missingNames = decision.kind === "wait" ? decision.missing : [];
   const backupStep = checkBackupTarget(flags, responses);
@@ -32,10 +37,20 @@ export function bootstrap(input: StartInput): Step {
   // All initial members that respond may be empty although the cluster has data: replacement members, or
   // members that joined later, may have the data. Their leader notices reveal them.
   if (responses.notices === undefined) return ask({ about: "notices" });
-  const earlierRun = findEarlierRun(input, ownMemberId, decision, responses.initialMembers, responses.notices);
+  const earlierRun = findEarlierRun(
+    input,
+    ownMemberId,
+    decision,
+    responses.initialMembers,
+    responses.notices,
+  );
   if (earlierRun !== undefined) return joinAsLateInitialMember(input, ownMemberId, earlierRun);
   if (missingNames.length > 0)
-    return wait({ kind: "founders-missing", names: missingNames, mayLeaveOut: flags.explicitIds === undefined });
+    return wait({
+      kind: "founders-missing",
+      names: missingNames,
+      mayLeaveOut: flags.explicitIds === undefined,
+    });
   // A problem with the backup target is reported only after all initial members have responded. A missing
   // initial member may have been restored from those backups, and would then need this member for its
   // majority.
@@ -75,7 +90,8 @@ function findEarlierRun(
   // This member doesn't query its own member id. But after two members have swapped their volumes, another
   // machine may run under this id, which its leader notice shows.
   const isOwnIdRunningElsewhere = notices.some(({ sender }) => sender === ownMemberId);
-  if (decision.kind === "has-run") return { ...decision, hasLostData: decision.hasLostData || isOwnIdRunningElsewhere };
+  if (decision.kind === "has-run")
+    return { ...decision, hasLostData: decision.hasLostData || isOwnIdRunningElsewhere };
   // A member that was seen a while ago may only be restarting. It counts as having data, unless it reports
   // that it is empty, or the operator has excluded it.
   const isEmptyOrExcluded = (memberName: string): boolean =>
@@ -86,14 +102,21 @@ function findEarlierRun(
   const membersWithData = input.seenMembers.filter((name) => !isEmptyOrExcluded(name));
   const hasClusterRun = notices.length > 0 || membersWithData.length > 0 || !isAtBootstrapBrokers(input);
   if (!hasClusterRun) return undefined;
-  return { hasLostData: isOwnIdRunningElsewhere, copies: membersWithData.map((name) => ({ name, copy: undefined })) };
+  return {
+    hasLostData: isOwnIdRunningElsewhere,
+    copies: membersWithData.map((name) => ({ name, copy: undefined })),
+  };
 }
 
 function storeAgreement({ flags, directory: { record } }: StartInput, agreement: BootstrapAgreement): Step {
   // The lineage's `mark` is a nonce that tells two clusters with the same id apart. It is needed only if the
   // flags set the cluster id. An id that is derived from the random directory ids is unique already.
   const lineageNonce = flags.explicitIds && deriveLineageMark(agreement.directories);
-  return write({ ...record, agreement, lineage: { clusterId: agreement.clusterId, mark: lineageNonce, ancestors: [] } });
+  return write({
+    ...record,
+    agreement,
+    lineage: { clusterId: agreement.clusterId, mark: lineageNonce, ancestors: [] },
+  });
 }
 
 function beginAsAgreed(

@@ -62,7 +62,9 @@ export function updateOwnBroker(
   // cluster's members. The broker must stop dialing those addresses.
   const { peers, blockedUrls = [] } = network;
   const dialedUrls = [...flags.seedPeerUrls, ...peers].filter((url) => !blockedUrls.includes(url));
-  const originalClusterUrls = vacatedUrls(directory.record.addresses).filter((url) => dialedUrls.includes(url));
+  const originalClusterUrls = vacatedUrls(directory.record.addresses).filter((url) =>
+    dialedUrls.includes(url),
+  );
   if (originalClusterUrls.length === 0) return undefined;
   return { kind: "connect", network: { ...network, blockedUrls: [...blockedUrls, ...originalClusterUrls] } };
 }

@@ -92,7 +92,10 @@ function searchPeers(input: StartInput, rejoinUrls: readonly string[] | undefine
   // Some members must not switch to the brokers of an older cluster. There, an initial member could bootstrap
   // an empty cluster, and a rejoining member could join the cluster that a recovery has replaced.
   const maySwitchBrokers = generationsAhead === 0 || (!isInitialMember && !isRejoining);
-  if (!maySwitchBrokers || candidates.some(({ brokerCluster }) => brokerCluster === currentNetwork.brokerCluster))
+  if (
+    !maySwitchBrokers ||
+    candidates.some(({ brokerCluster }) => brokerCluster === currentNetwork.brokerCluster)
+  )
     return connectTo(currentNetwork, network);
   if (network !== undefined && responses.notices === undefined) return ask({ about: "notices" });
   return connectTo(responses.notices?.length ? currentNetwork : toNetwork(newestCluster, urls), network);
@@ -118,7 +121,10 @@ function findClusterToJoin(input: StartInput, urls: readonly string[], isRejoini
   if (responses.callers === undefined) return ask({ about: "callers" });
   const incomingBroker = responses.callers.find(isTargetCluster);
   if (incomingBroker !== undefined)
-    return { kind: "connect", network: { ...toNetwork(incomingBroker, urls), isFromIncomingConnection: true } };
+    return {
+      kind: "connect",
+      network: { ...toNetwork(incomingBroker, urls), isFromIncomingConnection: true },
+    };
 
   const problems = responses.serverInfos.map(toUrlProblem);
   if (isRejoining) return wait({ kind: "rejoin-silent", problems });
@@ -161,12 +167,19 @@ function leaveCancelledRecovery(
   if (belongsToCancelledRecovery(currentNetwork, input))
     return servers[0] && connectTo(toNetwork(newestFirst(servers)[0]!, urls), currentNetwork);
   const formerClusterReport = responses.sideReports?.find(
-    ({ state, about: otherClusterId }) => state === "outlived" && otherClusterId === parseClusterIdSuffix(currentNetwork),
+    ({ state, about: otherClusterId }) =>
+      state === "outlived" && otherClusterId === parseClusterIdSuffix(currentNetwork),
   );
-  if (formerClusterReport === undefined || formerClusterReport.orderedAt < recoveryConfirmedAt(currentNetwork)) return undefined;
+  if (
+    formerClusterReport === undefined ||
+    formerClusterReport.orderedAt < recoveryConfirmedAt(currentNetwork)
+  )
+    return undefined;
   if (responses.notices === undefined) return ask({ about: "notices" });
   const formerBrokerCluster = flags.brokerClusterName(currentNetwork.cluster, formerClusterReport.from);
-  const rejoinUrls = servers.flatMap(({ url, brokerCluster }) => (brokerCluster === formerBrokerCluster ? url : []));
+  const rejoinUrls = servers.flatMap(({ url, brokerCluster }) =>
+    brokerCluster === formerBrokerCluster ? url : [],
+  );
   if (responses.notices.length > 0 || rejoinUrls.length === 0) return undefined;
   const recovery = { clusterId: formerClusterReport.about, orderedAt: formerClusterReport.orderedAt };
   return write({
@@ -195,7 +208,8 @@ function withoutCancelledBrokers(input: StartInput): StartInput {
 
 function belongsToCancelledRecovery(brokers: BrokerIdentity, input: StartInput): boolean {
   const cancelledRecoveryId = cancelledRecovery(input);
-  if (cancelledRecoveryId === undefined || parseClusterIdSuffix(brokers) !== cancelledRecoveryId.clusterId) return false;
+  if (cancelledRecoveryId === undefined || parseClusterIdSuffix(brokers) !== cancelledRecoveryId.clusterId)
+    return false;
   return recoveryConfirmedAt({ ancestors: [], ...brokers }) <= cancelledRecoveryId.orderedAt;
 }
 

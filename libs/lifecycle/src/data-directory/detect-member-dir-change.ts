@@ -61,14 +61,19 @@ const TIMESTAMP_TOLERANCE_MS = 1000;
 export function detectMemberDirChange(state: DataDirectoryState, flags: DirectoryFlags): DirectoryVerdict {
   const { halfRestoredPath, takeoverDir: takeover } = state;
   if (halfRestoredPath !== undefined) return refused({ kind: "half-restored", directory: halfRestoredPath });
-  return takeover === undefined ? classifyNativeDirectory(state, flags) : classifyTakenOver(state, takeover, flags);
+  return takeover === undefined
+    ? classifyNativeDirectory(state, flags)
+    : classifyTakenOver(state, takeover, flags);
 }
 
 /**
  * Classifies a data directory that Quorate created itself, without a takeover from etcd. In such a directory,
  * `member` holds the data, and the file `member.json` beside it has the ids of their member and cluster.
  */
-function classifyNativeDirectory(state: DataDirectoryState, { forceNewCluster }: DirectoryFlags): DirectoryVerdict {
+function classifyNativeDirectory(
+  state: DataDirectoryState,
+  { forceNewCluster }: DirectoryFlags,
+): DirectoryVerdict {
   const { storedIdentity, contents } = state;
   if (storedIdentity === undefined || contents === "other") return UNCHANGED;
   if (contents === "nothing") return storedIdentity.hasRun ? REMOVED : UNCHANGED;

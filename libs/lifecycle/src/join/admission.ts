@@ -111,7 +111,8 @@ export function requestAdmission(
     return delayedOutcome({ ...leaderLookup, seesOtherLeader: responses.notices.some(isFromLeader) });
   const admissionVerdict = responses.admission?.requestedId === id ? responses.admission : undefined;
   const verdict = queryKind === "dryRun" ? responses.dryRun : admissionVerdict;
-  if (verdict === undefined) return pendingOutcome(ask({ about: queryKind, leader: leaderLookup.notice, request }));
+  if (verdict === undefined)
+    return pendingOutcome(ask({ about: queryKind, leader: leaderLookup.notice, request }));
   if (verdict.kind === "wait") return delayedOutcome({ kind: "leader-waits", why: verdict.why });
   return verdict.kind === "granted" ? verdict : { kind: "refused", verdict };
 }

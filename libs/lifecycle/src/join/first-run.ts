@@ -16,7 +16,11 @@ type FirstRunIds = Pick<Identity, "memberId" | "clusterId" | "origin">;
  * @param idSource "admitted": the leader has just granted the id. "listed": it comes from the initial
  *   members, the flags, etcd or the list of members.
  */
-export function startFirstRun(input: StartInput, ids: FirstRunIds, idSource: "admitted" | "listed" = "listed"): Step {
+export function startFirstRun(
+  input: StartInput,
+  ids: FirstRunIds,
+  idSource: "admitted" | "listed" = "listed",
+): Step {
   const { flags, directory } = input;
   const { record } = directory;
   const { identity, membership } = record;
@@ -68,8 +72,12 @@ function storeIdentity(input: StartInput, ids: FirstRunIds, isAdmitted: boolean)
   const [trustedNotice, ...otherNotices] = trustedNotices(responses.notices, clusterId, isAdmitted);
   // Two different clusters with this cluster id are running, and the member list that gave this member its id
   // may have come from either of them.
-  if (otherNotices.some((other) => !isOfCluster(other, trustedNotice!.lineage))) return wait({ kind: "two-clusters" });
-  const lineage: Lineage = trustedNotice?.lineage ?? { ...newRecord.lineage!, ancestors: network?.ancestors ?? [] };
+  if (otherNotices.some((other) => !isOfCluster(other, trustedNotice!.lineage)))
+    return wait({ kind: "two-clusters" });
+  const lineage: Lineage = trustedNotice?.lineage ?? {
+    ...newRecord.lineage!,
+    ancestors: network?.ancestors ?? [],
+  };
   // If the cluster is a clone, the member list that this member will receive has the addresses of the
   // original cluster. So the member adopts its peers' list of vacated (former) addresses, which it must not
   // dial.
@@ -98,6 +106,8 @@ function trustedNotices(
   // The member's id came from a member list. The leader of another cluster with the same id may have
   // confirmed that list, and be unresponsive by now. Its followers still name that leader, so their notices
   // count too.
-  const noticesNamingOtherLeader = notices.filter((notice) => (notice.leader ?? leader.sender) !== leader.sender);
+  const noticesNamingOtherLeader = notices.filter(
+    (notice) => (notice.leader ?? leader.sender) !== leader.sender,
+  );
   return [leader, ...noticesNamingOtherLeader.filter(hasThisClusterId)];
 }

@@ -65,7 +65,9 @@ function joinAsRaftNode(
 }
 
 /**
- * Whether an initial member runs, but has not said what it knows about this member's data directory. It may be the only one that knows of a lost disk. Its response may be late. Or, after a swap of volumes, an empty member has responded under its id.
+ * Whether an initial member runs, but has not said what it knows about this member's data directory. It may
+ * be the only one that knows of a lost disk. Its response may be late. Or, after a swap of volumes, an empty
+ * member has responded under its id.
  */
 function lacksResponseOfRunningMember({
   responses: { initialMembers = [], notices = [] },

@@ -19,7 +19,9 @@ describe("a starting member with data", () => {
     ];
     expect(
       decideNext({ seedPeerUrls: ["http://m3"] }, directory, { serverInfos: undefined }, OFFLINE),
-    ).toEqual(queryStep("serverInfos", { urls: [...own, ...others], purpose: "start", urlsWithLongTimeout: own }));
+    ).toEqual(
+      queryStep("serverInfos", { urls: [...own, ...others], purpose: "start", urlsWithLongTimeout: own }),
+    );
     expect(decideNext({}, {}, { serverInfos: undefined })).toEqual(
       queryStep("serverInfos", { urls: ["http://m2"], purpose: "check" }),
     );

@@ -23,7 +23,9 @@ export function findSuccessors(input: StartInput, identity: Identity): Successor
   const visibleMembers = toForeignMembers(
     withoutOriginals(successfulProbes(responses.serverInfos), record.addresses),
   );
-  return selectSuccessors(visibleMembers, ownLineage).filter((successor) => mustReactTo(successor, record, ownLineage));
+  return selectSuccessors(visibleMembers, ownLineage).filter((successor) =>
+    mustReactTo(successor, record, ownLineage),
+  );
 }
 
 /** Returns the query for the server info at each peer URL that this member knows. */
@@ -113,7 +115,10 @@ export function withoutReplacedClusters(input: StartInput): StartInput {
   const { flags, directory, responses } = input;
   if (flags.hasOwnBroker) return input;
   const notices = responses.notices?.filter(({ lineage }) => !isSuperseded(lineage, input));
-  const filteredInput = { ...input, responses: notices === undefined ? responses : { ...responses, notices } };
+  const filteredInput = {
+    ...input,
+    responses: notices === undefined ? responses : { ...responses, notices },
+  };
   const successorLineage = findSuccessorOfExplicitId(filteredInput);
   if (successorLineage === undefined) return filteredInput;
   // If the data already belong to the cluster that a recovery created, `--force-new-cluster` is left over

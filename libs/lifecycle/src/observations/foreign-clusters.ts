@@ -34,7 +34,13 @@ export function foreignClusterOnSameBrokers({
   );
   const noticeWithLeader = foreignNotices.find(({ leader }) => leader !== undefined);
   const foreignNotice = noticeWithLeader ?? foreignNotices[0];
-  return foreignNotice && { kind: "unrelated", where: foreignNotice.name, mayHaveLeader: noticeWithLeader !== undefined };
+  return (
+    foreignNotice && {
+      kind: "unrelated",
+      where: foreignNotice.name,
+      mayHaveLeader: noticeWithLeader !== undefined,
+    }
+  );
 }
 
 /** Returns a cluster whose brokers aren't connected to this member's. */
@@ -46,9 +52,15 @@ export function foreignClusterOnOtherBrokers(input: ReviewInput): ForeignCluster
   const serverInfos = successfulProbes(responses.serverInfos);
   const foreignServers = withoutOriginals(serverInfos, record.addresses).filter(isOtherCluster);
   const incomingBroker = responses.callers?.find(isOtherCluster);
-  if (foreignServers[0] !== undefined) return classifyForeignCluster(input, foreignServers[0], foreignServers[0].url, foreignServers);
+  if (foreignServers[0] !== undefined)
+    return classifyForeignCluster(input, foreignServers[0], foreignServers[0].url, foreignServers);
   if (incomingBroker !== undefined)
-    return classifyForeignCluster(input, incomingBroker, `the brokers named ${incomingBroker.brokerCluster}`, foreignServers);
+    return classifyForeignCluster(
+      input,
+      incomingBroker,
+      `the brokers named ${incomingBroker.brokerCluster}`,
+      foreignServers,
+    );
   const originalUrl = findOriginal(serverInfos, record.addresses, ownBrokerCluster);
   if (originalUrl !== undefined) return { kind: "original", where: originalUrl };
   return input.isDialedByClone === true ? { kind: "clone" } : undefined;
@@ -91,8 +103,10 @@ function classifyForeignCluster(
   const isOriginallyBootstrapped = brokerName.brokerCluster === cluster;
   // This cluster was restored. If the other cluster comes from a recovery and doesn't list this one as
   // replaced, then it dates from before the restore.
-  const precedesRestore = lineage.restoredIndex !== undefined && (foreignServers[0]?.ancestors.length ?? 0) > 0;
+  const precedesRestore =
+    lineage.restoredIndex !== undefined && (foreignServers[0]?.ancestors.length ?? 0) > 0;
   const isLeftBehind = isOriginallyBootstrapped || precedesRestore;
-  const mayHaveLeader = !isLeftBehind || isMajority(foreignMemberNames.size, Math.max(3, flags.initialMembers.length));
+  const mayHaveLeader =
+    !isLeftBehind || isMajority(foreignMemberNames.size, Math.max(3, flags.initialMembers.length));
   return { kind: "unrelated", where: location, mayHaveLeader };
 }

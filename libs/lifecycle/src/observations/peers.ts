@@ -42,7 +42,10 @@ export function observePeers(input: ReviewInput): PeerObservations {
   return {
     hasLeader: notices.some(isFromLeader),
     knowOfNoClientWrite: notices.every(({ isUnused }) => isUnused === true),
-    fencedBy: fencedPeerReport && { clusterId: fencedPeerReport.about, orderedAt: fencedPeerReport.orderedAt },
+    fencedBy: fencedPeerReport && {
+      clusterId: fencedPeerReport.about,
+      orderedAt: fencedPeerReport.orderedAt,
+    },
     outlived: notices.flatMap(({ lineage }) => lineage?.outlived ?? []),
     rivals: notices.flatMap(({ rival }) => rival ?? []),
     announcements: notices,

@@ -61,10 +61,16 @@ export function findOtherRestores(input: ReviewInput): PeerLeaderNotice[] {
  *
  * @param otherRestores The result of {@link findOtherRestores}.
  */
-export function groupByRestorePoint(input: ReviewInput, otherRestores: readonly PeerLeaderNotice[]): RestoredSide[] {
+export function groupByRestorePoint(
+  input: ReviewInput,
+  otherRestores: readonly PeerLeaderNotice[],
+): RestoredSide[] {
   const { flags, lineage } = input;
   const ownClusterMembers = [flags, ...peerNotices(input)].map(({ name }) => ({ name, lineage }));
-  const allMembers: { readonly name: string; readonly lineage?: Lineage | undefined }[] = [...ownClusterMembers, ...otherRestores];
+  const allMembers: { readonly name: string; readonly lineage?: Lineage | undefined }[] = [
+    ...ownClusterMembers,
+    ...otherRestores,
+  ];
   const groups = Map.groupBy(allMembers, (member) => `${member.lineage!.clusterId} ${member.lineage!.mark}`);
   return [...groups.values()].map((group) => ({
     members: group.map(({ name }) => name).sort(),

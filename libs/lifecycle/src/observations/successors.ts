@@ -78,8 +78,8 @@ export function toForeignMembers(serverInfos: readonly PeerServerInfo[]): Foreig
  * cluster `ownLineage`.
  *
  * The newest cluster comes first. Within a cluster, the member that knows the operator's latest confirmation
- * comes first. Successors that `ownLineage` has already outlived (by taking writes after the recovery) come last, so
- * that they don't hide a recovery that still needs a reaction.
+ * comes first. Successors that `ownLineage` has already outlived (by taking writes after the recovery) come
+ * last, so that they don't hide a recovery that still needs a reaction.
  */
 export function selectSuccessors(members: readonly ForeignMember[], ownLineage: Lineage): Successor[] {
   const successors = members
@@ -134,7 +134,11 @@ function toSuccessor(member: ForeignMember, ownAsAncestor: Ancestor, ownLineage:
   };
 }
 
-function classifyInitialData(successor: Lineage, ownAsAncestor: Ancestor, ownLineage: Lineage): Successor["beganWith"] {
+function classifyInitialData(
+  successor: Lineage,
+  ownAsAncestor: Ancestor,
+  ownLineage: Lineage,
+): Successor["beganWith"] {
   const [successorSource] = successor.ancestors;
   if (successorSource?.nextRevision === undefined || successorSource.fork === undefined) return "unknown";
   if (isSourceOf(successor, ownAsAncestor)) return "predecessor-log";

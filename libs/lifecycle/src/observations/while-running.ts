@@ -68,11 +68,14 @@ export function observe(input: ReviewInput): Observations {
   const peers = observePeers(input);
   const successorClusterMembers = selectSuccessors(visibleMembers(input), lineage);
   const sideReports = collectSideReports(input);
-  const hasSentSideReport = ({ url }: OtherCluster): boolean => sideReports.some(({ urls }) => urls.includes(url));
+  const hasSentSideReport = ({ url }: OtherCluster): boolean =>
+    sideReports.some(({ urls }) => urls.includes(url));
   return {
     peers,
     voters: observeVoters(input),
-    successorClusterMembers: successorClusterMembers.filter((successor) => mustReactTo(successor, record, lineage)),
+    successorClusterMembers: successorClusterMembers.filter((successor) =>
+      mustReactTo(successor, record, lineage),
+    ),
     ignoredSuccessor: successorClusterMembers.find((successor) => !mustReactTo(successor, record, lineage)),
     sideReports,
     foreignClusterOnSameBrokers: foreignClusterOnSameBrokers(input),
@@ -99,7 +102,9 @@ export function seesPredecessor({ flags, cluster, lineage, responses }: ReviewIn
     ? successfulProbes(serverInfos).some(
         (info) => info.brokerCluster === flags.brokerClusterName(cluster, replacedCluster.clusterId),
       )
-    : notices.some((notice) => notice.leader !== undefined && notice.lineage?.clusterId === replacedCluster.clusterId);
+    : notices.some(
+        (notice) => notice.leader !== undefined && notice.lineage?.clusterId === replacedCluster.clusterId,
+      );
 }
 
 function visibleMembers({

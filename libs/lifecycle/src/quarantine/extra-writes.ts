@@ -28,11 +28,13 @@ export function recordExtraWrites(
     isSameCluster(joinedClusterLineage, ownLineage)
   )
     return undefined;
-  const isContainedInJoinedCluster = (copy: Copy): boolean => compareWithCluster(copy, joinedClusterLineage) === "behind";
+  const isContainedInJoinedCluster = (copy: Copy): boolean =>
+    compareWithCluster(copy, joinedClusterLineage) === "behind";
   if (sourcesIfCancelled(record, ownLineage).some(isContainedInJoinedCluster)) return undefined;
   const { ownData } = responses;
   if (ownData === undefined) return ask({ about: "ownData", fromIndex: undefined });
-  if (ownData !== "unreadable" && isContainedInJoinedCluster({ lineage: ownLineage, ...ownData })) return undefined;
+  if (ownData !== "unreadable" && isContainedInJoinedCluster({ lineage: ownLineage, ...ownData }))
+    return undefined;
   return write({ ...record, retirement: { ...retirement, extraWrites: describeExtraWrites(ownData) } });
 }
 
@@ -41,7 +43,8 @@ export function recordExtraWrites(
  * started. A cancelled recovery's cluster has taken no write, so the member has nothing beyond those data.
  */
 function sourcesIfCancelled({ cancellation }: MemberRecord, ownLineage: Lineage): Copy[] {
-  if (cancellation.state !== "cancelled" || cancellation.recovery.clusterId !== ownLineage.clusterId) return [];
+  if (cancellation.state !== "cancelled" || cancellation.recovery.clusterId !== ownLineage.clusterId)
+    return [];
   return ownLineage.ancestors
     .filter((ancestor) => isSourceOf(ownLineage, ancestor))
     .flatMap(({ fork, ...source }) => (fork ? { lineage: { ...source, ancestors: [] }, last: fork } : []));

@@ -31,15 +31,24 @@ export function applyChange(record: MemberRecord, change: RecordChange): MemberR
   switch (change.kind) {
     case "outlive": {
       const outlivedRecoveries = [change.recovery, ...(change.own.outlived ?? [])].slice(0, ANCESTORS_MAX);
-      return { ...record, lineage: { ...change.own, outlived: outlivedRecoveries }, notedSuccessor: undefined };
+      return {
+        ...record,
+        lineage: { ...change.own, outlived: outlivedRecoveries },
+        notedSuccessor: undefined,
+      };
     }
     case "fence": {
       const { own: ownLineage, otherSide } = change;
       // This cluster stops serving, so gateways and backups must prefer the other side of the split brain.
       // They would prefer a cluster that lists the other side's recovery in `outlived`, so that entry is
       // removed.
-      const outlivedRecoveries = ownLineage.outlived?.filter(({ clusterId }) => clusterId !== otherSide.clusterId);
-      const lineage = { ...ownLineage, outlived: outlivedRecoveries?.length ? outlivedRecoveries : undefined };
+      const outlivedRecoveries = ownLineage.outlived?.filter(
+        ({ clusterId }) => clusterId !== otherSide.clusterId,
+      );
+      const lineage = {
+        ...ownLineage,
+        outlived: outlivedRecoveries?.length ? outlivedRecoveries : undefined,
+      };
       const splitBrain = { state: "fenced", clusterId: ownLineage.clusterId, otherSide } as const;
       return { ...record, lineage, splitBrain, notedSuccessor: undefined };
     }

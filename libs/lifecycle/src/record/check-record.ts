@@ -83,7 +83,9 @@ export function checkTransitions(before: RecordStates, after: RecordStates, reco
     const to = after[machine];
     if (from === to) continue;
     const transitions: StateMachine<{ state: string }> = STATE_MACHINES[machine];
-    const isAllowedTransition = transitions.some(([sources, target]) => target === to && sources.includes(from));
+    const isAllowedTransition = transitions.some(
+      ([sources, target]) => target === to && sources.includes(from),
+    );
     invariant(isAllowedTransition, "a record changes only as its tables allow", { machine, from, to });
     const entryInvariant = (ENTRY_INVARIANTS[machine] as Partial<Record<string, Invariant>>)[to];
     if (entryInvariant === undefined) continue;

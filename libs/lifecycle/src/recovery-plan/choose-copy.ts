@@ -17,7 +17,8 @@ export function chooseCopy(
   const survey = confirmQuorumLoss(input, splitBrainSide !== undefined);
   if ("kind" in survey) return survey;
   const copyOrStep = pickCopy(survey, input.options, splitBrainSide !== undefined);
-  const choiceOrStep = "kind" in copyOrStep ? copyOrStep : assignDirectory(input, survey, copyOrStep, splitBrainSide);
+  const choiceOrStep =
+    "kind" in copyOrStep ? copyOrStep : assignDirectory(input, survey, copyOrStep, splitBrainSide);
   return "kind" in choiceOrStep ? { ...choiceOrStep, survey } : choiceOrStep;
 }
 
@@ -52,17 +53,28 @@ function pickCopy(
   isFenced: boolean,
 ): SurveyedCopy | RecoveryStep {
   const localCopy = keepsThisSide === true ? copies.find(isActiveLocalCopy) : undefined;
-  const candidates = copies.filter(({ lineage }) => localCopy === undefined || isSameCluster(lineage, localCopy.lineage));
-  const chosen = mostUpToDateFirst(candidates).find(({ name }) => requestedCopyName === undefined || name === requestedCopyName);
+  const candidates = copies.filter(
+    ({ lineage }) => localCopy === undefined || isSameCluster(lineage, localCopy.lineage),
+  );
+  const chosen = mostUpToDateFirst(candidates).find(
+    ({ name }) => requestedCopyName === undefined || name === requestedCopyName,
+  );
   if (chosen === undefined)
-    return refuse(requestedCopyName === undefined ? { kind: "no-copy" } : { kind: "no-such-copy", name: requestedCopyName });
+    return refuse(
+      requestedCopyName === undefined
+        ? { kind: "no-copy" }
+        : { kind: "no-such-copy", name: requestedCopyName },
+    );
 
   const unqueriedMemberNames = unreadableSources.filter(({ mayRun }) => mayRun).map(({ name }) => name);
   // In a split brain, processes at the listed addresses may belong to the other side. So a fenced member
   // doesn't insist on querying them.
   if (unqueriedMemberNames.length > 0 && requestedCopyName === undefined && !isFenced)
     return refuse({ kind: "members-not-asked", members: unqueriedMemberNames, chosen: chosen.name });
-  if (requestedCopyName === undefined && candidates.some(({ lineage }) => supersedes(lineage, chosen.lineage)))
+  if (
+    requestedCopyName === undefined &&
+    candidates.some(({ lineage }) => supersedes(lineage, chosen.lineage))
+  )
     return refuse({ kind: "no-newest-cluster", copies: newestOfEachCluster(candidates) });
   const isBackup = chosen.backupCreatedAt !== undefined;
   if (chosen.directory === undefined && !isBackup)
@@ -92,7 +104,8 @@ function assignDirectory(
   splitBrainSide: SplitBrainSide | undefined,
 ): CopyChoice | RecoveryStep {
   const directory = directories.find(({ path }) => path === chosen.directory) ?? directories[0]!;
-  const otherSide = options.keep === true ? (splitBrainSide?.otherSide ?? findOtherSide(survey, chosen)) : undefined;
+  const otherSide =
+    options.keep === true ? (splitBrainSide?.otherSide ?? findOtherSide(survey, chosen)) : undefined;
   const isInPlace = isActiveLocalCopy(chosen) && chosen.isLogShort !== true;
   if (otherSide !== undefined && !isInPlace) return refuse({ kind: "keep-needs-intact-data" });
   const { path, record, hasEtcdData } = directory;
@@ -112,7 +125,13 @@ function findOtherSide({ copies }: Survey, chosen: SurveyedCopy): Ancestor | und
   const otherLineage = copies.find(
     ({ memberId, lineage }) => memberId !== undefined && !isSameCluster(lineage, chosen.lineage),
   )?.lineage;
-  return otherLineage && { clusterId: otherLineage.clusterId, mark: otherLineage.mark, replacedAt: recoveryConfirmedAt(otherLineage) };
+  return (
+    otherLineage && {
+      clusterId: otherLineage.clusterId,
+      mark: otherLineage.mark,
+      replacedAt: recoveryConfirmedAt(otherLineage),
+    }
+  );
 }
 
 function findMember(
@@ -124,10 +143,15 @@ function findMember(
   const id = ids?.memberId ?? identity?.memberId ?? quarantined?.memberId;
   const soleMemberName = members.length === 1 ? members[0]!.name : undefined;
   const name = identity?.name ?? quarantined?.name ?? explicitName ?? soleMemberName;
-  const listedMember = members.find((member) => member.id === id) ?? members.find((member) => member.name === name);
+  const listedMember =
+    members.find((member) => member.id === id) ?? members.find((member) => member.name === name);
   if (listedMember === undefined) return undefined;
   // A separate raft-node keeps its listed id, because its `--member-id` flag may name that id.
-  return { ...listedMember, id: id ?? (isSeparateNode ? listedMember.id : undefined), name: name ?? listedMember.name };
+  return {
+    ...listedMember,
+    id: id ?? (isSeparateNode ? listedMember.id : undefined),
+    name: name ?? listedMember.name,
+  };
 }
 
 function isActiveLocalCopy({ directory, quarantined }: SurveyedCopy): boolean {

@@ -26,10 +26,14 @@ import { isFullyRead, mayBeAlive, findNewNote, type WitnessReading } from "./wit
 export function planRecovery(input: RecoveryInput): RecoveryStep {
   const { directories, options, confirmedPlan } = input;
   const splitBrainSide = directories.map(findSplitBrainSide).find((candidate) => candidate !== undefined);
-  if (confirmedPlan !== undefined) return revalidatePlan(input, confirmedPlan, splitBrainSide) ?? executeStep(input, confirmedPlan);
+  if (confirmedPlan !== undefined)
+    return revalidatePlan(input, confirmedPlan, splitBrainSide) ?? executeStep(input, confirmedPlan);
 
-  const directoryWithUnfinishedRecovery = directories.find(({ hasUnfinishedRecovery }) => hasUnfinishedRecovery);
-  if (directoryWithUnfinishedRecovery !== undefined) return { kind: "finish", directory: directoryWithUnfinishedRecovery };
+  const directoryWithUnfinishedRecovery = directories.find(
+    ({ hasUnfinishedRecovery }) => hasUnfinishedRecovery,
+  );
+  if (directoryWithUnfinishedRecovery !== undefined)
+    return { kind: "finish", directory: directoryWithUnfinishedRecovery };
   if (splitBrainSide !== undefined && options.keep !== true) return refuse({ kind: "split-brain" });
   if (splitBrainSide?.isFenced === false) return planKeep(input, splitBrainSide);
   const choice = chooseCopy(input, splitBrainSide);
@@ -131,7 +135,8 @@ function revalidatePlan(
       current.hasUnfinishedRecovery ||
       (current.path === plan.directory.path && hasDirectoryChanged(plan.directory, current)),
   );
-  if (changedDirectory !== undefined) return refuse({ kind: "directory-changed", path: changedDirectory.path });
+  if (changedDirectory !== undefined)
+    return refuse({ kind: "directory-changed", path: changedDirectory.path });
   if (plan.kind === "keep-side") return undefined;
 
   const choice = chooseCopy(input, splitBrainSide);
@@ -181,6 +186,11 @@ function refuseAfterNewNote(
 ): RecoveryStep | undefined {
   const newProgressNote = findNewNote(before, after);
   if (newProgressNote === undefined) return undefined;
-  const memberName = members.find(({ id }) => id === newProgressNote.member)?.name ?? hexId(newProgressNote.member);
-  return refuse({ kind: "witness-note", member: memberName, isAlive: !newProgressNote.isStopped && isFullyRead(before) });
+  const memberName =
+    members.find(({ id }) => id === newProgressNote.member)?.name ?? hexId(newProgressNote.member);
+  return refuse({
+    kind: "witness-note",
+    member: memberName,
+    isAlive: !newProgressNote.isStopped && isFullyRead(before),
+  });
 }

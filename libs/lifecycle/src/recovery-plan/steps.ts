@@ -53,7 +53,11 @@ export type RecoveryRefusal =
    */
   | { readonly kind: "no-newest-cluster"; readonly copies: readonly string[] }
   | { readonly kind: "members-not-asked"; readonly members: readonly string[]; readonly chosen: string }
-  | { readonly kind: "unreadable-copies"; readonly instructionsToRead: readonly string[]; readonly chosen: string }
+  | {
+      readonly kind: "unreadable-copies";
+      readonly instructionsToRead: readonly string[];
+      readonly chosen: string;
+    }
   | { readonly kind: "unreadable-witness" | "restore-while-running"; readonly chosen: string }
   | { readonly kind: "etcd-data"; readonly path: string }
   | { readonly kind: "unknown-member"; readonly path: string; readonly members: readonly string[] }

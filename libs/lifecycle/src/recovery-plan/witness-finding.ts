@@ -48,7 +48,8 @@ export function evaluateWitness(
   chosen: ChosenCopy,
   members: Survey["members"],
 ): WitnessFinding | undefined {
-  const includesChosenMember = (half: readonly bigint[]): boolean => half.some((id) => id === chosen.memberId);
+  const includesChosenMember = (half: readonly bigint[]): boolean =>
+    half.some((id) => id === chosen.memberId);
   const claimedObjects = objects.filter((object) => typeof object !== "string" && object.kind === "claimed");
   const worstObject =
     claimedObjects.find(({ half }) => !includesChosenMember(half)) ??
@@ -62,13 +63,21 @@ export function evaluateWitness(
   const nameOf = (id: bigint): string => members.find((member) => member.id === id)?.name ?? hexId(id);
   const progressNotes = allNotes.filter((note) => isSameCluster(note, chosen.lineage));
   const noteAheadOfChosen = progressNotes.find(({ committed }) => compareLogEnds(committed, chosen.last) > 0);
-  if (noteAheadOfChosen !== undefined && (worstObject.kind === "open" || includesChosenMember(worstObject.half)))
-    return { kind: "later-writes", member: nameOf(noteAheadOfChosen.member), writtenAt: noteAheadOfChosen.writtenAt };
+  if (
+    noteAheadOfChosen !== undefined &&
+    (worstObject.kind === "open" || includesChosenMember(worstObject.half))
+  )
+    return {
+      kind: "later-writes",
+      member: nameOf(noteAheadOfChosen.member),
+      writtenAt: noteAheadOfChosen.writtenAt,
+    };
   const majorityRisk = { areOthersMajority: areOthersMajority(chosen, members) };
   if (worstObject.kind === "open") return { kind: "open", ...majorityRisk };
   const claimingMemberNames = worstObject.half.map(nameOf);
   const [cleanStopNote] = findCleanStopNotes({ objects, notes: progressNotes }, chosen, members);
-  if (cleanStopNote !== undefined) return { kind: "stopped-without-writes", half: claimingMemberNames, stoppedAt: cleanStopNote.writtenAt };
+  if (cleanStopNote !== undefined)
+    return { kind: "stopped-without-writes", half: claimingMemberNames, stoppedAt: cleanStopNote.writtenAt };
   const { claimedAt } = worstObject;
   return includesChosenMember(worstObject.half)
     ? { kind: "claimed-by-own-half", half: claimingMemberNames, claimedAt, ...majorityRisk }

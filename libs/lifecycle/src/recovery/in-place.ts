@@ -62,11 +62,25 @@ export type IntentObstacle = "unreadable" | "other-cluster" | "corrupt" | "log-c
  * the operator has chosen.
  */
 export function createSourceIntent(request: RecoveryRequest): RecoveryIntent {
-  const { clusterId, source: sourceLineage, fork, others: otherLineages, confirmedAt, revision, isFailover, sites, peerUrls, formerPeers } =
-    request;
-  const [sourceAncestor, ...olderAncestors] = ancestorsAfterRecovery(sourceLineage, fork, otherLineages, confirmedAt).map(
-    (ancestor) =>
-      isFailover && ancestor.replacedAt === confirmedAt ? { ...ancestor, isFailover } : ancestor,
+  const {
+    clusterId,
+    source: sourceLineage,
+    fork,
+    others: otherLineages,
+    confirmedAt,
+    revision,
+    isFailover,
+    sites,
+    peerUrls,
+    formerPeers,
+  } = request;
+  const [sourceAncestor, ...olderAncestors] = ancestorsAfterRecovery(
+    sourceLineage,
+    fork,
+    otherLineages,
+    confirmedAt,
+  ).map((ancestor) =>
+    isFailover && ancestor.replacedAt === confirmedAt ? { ...ancestor, isFailover } : ancestor,
   );
   const ancestors = [{ ...sourceAncestor!, isInPlace: true, nextRevision: revision }, ...olderAncestors];
   return { lineage: { clusterId, ancestors }, isSource: true, sites, peerUrls, formerPeers };
@@ -110,13 +124,15 @@ export function recordAfterRecovery(record: MemberRecord, recoveryIntent: Recove
   // If `--force-new-cluster` is still among the flags, it must count as already used in the new cluster too.
   const forceFlagRecord = identity?.forced && { ...identity.forced, clusterId };
   const nextRecoveryState = recoveryIntent.mayBeUnlisted === true ? "following" : "none";
-  // The operator has chosen the source's data as the cluster, so they may start at any address, as after a recovery by restore.
+  // The operator has chosen the source's data as the cluster, so they may start at any address, as after a
+  // recovery by restore.
   const own = recoveryIntent.isSource ? undefined : addresses.own;
   return {
     ...withAddresses(record, { own, formerPeers, predecessorPeers: identity?.peers, rejoin: undefined }),
     identity: identity && { ...identity, clusterId, forced: forceFlagRecord },
     lineage,
-    recovery: recovery.state === "applying" ? { ...recovery, next: nextRecoveryState } : { state: nextRecoveryState },
+    recovery:
+      recovery.state === "applying" ? { ...recovery, next: nextRecoveryState } : { state: nextRecoveryState },
     cancellation: NONE,
     splitBrain: NONE,
     notedSuccessor: undefined,

@@ -67,12 +67,15 @@ export function reportLosses(chosen: SurveyedCopy, survey: Survey, keepsSide = f
   const hasNoExtraWrites = (copy: SurveyedCopy): boolean => computeLoss(copy, chosen) === undefined;
   const unqueriedMembers = [
     ...survey.gaps.filter(({ memberId }) => memberId !== undefined),
-    ...withoutChosen(survey.copies).filter((copy) => copy.mayHaveLongerLog === true && hasNoExtraWrites(copy)),
+    ...withoutChosen(survey.copies).filter(
+      (copy) => copy.mayHaveLongerLog === true && hasNoExtraWrites(copy),
+    ),
   ];
   const uncomparedCopies = withoutChosen(copies)
     .filter((copy) => copy.mayHaveLongerLog !== true && hasNoExtraWrites(copy))
     .filter(({ changes }) => findDivergence(changes, chosen.changes) === undefined);
-  const alternativeCopies = !keepsSide && lostWrites.some(({ isSerious }) => isSerious) ? withoutChosen(copies) : [];
+  const alternativeCopies =
+    !keepsSide && lostWrites.some(({ isSerious }) => isSerious) ? withoutChosen(copies) : [];
   return {
     chosen,
     lost: lostWrites,

@@ -24,10 +24,14 @@ import type { SurveyedCopy } from "./survey";
  */
 export type Loss =
   /**
-   * Acknowledged writes are lost, starting at `fromRevision`. If `isFromRevisionExact` is false, the loss may start at a
-   * later revision. If `fromRevision` is `undefined`, the start is unknown.
+   * Acknowledged writes are lost, starting at `fromRevision`. If `isFromRevisionExact` is false, the loss may
+   * start at a later revision. If `fromRevision` is `undefined`, the start is unknown.
    */
-  | { readonly kind: "acknowledged"; readonly fromRevision: number | undefined; readonly isFromRevisionExact: boolean }
+  | {
+      readonly kind: "acknowledged";
+      readonly fromRevision: number | undefined;
+      readonly isFromRevisionExact: boolean;
+    }
   /** A deposed leader wrote these revisions, and by Raft's rules no majority had them. */
   | { readonly kind: "unacknowledged"; readonly fromRevision: number }
   /**

@@ -63,7 +63,9 @@ export function buildSurvey(responses: SurveyResponses, ignoresOtherClusters: bo
   const [localCopy] = currentDataResponses.flatMap(({ copy }) => copy ?? []);
   const isFromOtherCluster = ({ copy }: SurveyResponse): boolean =>
     localCopy !== undefined && copy !== undefined && !isSameCluster(copy.lineage, localCopy.lineage);
-  const relevantResponses = currentDataResponses.filter((response) => !(ignoresOtherClusters && isFromOtherCluster(response)));
+  const relevantResponses = currentDataResponses.filter(
+    (response) => !(ignoresOtherClusters && isFromOtherCluster(response)),
+  );
   const allResponses = [...deduplicate(currentDataResponses), ...responses.backups, ...responses.quarantined];
   const missingMembers = members
     .filter((member) => !hasResponded(member, responses))
@@ -74,7 +76,9 @@ export function buildSurvey(responses: SurveyResponses, ignoresOtherClusters: bo
     witnessObjects,
     copies: withUniqueNames(allResponses.flatMap(({ copy }) => copy ?? [])),
     gaps: [...allResponses.flatMap(({ gap }) => gap ?? []), ...missingMembers],
-    running: relevantResponses.flatMap((response) => (response.isRunning === true ? (memberIdOf(response) ?? []) : [])),
+    running: relevantResponses.flatMap((response) =>
+      response.isRunning === true ? (memberIdOf(response) ?? []) : [],
+    ),
     memberWithLeader: relevantResponses.find(({ hasLeader }) => hasLeader)?.copy?.name,
   };
 }
@@ -84,7 +88,11 @@ export function buildSurvey(responses: SurveyResponses, ignoresOtherClusters: bo
  * and last the data that were moved aside (quarantined).
  */
 function findNewestMemberList({ inUse, backups, quarantined }: SurveyResponses): SurveyResponse | undefined {
-  return findNewestWithMemberList(inUse) ?? findNewestWithMemberList(backups) ?? findNewestWithMemberList(quarantined);
+  return (
+    findNewestWithMemberList(inUse) ??
+    findNewestWithMemberList(backups) ??
+    findNewestWithMemberList(quarantined)
+  );
 }
 
 function hasResponded({ id }: KnownMember, { inUse }: SurveyResponses): boolean {

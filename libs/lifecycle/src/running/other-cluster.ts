@@ -53,11 +53,21 @@ export function toOtherCluster(detected: DetectedCluster): OtherCluster {
     case "ignored-successor":
       return { url, isSuccessor: true };
     case "outliving":
-      return { url, isSuccessor: true, mayBeIdle: memberStaysReady, split: detected.hasLeader ? "cancelling" : "held" };
+      return {
+        url,
+        isSuccessor: true,
+        mayBeIdle: memberStaysReady,
+        split: detected.hasLeader ? "cancelling" : "held",
+      };
     case "serving":
       return { url, isSuccessor: false, mayBeIdle: memberStaysReady, split: "serving" };
     case "predecessor":
-      return { url, isSuccessor: false, mayBeIdle: memberStaysReady, ...(!detected.yields && { isUnrelated: false }) };
+      return {
+        url,
+        isSuccessor: false,
+        mayBeIdle: memberStaysReady,
+        ...(!detected.yields && { isUnrelated: false }),
+      };
     case "unrelated":
       return { url, isSuccessor: false, isUnrelated: true, mayBeIdle: memberStaysReady };
     case "original":

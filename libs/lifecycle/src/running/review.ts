@@ -116,7 +116,8 @@ function reportForeignClusters(
   otherBrokersSeenMs: number,
 ): Review {
   const foreignCluster =
-    foreignClusterOnSameBrokers ?? (otherBrokersSeenMs >= OTHER_BROKERS_GRACE_MS ? foreignClusterOnOtherBrokers : undefined);
+    foreignClusterOnSameBrokers ??
+    (otherBrokersSeenMs >= OTHER_BROKERS_GRACE_MS ? foreignClusterOnOtherBrokers : undefined);
   const report = foreignCluster && toOtherCluster(foreignCluster);
   const rivalCluster = foreignCluster === undefined || staysReady(foreignCluster) ? undefined : report;
   // The other cluster dials only the addresses that it knows. So a member that joined this cluster later is
@@ -136,7 +137,11 @@ function reportRestores(input: ReviewInput, { rival }: Review): Review {
   const otherRestores = findOtherRestores(input);
   if (otherRestores.length === 0) return {};
   const otherCluster = {
-    ...toOtherCluster({ kind: "unrelated", where: otherRestores[0]!.name, mayHaveLeader: rival !== undefined }),
+    ...toOtherCluster({
+      kind: "unrelated",
+      where: otherRestores[0]!.name,
+      mayHaveLeader: rival !== undefined,
+    }),
     restorePoints: groupByRestorePoint(input, otherRestores),
   };
   return { otherCluster, otherRestores };
@@ -150,7 +155,12 @@ function refuseIfAbandoned(
   { flags, cluster, ownStatus }: RunningMember,
   { voters }: Observations,
 ): Refusal | undefined {
-  const { copies: votersWithData, empty: emptyVoters, unresponsive: unresponsiveVoters, inOtherCluster: votersInOtherCluster } = voters;
+  const {
+    copies: votersWithData,
+    empty: emptyVoters,
+    unresponsive: unresponsiveVoters,
+    inOtherCluster: votersInOtherCluster,
+  } = voters;
   const remainingVoterCount = 1 + votersWithData.length + emptyVoters.length + unresponsiveVoters.length;
   if (isMajority(remainingVoterCount, remainingVoterCount + votersInOtherCluster.length)) return undefined;
   return refuse({
@@ -176,7 +186,10 @@ function pruneRecord(member: RunningMember, observations: Observations): RecordC
   const vacated = mayBeClone(addresses) ? stillVacated(member, observations) : [];
   if (vacatedUrls({ vacated }).join() !== vacatedUrls(addresses).join())
     changes.push({ kind: "set-addresses", addresses: { vacated } });
-  if (ownStatus.hasLeader && (record.proposedFailovers !== undefined || record.recovery.state === "following"))
+  if (
+    ownStatus.hasLeader &&
+    (record.proposedFailovers !== undefined || record.recovery.state === "following")
+  )
     changes.push({ kind: "found-leader" });
   return changes;
 }

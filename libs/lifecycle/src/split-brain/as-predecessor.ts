@@ -15,10 +15,14 @@ export function reactAsPredecessor(member: RunningMember, observations: Observat
   const isNewRecovery = successorMember !== undefined && !hasJudged(record, ownLineage, successorMember);
   const otherSide = fencedBy(record, ownLineage.clusterId);
   if (otherSide !== undefined)
-    return isNewRecovery ? deferToNextStart(member, successorMember) : stayFenced(member, observations, otherSide);
+    return isNewRecovery
+      ? deferToNextStart(member, successorMember)
+      : stayFenced(member, observations, otherSide);
   const reactionFromPeer = adoptPeerVerdict(member, observations);
   if (reactionFromPeer !== undefined || successorMember === undefined) return reactionFromPeer;
-  return isNewRecovery ? judgeNewRecovery(member, successorMember) : keepServing(member, observations, successorMember);
+  return isNewRecovery
+    ? judgeNewRecovery(member, successorMember)
+    : keepServing(member, observations, successorMember);
 }
 
 /**
@@ -90,7 +94,8 @@ function keepServing(member: RunningMember, observations: Observations, successo
   const isSuccessorInUse = observations.sideReports.some(
     ({ state, from }) => state === "used" && from === successor.recovery.clusterId,
   );
-  if (isSuccessorInUse) return { changes: [verdictToChange("fence", member.lineage, successor)], restarts: true };
+  if (isSuccessorInUse)
+    return { changes: [verdictToChange("fence", member.lineage, successor)], restarts: true };
   const state = member.ownStatus.hasLeader ? "outlived" : "leaderless";
   return {
     conflict: outlivingConflict(member, successor),
@@ -103,7 +108,9 @@ function stayFenced(member: RunningMember, observations: Observations, otherSide
   // A member that stopped serving because a peer told it of the split brain doesn't know at which revision
   // the other side began. It records that revision once it sees the other side itself.
   const nextRevision =
-    successorMember?.recovery.clusterId === otherSide.clusterId ? successorMember.recovery.nextRevision : undefined;
+    successorMember?.recovery.clusterId === otherSide.clusterId
+      ? successorMember.recovery.nextRevision
+      : undefined;
   if (otherSide.nextRevision === undefined && nextRevision !== undefined)
     return { changes: [{ kind: "fence", own: member.lineage, otherSide: { ...otherSide, nextRevision } }] };
   return {

@@ -17,7 +17,10 @@ export function reactAsSuccessor(member: RunningMember, observations: Observatio
     return record.splitBrain.state === "none" ? undefined : { changes: [{ kind: "end-split-brain" }] };
   const hasNoClientWrites = isUnusedSinceRecovery(member) && observations.peers.knowOfNoClientWrite;
   if (judgeSuccessor(predecessorReport, hasNoClientWrites) === "cancel")
-    return { changes: [{ kind: "check-cancellation", predecessorUrls: predecessorReport.urls }], restarts: true };
+    return {
+      changes: [{ kind: "check-cancellation", predecessorUrls: predecessorReport.urls }],
+      restarts: true,
+    };
   const { clusterId } = ownLineage;
   const otherSide = { clusterId: predecessorReport.from, orderedAt: 0 };
   const isSplitBrainRecorded = splitBrainIn(record, clusterId)?.otherSide.clusterId === otherSide.clusterId;
@@ -62,7 +65,12 @@ function reportToPredecessor(
   predecessorReport: ReceivedSideReport,
   hasNoClientWrites: boolean,
 ): Reaction["outgoingReport"] {
-  const report = { state: "used", from: lineage.clusterId, about: predecessorReport.from, orderedAt: 0 } as const;
+  const report = {
+    state: "used",
+    from: lineage.clusterId,
+    about: predecessorReport.from,
+    orderedAt: 0,
+  } as const;
   if (!hasNoClientWrites) return { report, urls: predecessorReport.urls };
   // A recovered cluster without client writes must not make the former cluster stop serving. So the report is
   // not sent to that cluster, and only goes into this member's leader notices, for its peers. Even that is

@@ -39,8 +39,10 @@ export function checkSuccessorAtStart(input: StartInput, identity: Identity): St
   const { ownData } = input.responses;
   const { fork } = successorMember;
   const wasReadForThisFork = ownData === "unreadable" || ownData?.fork?.index === fork?.index;
-  if (ownData === undefined || !wasReadForThisFork) return ask({ about: "ownData", fromIndex: undefined, fork });
-  const usableData = ownData === "unreadable" || retirementIn(record, ownLineage.clusterId) ? undefined : ownData;
+  if (ownData === undefined || !wasReadForThisFork)
+    return ask({ about: "ownData", fromIndex: undefined, fork });
+  const usableData =
+    ownData === "unreadable" || retirementIn(record, ownLineage.clusterId) ? undefined : ownData;
   const successorUrls = successorMembersOrQuery.flatMap(({ peerUrl }) => peerUrl ?? []);
   const verdict = judgePredecessor(
     { data: usableData, isFenced: fencedBy(record, ownLineage.clusterId) !== undefined },
@@ -62,7 +64,9 @@ export function checkSuccessorAtStart(input: StartInput, identity: Identity): St
       );
     }
     case "retire":
-      return write(retire(record, ownLineage, successorUrls, findExtraWrites(successorMember, ownLineage, ownData)));
+      return write(
+        retire(record, ownLineage, successorUrls, findExtraWrites(successorMember, ownLineage, ownData)),
+      );
     case "outlive":
     case "fence":
       return write(applyChange(record, verdictToChange(verdict, ownLineage, successorMember)));

@@ -89,7 +89,10 @@ export function outliveOrFence(
  *
  * @param hasNoClientWrites True if neither this member nor any peer knows of a client write.
  */
-export function judgeSuccessor(predecessorReport: ReceivedSideReport, hasNoClientWrites: boolean): SuccessorVerdict {
+export function judgeSuccessor(
+  predecessorReport: ReceivedSideReport,
+  hasNoClientWrites: boolean,
+): SuccessorVerdict {
   const canGoBack = predecessorReport.state === "outlived" && predecessorReport.canBeJoined;
   return hasNoClientWrites && canGoBack ? "cancel" : "serve-in-split-brain";
 }
@@ -110,7 +113,11 @@ export function verdictToChange(
 ): RecordChange {
   return verdict === "fence"
     ? { kind: "fence", own: ownLineage, otherSide: recovery }
-    : { kind: "outlive", own: ownLineage, recovery: { clusterId: recovery.clusterId, orderedAt: recovery.orderedAt } };
+    : {
+        kind: "outlive",
+        own: ownLineage,
+        recovery: { clusterId: recovery.clusterId, orderedAt: recovery.orderedAt },
+      };
 }
 
 /**

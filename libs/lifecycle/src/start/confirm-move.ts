@@ -26,7 +26,10 @@ export function confirmMove(input: StartInput, identity: Identity): Step | undef
   const formerUrls = abandonedPeerUrls(input, identity);
   // The move is stored only once it is confirmed, so that a refused start leaves no trace.
   const movedRecord = recordAfterMove(input, identity) ?? directory.record;
-  const confirmStep = write(withAddresses(movedRecord, { own: flags.peerUrls }), { kind: "moved", from: formerUrls });
+  const confirmStep = write(withAddresses(movedRecord, { own: flags.peerUrls }), {
+    kind: "moved",
+    from: formerUrls,
+  });
   if (flags.movedFrom !== undefined && haveCommonAddress(formerUrls, [flags.movedFrom])) return confirmStep;
 
   // If several members move at once, the cluster has no leader to ask. So the member first checks the member

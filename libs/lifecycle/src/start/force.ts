@@ -31,7 +31,13 @@ export function decideForceNewCluster(input: StartInput, identity: Identity): St
   };
   const lineage = lineageOf(directory.record, clusterId);
   return (
-    connectAsForced(input, forcedIdentity) ?? { kind: "run", identity: forcedIdentity, lineage, data: "force", warnings: [] }
+    connectAsForced(input, forcedIdentity) ?? {
+      kind: "run",
+      identity: forcedIdentity,
+      lineage,
+      data: "force",
+      warnings: [],
+    }
   );
 }
 
@@ -52,12 +58,14 @@ function isForceFlagLeftOver({ flags, directory: { record } }: StartInput, ident
   const { forced: forceFlagRecord, clusterId, cluster } = identity;
   if (flags.explicitIds === undefined)
     return (
-      forceFlagRecord?.clusterId === clusterId && [undefined, forceFlagRecord.token, cluster].includes(flags.explicitCluster)
+      forceFlagRecord?.clusterId === clusterId &&
+      [undefined, forceFlagRecord.token, cluster].includes(flags.explicitCluster)
     );
   // Here `--cluster-id` names the new cluster. If the data were barred from voting (retired) in that cluster,
   // or a recovery has replaced that cluster, then the flag must have taken effect at an earlier start.
   const { notedSuccessor: storedSuccessorLineage } = record;
-  const isReplaced = storedSuccessorLineage !== undefined && findAncestor(storedSuccessorLineage, identity) !== undefined;
+  const isReplaced =
+    storedSuccessorLineage !== undefined && findAncestor(storedSuccessorLineage, identity) !== undefined;
   return isReplaced || retirementIn(record, clusterId) !== undefined;
 }
 
@@ -71,7 +79,9 @@ function forceToExplicitId({ directory, randomIds }: StartInput, identity: Ident
   // random nonce in the lineage tells the two resulting clusters apart.
   const lineageNonce = deriveLineageMark(new Map([[memberId, randomIds.directoryId]]));
   const isForcePending = (directory.anchor?.clusterId ?? clusterId) !== clusterId;
-  const lineage = isForcePending ? { clusterId, mark: lineageNonce, ancestors: [] } : lineageOf(directory.record, clusterId);
+  const lineage = isForcePending
+    ? { clusterId, mark: lineageNonce, ancestors: [] }
+    : lineageOf(directory.record, clusterId);
   return { kind: "run", identity, lineage, data: "force", warnings: [] };
 }
 

@@ -14,7 +14,8 @@ export function decideTakeover(input: StartInput, etcd: NonNullable<DiskState["e
   const { memberId, clusterId } = etcd;
   // The takeover is done, but has left this member without data. So the member starts empty and gets the data
   // from the leader.
-  if (takeoverOutcome?.kind === "done") return startFirstRun(input, { memberId, clusterId, origin: "joined" });
+  if (takeoverOutcome?.kind === "done")
+    return startFirstRun(input, { memberId, clusterId, origin: "joined" });
   const cluster = takeoverOutcome?.cluster ?? (flags.forceNewCluster ? flags.cluster : etcd.cluster);
   const identity: Identity = { ...etcd, cluster, name: flags.name, origin: "joined", hasRun: false };
   const step = {

@@ -114,7 +114,8 @@ function confirmMembership(input: StartInput, identity: Identity): Step | undefi
       // once a leader appears.
       const hasLeader =
         findLeader(input.responses.notices ?? [], lineageOf(record, clusterId)).kind === "leader";
-      const stopsWaiting = outcome.step.kind === "wait" && !hasLeader && input.elapsedMs >= RECOVERED_LEADER_WAIT_MS;
+      const stopsWaiting =
+        outcome.step.kind === "wait" && !hasLeader && input.elapsedMs >= RECOVERED_LEADER_WAIT_MS;
       return stopsWaiting ? undefined : outcome.step;
     }
   }

@@ -10,14 +10,18 @@ import { hexId } from "@quorate/base";
 /**
  * Returns a random cluster id.
  *
- * @param reusesFormerName True if the new cluster has the same name as the cluster that it was forced or recovered from. The id then ends with a checksum, by which `reusesClusterName` recognizes it.
+ * @param reusesFormerName True if the new cluster has the same name as the cluster that it was forced or
+ *   recovered from. The id then ends with a checksum, by which `reusesClusterName` recognizes it.
  */
 export function randomClusterId(reusesFormerName: boolean): bigint {
   const id = randomBytes(8).readBigUInt64BE();
   return reusesFormerName ? withChecksum(id) : id;
 }
 
-/** Returns whether the cluster with this id has the same name as the cluster that it was forced or recovered from. Such an id ends with a checksum of its first half. */
+/**
+ * Returns whether the cluster with this id has the same name as the cluster that it was forced or recovered
+ * from. Such an id ends with a checksum of its first half.
+ */
 export function reusesClusterName(clusterId: bigint): boolean {
   return clusterId === withChecksum(clusterId);
 }

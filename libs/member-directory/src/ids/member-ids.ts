@@ -31,14 +31,18 @@ export function withInitialMemberIds(
 /**
  * Derives the id of a new cluster from its initial members.
  *
- * @param directoryIds The random ids of the initial members' data directories. They ensure that initial members with new disks get a new cluster id. Without directory ids, the cluster id is the same as in etcd.
+ * @param directoryIds The random ids of the initial members' data directories. They ensure that initial
+ *   members with new disks get a new cluster id. Without directory ids, the cluster id is the same as in
+ *   etcd.
  */
 export function bootstrapClusterId(
   memberIds: readonly bigint[],
   directoryIds: ReadonlyMap<bigint, string> = new Map(),
 ): bigint {
   const bytes = Buffer.alloc(memberIds.length * 8);
-  [...memberIds].sort((a, b) => (a < b ? -1 : 1)).forEach((id, index) => bytes.writeBigUInt64BE(id, index * 8));
+  [...memberIds]
+    .sort((a, b) => (a < b ? -1 : 1))
+    .forEach((id, index) => bytes.writeBigUInt64BE(id, index * 8));
   return hashToId(Buffer.concat([bytes, Buffer.from([...directoryIds.values()].sort().join(""))]));
 }
 

@@ -1,7 +1,10 @@
 /**
- * Migrates format 1 of a member's lifecycle record. Format 1 is a flat list of optional fields in `lifecycle.json`, and some of the fields are repeated in `founding.json` and `admission.json`. The oldest directories have only the latter two files, or none of the three.
+ * Migrates format 1 of a member's lifecycle record. Format 1 is a flat list of optional fields in
+ * `lifecycle.json`, and some of the fields are repeated in `founding.json` and `admission.json`. The oldest
+ * directories have only the latter two files, or none of the three.
  *
- * These functions are pure, so that `quorate recover` can read a stopped or quarantined directory without changing the directory.
+ * These functions are pure, so that `quorate recover` can read a stopped or quarantined directory without
+ * changing the directory.
  */
 import {
   lineageOf,
@@ -62,7 +65,10 @@ export const FLAT_RECORD = ADDRESSES.omit({ own: true }).extend({
 
 export type FlatRecord = z.infer<typeof FLAT_RECORD>;
 
-/** The contents of the files that hold a member's lifecycle record in the old format 1. A field is `undefined` if its file is missing or corrupt. */
+/**
+ * The contents of the files that hold a member's lifecycle record in the old format 1. A field is `undefined`
+ * if its file is missing or corrupt.
+ */
 export interface OldFiles {
   readonly record?: FlatRecord | undefined;
   readonly bootstrap?: z.infer<typeof BOOTSTRAP_FILE_SCHEMA> | undefined;
@@ -74,7 +80,14 @@ export interface OldFiles {
 export function upgradeOldFiles(files: OldFiles): MemberRecord {
   const flatRecord = mergeOldFiles(files);
   const { directoryId, identity, lineage, agreement, failoverOrder } = flatRecord;
-  const { peerUrls: ownPeerUrls, rejoin: rejoinUrls, formerPeers, predecessorPeers, vacated: vacatedPeerUrls, forcedFrom } = flatRecord;
+  const {
+    peerUrls: ownPeerUrls,
+    rejoin: rejoinUrls,
+    formerPeers,
+    predecessorPeers,
+    vacated: vacatedPeerUrls,
+    forcedFrom,
+  } = flatRecord;
   const record: MemberRecord = {
     membership: toMembershipState(flatRecord),
     retirement: flatRecord.retirement === undefined ? NONE : retirementOf(flatRecord.retirement),
@@ -85,18 +98,33 @@ export function upgradeOldFiles(files: OldFiles): MemberRecord {
     identity,
     lineage,
     agreement,
-    addresses: { own: ownPeerUrls, rejoin: rejoinUrls, formerPeers, predecessorPeers, vacated: vacatedPeerUrls, forcedFrom },
+    addresses: {
+      own: ownPeerUrls,
+      rejoin: rejoinUrls,
+      formerPeers,
+      predecessorPeers,
+      vacated: vacatedPeerUrls,
+      forcedFrom,
+    },
     notedSuccessor: flatRecord.successor,
     proposedFailovers: flatRecord.proposals,
-    etcdRestore: { revivedClusterId: flatRecord.rivalId, isMarked: flatRecord.marksRestores, writtenAt: flatRecord.restoredAt },
+    etcdRestore: {
+      revivedClusterId: flatRecord.rivalId,
+      isMarked: flatRecord.marksRestores,
+      writtenAt: flatRecord.restoredAt,
+    },
   };
   if (failoverOrder === undefined || flatRecord.succession !== undefined) return record;
-  // Format 1 doesn't record which cluster a confirmed failover replaces, so that cluster's id is taken from the member's other files.
+  // Format 1 doesn't record which cluster a confirmed failover replaces, so that cluster's id is taken from
+  // the member's other files.
   const replacedClusterLineage = lineageOf(record, (files.anchor ?? identity ?? lineage)?.clusterId ?? 0n);
   return withRecoveryIntent(record, toRecoveryIntent(failoverOrder, replacedClusterLineage));
 }
 
-/** Merges the format 1 files into one flat record. `founding.json` and `admission.json` were written last, and some builds wrote only these two files. So they take precedence wherever they differ from `lifecycle.json`. */
+/**
+ * Merges the format 1 files into one flat record. `founding.json` and `admission.json` were written last, and
+ * some builds wrote only these two files. So they take precedence wherever they differ from `lifecycle.json`.
+ */
 function mergeOldFiles({
   record: storedRecord,
   bootstrap,
@@ -112,10 +140,18 @@ function mergeOldFiles({
     storedJoinAdmission === "corrupt"
       ? (record?.admission ?? joinAdmissionFromAnchorFile)
       : (storedJoinAdmission ?? (hadBegunPerRecord ? record.admission : undefined));
-  if (bootstrap === undefined) return { ...record, admission, hasBegun: hadBegunPerRecord || hasLog === true };
+  if (bootstrap === undefined)
+    return { ...record, admission, hasBegun: hadBegunPerRecord || hasLog === true };
   const { directoryId, clusterId, hasInitialBackup, directories = new Map<bigint, string>() } = bootstrap;
-  const bootstrapAgreement = clusterId === undefined ? undefined : { clusterId, directories, hasInitialBackup };
-  return { ...record, directoryId, hasBegun: bootstrap.hasBegun || hadBegunPerRecord, agreement: bootstrapAgreement, admission };
+  const bootstrapAgreement =
+    clusterId === undefined ? undefined : { clusterId, directories, hasInitialBackup };
+  return {
+    ...record,
+    directoryId,
+    hasBegun: bootstrap.hasBegun || hadBegunPerRecord,
+    agreement: bootstrapAgreement,
+    admission,
+  };
 }
 
 function toMembershipState({ hasBegun, admission }: FlatRecord): MemberRecord["membership"] {
@@ -125,16 +161,27 @@ function toMembershipState({ hasBegun, admission }: FlatRecord): MemberRecord["m
   return { state: admission.isGranted ? "admitted" : "joining", memberId: admission.memberId };
 }
 
-export function retirementOf({ cause, kept: extraWrites, ...otherFields }: z.infer<typeof FORMAT_1_RETIREMENT_SCHEMA>): Retired {
+export function retirementOf({
+  cause,
+  kept: extraWrites,
+  ...otherFields
+}: z.infer<typeof FORMAT_1_RETIREMENT_SCHEMA>): Retired {
   return { ...otherFields, state: cause, extraWrites };
 }
 
-function toRecoveryState({ succession: recoveryIntent, mayBeUnlisted }: FlatRecord): MemberRecord["recovery"] {
+function toRecoveryState({
+  succession: recoveryIntent,
+  mayBeUnlisted,
+}: FlatRecord): MemberRecord["recovery"] {
   const state = mayBeUnlisted === true ? "following" : "none";
   return recoveryIntent === undefined ? { state } : { state: "applying", order: recoveryIntent, next: state };
 }
 
-/** Converts the format 1 fields that track the cancellation of a recovery. Several of the fields may be set at once, because some builds didn't clear one field when they set the next, or the process was killed in between. In that case the state "checking" wins, so that the unfinished check is repeated. */
+/**
+ * Converts the format 1 fields that track the cancellation of a recovery. Several of the fields may be set at
+ * once, because some builds didn't clear one field when they set the next, or the process was killed in
+ * between. In that case the state "checking" wins, so that the unfinished check is repeated.
+ */
 function toCancellationState({ outlivedBy, isUsed, cancelled }: FlatRecord): MemberRecord["cancellation"] {
   if (outlivedBy !== undefined) return { state: "checking", predecessorUrls: outlivedBy };
   if (cancelled !== undefined) return { state: "cancelled", recovery: cancelled };
@@ -146,9 +193,21 @@ function toSplitBrainState({ split }: FlatRecord): MemberRecord["splitBrain"] {
   return { state: split.isHeld ? "fenced" : "serving", clusterId: split.clusterId, otherSide: split.rival };
 }
 
-/** Converts the format 1 record of a confirmed failover to the current format. Format 1 has no revision for the new cluster. So the failover is completed if the log already has the failover's entry, and is dropped otherwise. */
-function toRecoveryIntent(failoverIntent: z.infer<typeof FORMAT_1_FAILOVER_SCHEMA>, replacedClusterLineage: Lineage): RecoveryIntent {
-  const { clusterId, held: fork, orderedAt: confirmedAt, abandoned: abandonedClusterIds = [] } = failoverIntent;
+/**
+ * Converts the format 1 record of a confirmed failover to the current format. Format 1 has no revision for
+ * the new cluster. So the failover is completed if the log already has the failover's entry, and is dropped
+ * otherwise.
+ */
+function toRecoveryIntent(
+  failoverIntent: z.infer<typeof FORMAT_1_FAILOVER_SCHEMA>,
+  replacedClusterLineage: Lineage,
+): RecoveryIntent {
+  const {
+    clusterId,
+    held: fork,
+    orderedAt: confirmedAt,
+    abandoned: abandonedClusterIds = [],
+  } = failoverIntent;
   const abandonedClusters = abandonedClusterIds.map((id) => ({ clusterId: id, ancestors: [] }));
   const { lineage, ...otherIntentFields } = createSourceIntent({
     clusterId,

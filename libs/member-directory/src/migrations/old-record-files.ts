@@ -13,7 +13,10 @@ const ADMISSION_FILE = "admission.json";
 
 const FLAT_RECORD_JSON = { format: RECORD_FORMAT, schema: FLAT_RECORD.extend({ format: z.literal(1) }) };
 
-/** Reads a member's lifecycle record from the old format 1 files in a raft-node's directory. Returns `undefined` if there is no such file. Changes nothing on disk. */
+/**
+ * Reads a member's lifecycle record from the old format 1 files in a raft-node's directory. Returns
+ * `undefined` if there is no such file. Changes nothing on disk.
+ */
 export function readOldRecord(dataDir: string): MemberRecord | undefined {
   const record = readJsonFileUnlessCorrupt(join(dataDir, RECORD_FILE), FLAT_RECORD_JSON);
   const bootstrapFile = readJsonFileUnlessCorrupt(join(dataDir, BOOTSTRAP_FILE), {
@@ -28,10 +31,19 @@ export function readOldRecord(dataDir: string): MemberRecord | undefined {
   const hasLog = existsSync(join(dataDir, LOG_DIRECTORY));
   const needsIdsFromAnchorFile = admissionFile === "corrupt" || record?.failoverOrder !== undefined;
   const anchorFileRecord = needsIdsFromAnchorFile ? readAnchor(dataDir) : undefined;
-  return upgradeOldFiles({ record, bootstrap: bootstrapFile, admission: admissionFile, hasLog, anchor: anchorFileRecord });
+  return upgradeOldFiles({
+    record,
+    bootstrap: bootstrapFile,
+    admission: admissionFile,
+    hasLog,
+    anchor: anchorFileRecord,
+  });
 }
 
-/** Removes the files of the old record format 1. Call this once the record is on disk in the current format. From then on the old files are ignored, so a crash before their removal does no harm. */
+/**
+ * Removes the files of the old record format 1. Call this once the record is on disk in the current format.
+ * From then on the old files are ignored, so a crash before their removal does no harm.
+ */
 export function removeOldFiles(dataDir: string): void {
   for (const name of [BOOTSTRAP_FILE, ADMISSION_FILE]) rmSync(join(dataDir, name), { force: true });
 }

@@ -15,7 +15,10 @@ import { messageOf } from "@quorate/base";
 import { syncDirectory } from "@quorate/files";
 import { StorageOpenError, StorageWriteError, type AnchorMedium } from "@quorate/storage";
 
-/** The anchor file: a small file beside a member's databases that records the term, the vote and the end of the log, to detect a log that has lost entries. Only the thread that opened the file may use this object. */
+/**
+ * The anchor file: a small file beside a member's databases that records the term, the vote and the end of
+ * the log, to detect a log that has lost entries. Only the thread that opened the file may use this object.
+ */
 export class AnchorFile implements AnchorMedium {
   #descriptor: number | undefined;
 
@@ -53,7 +56,10 @@ export class AnchorFile implements AnchorMedium {
     this.#descriptor = undefined;
   }
 
-  /** Recreates the anchor file if something, such as a cleanup job, has deleted it. A member refuses to start without this file. */
+  /**
+   * Recreates the anchor file if something, such as a cleanup job, has deleted it. A member refuses to start
+   * without this file.
+   */
   #restoreIfDeleted(descriptor: number): void {
     if (existsSync(this.location)) return;
     const fileContent = new Uint8Array(fstatSync(descriptor).size);
@@ -62,7 +68,10 @@ export class AnchorFile implements AnchorMedium {
     closeSync(descriptor);
   }
 
-  /** Creates the file with its first content. The directory is synced too, because the name of a new file is durable only after that. */
+  /**
+   * Creates the file with its first content. The directory is synced too, because the name of a new file is
+   * durable only after that.
+   */
   #create(offset: number, bytes: Uint8Array): void {
     this.#descriptor = openSync(this.location, "wx+", 0o600);
     writeAll(this.#descriptor, bytes, offset);

@@ -4,10 +4,16 @@ import { join } from "node:path";
 import * as z from "zod";
 import { parseStoredJson, writeJsonFile } from "@quorate/storage";
 
-/** Which part of a member's data is corrupt. A corrupt "state" can be fetched again from other members. A corrupt "log" can't, because the log holds what this member has acknowledged. */
+/**
+ * Which part of a member's data is corrupt. A corrupt "state" can be fetched again from other members. A
+ * corrupt "log" can't, because the log holds what this member has acknowledged.
+ */
 export type CorruptPart = "state" | "log";
 
-/** Records why a member is fenced (must neither vote nor serve) because its data are corrupt. The marker is stored as a file beside the data, and only an operator's command removes the file. */
+/**
+ * Records why a member is fenced (must neither vote nor serve) because its data are corrupt. The marker is
+ * stored as a file beside the data, and only an operator's command removes the file.
+ */
 export interface FenceMarker {
   readonly part: CorruptPart;
   /** A human-readable description of the corruption. */
@@ -37,14 +43,20 @@ const FENCE_JSON = {
 };
 export const FENCE_FILE = "fenced.json";
 
-/** Reads the marker file that records a member's corruption. Returns `undefined` if the member in `dataDir` is not fenced (has no such marker). */
+/**
+ * Reads the marker file that records a member's corruption. Returns `undefined` if the member in `dataDir` is
+ * not fenced (has no such marker).
+ */
 export function readFence(dataDir: string): FenceMarker | undefined {
   const path = join(dataDir, FENCE_FILE);
   if (!existsSync(path)) return undefined;
   return parseFenceMarker(readFileSync(path, "utf8"));
 }
 
-/** Durably writes the marker file that keeps the corrupt member in `dataDir` from voting and serving. An existing marker is kept, because the first corruption matters most. */
+/**
+ * Durably writes the marker file that keeps the corrupt member in `dataDir` from voting and serving. An
+ * existing marker is kept, because the first corruption matters most.
+ */
 export function writeFence(dataDir: string, marker: FenceMarker): void {
   const path = join(dataDir, FENCE_FILE);
   if (existsSync(path)) return;
@@ -77,7 +89,10 @@ export function explainFence(dataDir: string, marker: FenceMarker): string {
   }
 }
 
-/** Parses the marker file of a fenced (corrupt) member. An unreadable marker is treated as reporting a corrupt log, which is worse than a corrupt state. */
+/**
+ * Parses the marker file of a fenced (corrupt) member. An unreadable marker is treated as reporting a corrupt
+ * log, which is worse than a corrupt state.
+ */
 export function parseFenceMarker(text: string): FenceMarker {
   try {
     return parseStoredJson(text, FENCE_JSON, FENCE_FILE);

@@ -12,13 +12,17 @@ const QUARANTINE_PREFIX = "set-aside-";
 const UNFINISHED_DIRECTORY = "setting-aside";
 /** A temporary directory that holds a replica while it is inspected. */
 export const SCRATCH_DIRECTORY = "measured.copy";
-/** The file that records where the cluster's backups are. This file is never moved into quarantine, because the backups matter most when a member's data are quarantined. */
+/**
+ * The file that records where the cluster's backups are. This file is never moved into quarantine, because
+ * the backups matter most when a member's data are quarantined.
+ */
 export const SOURCES_FILE = "sources.json";
 const HOUR_MS = 3_600_000;
 const MIB = 1024 * 1024;
 
 /**
- * Quarantines a member's data by moving the data into a new subdirectory of `dataDir`. `dataDir` itself isn't renamed, because it may be the root of a volume. After a crash, a second call finishes the move.
+ * Quarantines a member's data by moving the data into a new subdirectory of `dataDir`. `dataDir` itself isn't
+ * renamed, because it may be the root of a volume. After a crash, a second call finishes the move.
  *
  * @returns The new subdirectory.
  */
@@ -39,7 +43,10 @@ export function listQuarantined(dataDir: string): string[] {
   return namesWithPrefix(dataDir, QUARANTINE_PREFIX).map((name) => join(dataDir, name));
 }
 
-/** Returns why a corrupt state or log must not be moved into quarantine and fetched again now, or `undefined` if nothing prevents that. */
+/**
+ * Returns why a corrupt state or log must not be moved into quarantine and fetched again now, or `undefined`
+ * if nothing prevents that.
+ */
 export function reasonNotToQuarantine(
   dataDir: string,
   part: CorruptPart,
@@ -56,7 +63,8 @@ export function reasonNotToQuarantine(
       `the disk has no room for a new copy beside the corrupt one: it needs ${Math.ceil(neededBytes / MIB)} MiB, and has ` +
       `${Math.floor(freeBytes / MIB)}. Enlarge it, or move ${QUARANTINE_PREFIX}* and ${STATE_PREFIX}* out of ${dataDir}`
     );
-  // Enforces `--auto-heal-limit` for corrupt states. The leader limits how often members are replaced, but doesn't learn when a member only fetches its state again.
+  // Enforces `--auto-heal-limit` for corrupt states. The leader limits how often members are replaced, but
+  // doesn't learn when a member only fetches its state again.
   const recentlyQuarantinedStates = namesWithPrefix(dataDir, STATE_PREFIX).filter(
     (name) => Math.abs(now - quarantinedAt(join(dataDir, name))) < HOUR_MS,
   );

@@ -5,20 +5,31 @@ import { syncDirectory } from "@quorate/files";
 import { nextNumberedName } from "./numbered-directories";
 import { explainFence, FENCE_FILE, readFence } from "./fence-marker";
 
-/** The member can't be recovered. Nothing was changed, and the message tells the operator what to do instead. */
+/**
+ * The member can't be recovered. Nothing was changed, and the message tells the operator what to do instead.
+ */
 export class RecoveryRefusedError extends Error {
   override readonly name = "RecoveryRefusedError";
 }
 
 const STATE_DIRECTORY = "state";
 export const CORRUPT_STATE_PREFIX = "state.damaged-";
-/** The prefix of an empty file whose name records when a corrupt state was quarantined. A time in a file name needs no disk space, and survives a copy of the directory. */
+/**
+ * The prefix of an empty file whose name records when a corrupt state was quarantined. A time in a file name
+ * needs no disk space, and survives a copy of the directory.
+ */
 const QUARANTINE_TIME_PREFIX = "set-aside-at-";
-/** The file in which a raft-node records which writes its state database may have lost. If the file is missing, any write may have been lost. */
+/**
+ * The file in which a raft-node records which writes its state database may have lost. If the file is
+ * missing, any write may have been lost.
+ */
 export const BOOT_FILE = "state-boot.json";
 
 /**
- * Repairs a member that was fenced (stopped from voting and serving) because its state is corrupt. Moves the corrupt state into quarantine and removes the fence marker. The log, the vote and the identity stay, and nothing is deleted. At its next start the member builds a new state from its log or from another member's snapshot.
+ * Repairs a member that was fenced (stopped from voting and serving) because its state is corrupt. Moves the
+ * corrupt state into quarantine and removes the fence marker. The log, the vote and the identity stay, and
+ * nothing is deleted. At its next start the member builds a new state from its log or from another member's
+ * snapshot.
  *
  * Every step can be repeated after a crash, because the fence marker is removed last.
  *
@@ -39,7 +50,8 @@ export function recoverMember(dataDir: string): string | undefined {
   const quarantinePath = join(dataDir, nextNumberedName(dataDir, CORRUPT_STATE_PREFIX));
   const hasState = existsSync(join(dataDir, STATE_DIRECTORY));
   if (hasState) renameSync(join(dataDir, STATE_DIRECTORY), quarantinePath);
-  syncDirectory(dataDir); // before the fence marker is removed, so that a crash can't leave the corrupt state unfenced
+  // Before the fence marker is removed, so that a crash can't leave the corrupt state unfenced.
+  syncDirectory(dataDir);
   if (hasState && lstatSync(quarantinePath).isDirectory())
     writeFileSync(join(quarantinePath, `${QUARANTINE_TIME_PREFIX}${Date.now()}`), "");
   rmSync(join(dataDir, BOOT_FILE), { force: true });
@@ -48,7 +60,10 @@ export function recoverMember(dataDir: string): string | undefined {
   return hasState ? quarantinePath : undefined;
 }
 
-/** Returns when a corrupt state was quarantined, in milliseconds since 1970. If the file that records this time is missing, the directory's ctime is used. */
+/**
+ * Returns when a corrupt state was quarantined, in milliseconds since 1970. If the file that records this
+ * time is missing, the directory's ctime is used.
+ */
 export function quarantinedAt(path: string): number {
   const stats = lstatSync(path);
   const timeFile = stats.isDirectory()

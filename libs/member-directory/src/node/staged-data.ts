@@ -9,7 +9,11 @@ export const STAGED_DATA_DIRECTORY = "initial-backup.new";
 /** The name of the staging directory once its data are complete. */
 const COMPLETE_DIRECTORY = "initial-backup.done";
 
-/** Moves the restored data from the staging directory into the raft-node's directory. The raft-node's directory may be the root of a volume, which can't be replaced by a rename. So the files are moved one by one, and after a crash a second call finishes the move. */
+/**
+ * Moves the restored data from the staging directory into the raft-node's directory. The raft-node's
+ * directory may be the root of a volume, which can't be replaced by a rename. So the files are moved one by
+ * one, and after a crash a second call finishes the move.
+ */
 export function installStagedData(dataDir: string): void {
   const completeDirectory = join(dataDir, COMPLETE_DIRECTORY);
   if (!existsSync(completeDirectory)) renameSync(join(dataDir, STAGED_DATA_DIRECTORY), completeDirectory);

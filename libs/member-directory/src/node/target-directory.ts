@@ -15,7 +15,9 @@ export class RestoreTargetError extends Error {
 }
 
 /**
- * Fills the directory `target` atomically: completely or not at all. `fill` writes to a temporary directory beside `target`, which is renamed at the end. If `target` exists and is empty, as with a mounted volume, it is filled in place. A marker file keeps members from starting in the directory until it is complete.
+ * Fills the directory `target` atomically: completely or not at all. `fill` writes to a temporary directory
+ * beside `target`, which is renamed at the end. If `target` exists and is empty, as with a mounted volume, it
+ * is filled in place. A marker file keeps members from starting in the directory until it is complete.
  *
  * @param fill Writes the files. If `fill` throws, its files are removed.
  * @throws {RestoreTargetError} `target` is a file, or is not empty.
@@ -81,7 +83,10 @@ export function unfinishedRestores(target: string): string[] {
   }
 }
 
-/** Deletes everything in a directory. The "restoring" marker file is deleted last, so that no member starts on partly deleted data. */
+/**
+ * Deletes everything in a directory. The "restoring" marker file is deleted last, so that no member starts on
+ * partly deleted data.
+ */
 function clearDirectory(directory: string): void {
   const names = listDataDirectory(directory).filter((name) => name !== RESTORING_MARKER);
   for (const name of [...names, RESTORING_MARKER])
@@ -99,7 +104,10 @@ export function markHalfRestored(directory: string): void {
   syncDirectory(directory);
 }
 
-/** Removes the marker file of an unfinished restore. The restored files must already be complete and synced to disk. */
+/**
+ * Removes the marker file of an unfinished restore. The restored files must already be complete and synced to
+ * disk.
+ */
 export function markRestored(directory: string): void {
   syncDirectory(directory);
   rmSync(join(directory, RESTORING_MARKER), { force: true });

@@ -38,7 +38,10 @@ export function readMember(dataDir: string): Identity | undefined {
   }
 }
 
-/** Writes the member's identity to `member.json`, durably and atomically: a crash leaves either the old or the new content. */
+/**
+ * Writes the member's identity to `member.json`, durably and atomically: a crash leaves either the old or the
+ * new content.
+ */
 export async function writeMember(dataDir: string, member: Identity): Promise<void> {
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
   const storedIdentity = { ...member, forced: member.forced ?? null };

@@ -13,7 +13,8 @@ import { RECORD, RECORD_FILE, RECORD_FORMAT } from "../record-schema";
 const RECORD_JSON = { format: RECORD_FORMAT, schema: RECORD };
 
 /**
- * Reads the member's lifecycle record (identity, membership and recovery state) from a raft-node's directory, without changing anything. If the file is missing or corrupt, the record is inferred from the Raft log.
+ * Reads the member's lifecycle record (identity, membership and recovery state) from a raft-node's directory,
+ * without changing anything. If the file is missing or corrupt, the record is inferred from the Raft log.
  *
  * @throws {StorageFormatError} A newer build wrote the file.
  */
@@ -21,7 +22,10 @@ export function readRecord(dataDir: string): MemberRecord {
   return readStoredRecord(dataDir) ?? inferRecordFromLog(dataDir);
 }
 
-/** Durably writes the member's lifecycle record. An unchanged record isn't rewritten, because a member must be able to start on a full disk. */
+/**
+ * Durably writes the member's lifecycle record. An unchanged record isn't rewritten, because a member must be
+ * able to start on a full disk.
+ */
 export function writeRecord(dataDir: string, record: MemberRecord): void {
   const recordOnDisk = readStoredRecord(dataDir);
   if (recordOnDisk !== undefined && isDeepStrictEqual(asJson(recordOnDisk), asJson(record))) return;
@@ -29,7 +33,10 @@ export function writeRecord(dataDir: string, record: MemberRecord): void {
   replaceRecord(dataDir, record);
 }
 
-/** Rewrites the member's lifecycle record in the current format. If the disk is full, the old file stays until the record next changes or the member next starts. */
+/**
+ * Rewrites the member's lifecycle record in the current format. If the disk is full, the old file stays until
+ * the record next changes or the member next starts.
+ */
 export function migrateRecord(dataDir: string): void {
   const recordOnDisk = readStoredRecord(dataDir);
   try {
@@ -43,14 +50,20 @@ export function changeRecord(dataDir: string, change: (record: MemberRecord) => 
   writeRecord(dataDir, change(readRecord(dataDir)));
 }
 
-/** Returns the id of a data directory in which no member has run yet. If the directory has no id, a random id is generated and stored. */
+/**
+ * Returns the id of a data directory in which no member has run yet. If the directory has no id, a random id
+ * is generated and stored.
+ */
 export function ensureDirectoryId(dataDir: string): string {
   const { directoryId = randomUUID() } = readRecord(dataDir);
   changeRecord(dataDir, (record) => ({ ...record, directoryId }));
   return directoryId;
 }
 
-/** Returns whether the member in `dataDir` has a Raft log with which it may have voted. If so, the member's data must be kept. */
+/**
+ * Returns whether the member in `dataDir` has a Raft log with which it may have voted. If so, the member's
+ * data must be kept.
+ */
 export function hasActiveLog(dataDir: string): boolean {
   return existsSync(join(dataDir, LOG_DIRECTORY)) && readRecord(dataDir).membership.state === "active";
 }
@@ -59,7 +72,11 @@ function readStoredRecord(dataDir: string): MemberRecord | undefined {
   return readJsonFileUnlessCorrupt(join(dataDir, RECORD_FILE), RECORD_JSON) ?? readOldRecord(dataDir);
 }
 
-/** Infers the member's lifecycle record when there is no usable record file. A member with a Raft log may have voted, so it counts as active. If the record file is corrupt, it may have held a member id that the leader granted. That id is then read from the anchor file, which stores the member's ids too. */
+/**
+ * Infers the member's lifecycle record when there is no usable record file. A member with a Raft log may have
+ * voted, so it counts as active. If the record file is corrupt, it may have held a member id that the leader
+ * granted. That id is then read from the anchor file, which stores the member's ids too.
+ */
 function inferRecordFromLog(dataDir: string): MemberRecord {
   if (!existsSync(join(dataDir, LOG_DIRECTORY))) return NO_RECORD;
   const admittedId = existsSync(join(dataDir, RECORD_FILE)) ? readAnchor(dataDir)?.memberId : undefined;

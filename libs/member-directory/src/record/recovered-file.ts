@@ -1,5 +1,6 @@
 /* eslint-disable quorate/no-blocking-calls -- a small file, which changes only at the start or in a command */
-// `recovered.json` holds the parts of a member's lifecycle record that must survive a quarantine of the member's data. The main record file, `lifecycle.json`, is moved away together with the data.
+// `recovered.json` holds the parts of a member's lifecycle record that must survive a quarantine of the
+// member's data. The main record file, `lifecycle.json`, is moved away together with the data.
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { NONE, type MemberRecord } from "@quorate/lifecycle";
@@ -37,11 +38,18 @@ export function writeRecoveredFile(directory: string, record: MemberRecord): voi
   const path = join(directory, RECOVERED_FILE);
   if (replacedClusterIds.length === 0 && rejoinUrls === undefined && revivedClusterId === undefined)
     rmSync(path, { force: true });
-  else writeJsonFile(path, RECOVERED_JSON, { formerIds: replacedClusterIds, rejoin: rejoinUrls, rival: revivedClusterId, cancelled: cancelledRecovery });
+  else
+    writeJsonFile(path, RECOVERED_JSON, {
+      formerIds: replacedClusterIds,
+      rejoin: rejoinUrls,
+      rival: revivedClusterId,
+      cancelled: cancelledRecovery,
+    });
 }
 
 /**
- * Returns the member's lifecycle record, updated from `recovered.json`. `recovered.json` is written before the record file, so it takes precedence where the two differ.
+ * Returns the member's lifecycle record, updated from `recovered.json`. `recovered.json` is written before
+ * the record file, so it takes precedence where the two differ.
  *
  * @param directory The member's `--data-dir`.
  */
@@ -56,7 +64,11 @@ export function withRecoveredFile(directory: string, record: MemberRecord): Memb
   };
 }
 
-/** Returns the cluster's lineage (its identity and the clusters that it has replaced), from the record or else from the ids in `recovered.json`. That file may be stale, because it stays when an operator restores `member/`. So its ids are used only if the cluster id is one that a recovery can have created. */
+/**
+ * Returns the cluster's lineage (its identity and the clusters that it has replaced), from the record or else
+ * from the ids in `recovered.json`. That file may be stale, because it stays when an operator restores
+ * `member/`. So its ids are used only if the cluster id is one that a recovery can have created.
+ */
 function resolveLineage(
   { identity, lineage }: MemberRecord,
   replacedClusterIds: readonly bigint[],
@@ -64,11 +76,18 @@ function resolveLineage(
   if (identity === undefined) return lineage;
   const { clusterId, forced } = identity;
   if (lineage !== undefined && [clusterId, forced?.clusterId].includes(lineage.clusterId)) return lineage;
-  const idsBelongToThisCluster = reusesClusterName(clusterId) && replacedClusterIds.length > 0 && !replacedClusterIds.includes(clusterId);
-  return idsBelongToThisCluster ? { clusterId, ancestors: replacedClusterIds.map((id) => ({ clusterId: id })) } : undefined;
+  const idsBelongToThisCluster =
+    reusesClusterName(clusterId) && replacedClusterIds.length > 0 && !replacedClusterIds.includes(clusterId);
+  return idsBelongToThisCluster
+    ? { clusterId, ancestors: replacedClusterIds.map((id) => ({ clusterId: id })) }
+    : undefined;
 }
 
-/** Merges the record's cancellation state with the cancelled recovery in `recovered.json`. If the process was killed between writing the two files, the record may still say "checking". That state wins, so that the check is repeated. */
+/**
+ * Merges the record's cancellation state with the cancelled recovery in `recovered.json`. If the process was
+ * killed between writing the two files, the record may still say "checking". That state wins, so that the
+ * check is repeated.
+ */
 function resolveCancellation(
   { cancellation }: MemberRecord,
   cancelledRecovery: z.infer<typeof RECOVERY_ID> | undefined,

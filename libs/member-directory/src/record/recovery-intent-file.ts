@@ -7,7 +7,11 @@ import { writeJsonFile } from "@quorate/storage";
 import { SUCCESSION } from "../record-schema";
 import { readRecoveryFile } from "./recovery-file";
 
-/** The file with the recovery intent: the recovery that the operator has confirmed in `quorate recover`. The file is in the raft-node's directory, so only the owner of the data can write it. The intent is kept apart from the member's lifecycle record, because a running member writes that record concurrently. */
+/**
+ * The file with the recovery intent: the recovery that the operator has confirmed in `quorate recover`. The
+ * file is in the raft-node's directory, so only the owner of the data can write it. The intent is kept apart
+ * from the member's lifecycle record, because a running member writes that record concurrently.
+ */
 export const SUCCESSION_FILE = "succession.json";
 export const SUCCESSION_FORMAT = 1;
 

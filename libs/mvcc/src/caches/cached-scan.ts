@@ -4,7 +4,10 @@ import { isBefore } from "../model/key-range";
 import type { ReadView, Row, RowIterator, ScanOptions } from "../model/view";
 import type { KeyValueCache } from "./key-value-cache";
 
-/** The number of rows in one chunk of a scan. The first chunk has the number of rows that the caller expects, or else `first`. Each later chunk is twice as large as the previous chunk, up to `max`. */
+/**
+ * The number of rows in one chunk of a scan. The first chunk has the number of rows that the caller expects,
+ * or else `first`. Each later chunk is twice as large as the previous chunk, up to `max`.
+ */
 const CHUNK_ROWS = { first: 16, max: 256 };
 /** The size limit of a chunk. A row limit alone is not enough, because a row may have several KiB. */
 const CHUNK_BYTES_MAX = 256 * 1024;
@@ -38,7 +41,11 @@ interface CacheGapScan {
   readonly to: Uint8Array | undefined;
 }
 
-/** A forward scan of the `latest` column, in chunks of rows. A chunk comes from the cache if the cache has all its keys. Otherwise the chunk is read from the storage engine, and may be added to the cache. The store must not change during the scan. */
+/**
+ * A forward scan of the `latest` column, in chunks of rows. A chunk comes from the cache if the cache has all
+ * its keys. Otherwise the chunk is read from the storage engine, and may be added to the cache. The store
+ * must not change during the scan.
+ */
 export class CachedScan implements RowIterator {
   /** The start of the next chunk; `undefined` if there is none. */
   #nextChunkStart: Uint8Array | undefined;

@@ -71,7 +71,10 @@ export class CachedView implements ReadView {
     return cachedRows.map((row) => (row === "unknown" ? storedRows[storedIndex++] : row));
   }
 
-  /** Scans a key range of a column. The iterator of a forward scan of the `latest` column must not be used after the store has changed. */
+  /**
+   * Scans a key range of a column. The iterator of a forward scan of the `latest` column must not be used
+   * after the store has changed.
+   */
   scan(
     column: MvccColumn,
     from: Uint8Array,

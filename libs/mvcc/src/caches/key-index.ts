@@ -18,7 +18,10 @@ interface Page {
 export interface RecordRun {
   /** The records' addresses. The array is valid until the index changes. */
   readonly addresses: Int32Array;
-  /** The key at which the rest of the requested range begins; `undefined` if the range ends with these records. */
+  /**
+   * The key at which the rest of the requested range begins; `undefined` if the range ends with these
+   * records.
+   */
   readonly next: Uint8Array | undefined;
 }
 
@@ -121,7 +124,10 @@ export class KeyIndex {
     if (this.#page.size <= this.pageKeys / 4) this.#mergeWithAdjacentPages();
   }
 
-  /** Marks the cursor's page as incomplete: the store has a key in the page's range that the index lacks or is about to evict. */
+  /**
+   * Marks the cursor's page as incomplete: the store has a key in the page's range that the index lacks or is
+   * about to evict.
+   */
   markIncomplete(): void {
     this.#page.isComplete = false;
   }
@@ -131,7 +137,8 @@ export class KeyIndex {
     if (!isBefore(from, to)) return;
     const firstPageIndex = this.#ensurePageStart(from);
     const lastPageIndex = (to === undefined ? this.#pages.length : this.#ensurePageStart(to)) - 1;
-    for (let pageIndex = firstPageIndex; pageIndex <= lastPageIndex; pageIndex += 1) this.#pages[pageIndex]!.isComplete = true;
+    for (let pageIndex = firstPageIndex; pageIndex <= lastPageIndex; pageIndex += 1)
+      this.#pages[pageIndex]!.isComplete = true;
     for (const pageIndex of [lastPageIndex, firstPageIndex]) {
       this.#moveTo(Math.min(pageIndex, this.#pages.length - 1), 0);
       this.#mergeWithAdjacentPages();
@@ -188,7 +195,11 @@ export class KeyIndex {
     this.#seekInPage(key);
   }
 
-  /** Moves the cursor to the start of the key's page, by binary search. Keys often have long common prefixes. If the key shares a prefix with both bounds of the search, all keys between the bounds have that prefix too, so the comparison skips it. */
+  /**
+   * Moves the cursor to the start of the key's page, by binary search. Keys often have long common prefixes.
+   * If the key shares a prefix with both bounds of the search, all keys between the bounds have that prefix
+   * too, so the comparison skips it.
+   */
   #seekPage(key: Uint8Array): void {
     const pages = this.#pages;
     let lowPrefixLength = 0;
@@ -233,7 +244,10 @@ export class KeyIndex {
     );
   }
 
-  /** Compares `key` with another key, which is stored in `length` bytes of `other` from `start` on. The caller knows that the first `equalLength` bytes of the two keys are equal. */
+  /**
+   * Compares `key` with another key, which is stored in `length` bytes of `other` from `start` on. The caller
+   * knows that the first `equalLength` bytes of the two keys are equal.
+   */
   #compare(key: Uint8Array, other: Uint8Array, start: number, length: number, equalLength: number): number {
     const end = Math.min(key.length, length);
     let offset = equalLength;

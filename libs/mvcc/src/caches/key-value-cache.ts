@@ -28,14 +28,21 @@ const SLAB_BYTES = { min: 256, max: 256 * 1024 };
 const SLABS_MIN = 16;
 const KEYS_PER_INDEX_PAGE = { min: 4, max: 256 };
 
-/** Watermarks, as fractions of the cache's memory limit. Above `full`, the cache admits only data that are read repeatedly. Above `evict`, it evicts records. The whole cache is then cleared if its key index alone takes more than `index`. */
+/**
+ * Watermarks, as fractions of the cache's memory limit. Above `full`, the cache admits only data that are
+ * read repeatedly. Above `evict`, it evicts records. The whole cache is then cleared if its key index alone
+ * takes more than `index`.
+ */
 const WATERMARKS = { full: 5 / 8, evict: 7 / 8, index: 1 / 2 };
 /**
  * The tolerated fragmentation: gaps may take this fraction of the memory of the live records. A lower value
  * would make each write move more records.
  */
 const FRAGMENTATION_MAX = 1 / 3;
-/** The maximum number of slabs that one `reclaim` call frees. The maximum rises by the same number for each slab that was filled since the last call. */
+/**
+ * The maximum number of slabs that one `reclaim` call frees. The maximum rises by the same number for each
+ * slab that was filled since the last call.
+ */
 const SLABS_PER_RECLAIM = 4;
 /**
  * How much memory in freed slabs is retained for reuse: this fraction of the used memory, at least one slab
@@ -52,7 +59,10 @@ export interface CachedRows {
   readonly next: Uint8Array | undefined;
 }
 
-/** A cached row that creates the views of its key and its value only when they are accessed. Most readers need only the key or only the value. */
+/**
+ * A cached row that creates the views of its key and its value only when they are accessed. Most readers need
+ * only the key or only the value.
+ */
 class LazyCachedRow implements Row {
   constructor(
     private readonly slabs: Slabs,
@@ -76,9 +86,15 @@ export class KeyValueCache {
   readonly #slabs: Slabs;
   readonly #index: KeyIndex;
   readonly #misses = new RecentMisses();
-  /** The addresses of the records with large values that writes have replaced since the last `reclaim`. They are remembered because watchers are about to request these values. */
+  /**
+   * The addresses of the records with large values that writes have replaced since the last `reclaim`. They
+   * are remembered because watchers are about to request these values.
+   */
   readonly #supersededAddresses: Address[] = [];
-  /** The addresses of the replaced records, by main revision and sub-revision. The addresses are moved here from `#supersededAddresses` when a replaced value is first looked up. */
+  /**
+   * The addresses of the replaced records, by main revision and sub-revision. The addresses are moved here
+   * from `#supersededAddresses` when a replaced value is first looked up.
+   */
   readonly #supersededByRevision = new Map<Revision, Map<number, Address>>();
   #limitBytes: number;
   #usedBytesAtLastReclaim = 0;
@@ -141,7 +157,10 @@ export class KeyValueCache {
     return this.#index.isComplete;
   }
 
-  /** Returns where the uncached part of a range ends. The keys from `from` up to that end must be read from the storage engine. */
+  /**
+   * Returns where the uncached part of a range ends. The keys from `from` up to that end must be read from
+   * the storage engine.
+   */
   gapEnd(from: Uint8Array, to: Uint8Array | undefined): Uint8Array | undefined {
     return this.#index.gapEnd(from, to);
   }
@@ -203,8 +222,10 @@ export class KeyValueCache {
       if (oldAddress !== undefined) this.#deleteRecordAtCursor();
       return;
     }
-    // A full cache takes no large value for a key that had none cached. Values that nobody reads would displace the small `latest` rows, which every write must look up.
-    const shouldCacheValue = (hadValue || !this.#isFull) && this.#canStoreRecord(key.length + row.length + value.length);
+    // A full cache takes no large value for a key that had none cached. Values that nobody reads would
+    // displace the small `latest` rows, which every write must look up.
+    const shouldCacheValue =
+      (hadValue || !this.#isFull) && this.#canStoreRecord(key.length + row.length + value.length);
     const cachedValue = shouldCacheValue ? value : EMPTY_BYTES;
     if (oldAddress !== undefined && cachedValue.length === 0 && slabs.overwrite(oldAddress, row)) return;
     if (!shouldCacheValue && !this.#canStoreRecord(key.length + row.length)) {
@@ -260,13 +281,22 @@ export class KeyValueCache {
     return this.#hasCapacity && this.#slabs.canStore(bytes);
   }
 
-  /** The cache's admission policy. A cache that isn't full accepts the data of every read. A full cache accepts only the data of reads that miss repeatedly. */
+  /**
+   * The cache's admission policy. A cache that isn't full accepts the data of every read. A full cache
+   * accepts only the data of reads that miss repeatedly.
+   */
   #shouldAdmit(firstKey: Uint8Array, missKind: number, bytes: number): boolean {
     if (!this.#isFull) return true;
-    return this.#hasCapacity && this.#misses.recordMiss(firstKey, missKind, bytes, WATERMARKS.full * this.#limitBytes);
+    return (
+      this.#hasCapacity &&
+      this.#misses.recordMiss(firstKey, missKind, bytes, WATERMARKS.full * this.#limitBytes)
+    );
   }
 
-  /** Adds a row unless its key is cached already or the row doesn't fit. Returns true if the cache has the key afterwards. */
+  /**
+   * Adds a row unless its key is cached already or the row doesn't fit. Returns true if the cache has the key
+   * afterwards.
+   */
   #addRow(key: Uint8Array, row: Uint8Array): boolean {
     if (this.#index.find(key)) return true;
     if (!this.#canStoreRecord(key.length + row.length)) return false;
@@ -274,7 +304,10 @@ export class KeyValueCache {
     return true;
   }
 
-  /** Moves the index cursor to the key, and returns the address of the key's record if the record has exactly this version. */
+  /**
+   * Moves the index cursor to the key, and returns the address of the key's record if the record has exactly
+   * this version.
+   */
   #findRecord({ key, modRevision, value }: ReferringVersion): Address | undefined {
     if (!this.#index.find(key)) return undefined;
     const { address } = this.#index;
@@ -287,7 +320,11 @@ export class KeyValueCache {
   }
 
   #findSupersededRecord({ modRevision, value }: ReferringVersion): Address | undefined {
-    for (let address = this.#supersededAddresses.pop(); address !== undefined; address = this.#supersededAddresses.pop()) {
+    for (
+      let address = this.#supersededAddresses.pop();
+      address !== undefined;
+      address = this.#supersededAddresses.pop()
+    ) {
       const row = this.#slabs.row(address);
       this.#supersededByRevision
         .getOrInsertComputed(modRevisionOfLatest(row), () => new Map())
@@ -307,7 +344,11 @@ export class KeyValueCache {
     this.#index.delete();
   }
 
-  /** Empties the cache. Eviction frees only records, never the index pages that have no records. Such pages can fill the cache if clients read many small ranges that lie far apart, and only clearing the cache frees them. */
+  /**
+   * Empties the cache. Eviction frees only records, never the index pages that have no records. Such pages
+   * can fill the cache if clients read many small ranges that lie far apart, and only clearing the cache
+   * frees them.
+   */
   #clear(): void {
     for (const addresses of this.#index.clear()) for (const address of addresses) this.#slabs.remove(address);
   }
@@ -321,7 +362,8 @@ export class KeyValueCache {
     const slabs = this.#slabs;
     const fragmentedBytes = slabs.usedBytes - slabs.slabBytes - slabs.liveBytes;
     const isFragmented = fragmentedBytes > FRAGMENTATION_MAX * slabs.liveBytes + slabs.slabBytes;
-    if (!isFragmented && this.#usedBytes <= WATERMARKS.evict * this.#limitBytes - slabs.slabBytes) return false;
+    if (!isFragmented && this.#usedBytes <= WATERMARKS.evict * this.#limitBytes - slabs.slabBytes)
+      return false;
     const slab = isFragmented ? slabs.emptiest : slabs.oldest;
     if (slab === undefined) return false;
     slabs.free(slab, isFragmented ? this.#relocate : this.#evictOrRelocate);
@@ -333,7 +375,10 @@ export class KeyValueCache {
     if (this.#slabs.wasRead(address)) this.#slabs.markRead(newAddress);
   };
 
-  /** Second-chance eviction: a record that was read is moved unchanged to the newest slab. An unread record loses its large value, or is evicted if it has no large value. */
+  /**
+   * Second-chance eviction: a record that was read is moved unchanged to the newest slab. An unread record
+   * loses its large value, or is evicted if it has no large value.
+   */
   readonly #evictOrRelocate = (address: Address): void => {
     const slabs = this.#slabs;
     if (slabs.wasRead(address)) this.#moveToNewestSlab(address, slabs.value(address));

@@ -2,11 +2,19 @@ import { crc32 } from "@quorate/base";
 
 const HASH_SLOT_COUNT = 8192;
 
-/** Tracks the recent misses of a full cache, for the cache's admission policy. Rows are worth caching only if they are read again before the cache would have evicted them. This is never true for a scan that is larger than the cache, so such a scan evicts nothing. */
+/**
+ * Tracks the recent misses of a full cache, for the cache's admission policy. Rows are worth caching only if
+ * they are read again before the cache would have evicted them. This is never true for a scan that is larger
+ * than the cache, so such a scan evicts nothing.
+ */
 export class RecentMisses {
   /** The bytes of all misses so far. */
   #missedBytes = 1;
-  /** A hash table with the value that `#missedBytes` had at each read's last miss, or 0. The table is indexed by the hash of the read's first key. A hash collision is harmless: the read's rows are only cached too early. */
+  /**
+   * A hash table with the value that `#missedBytes` had at each read's last miss, or 0. The table is indexed
+   * by the hash of the read's first key. A hash collision is harmless: the read's rows are only cached too
+   * early.
+   */
   #missedBytesAtLastMiss: Float64Array | undefined;
 
   /**
@@ -20,7 +28,8 @@ export class RecentMisses {
     const missedBytesAtLastMiss = (this.#missedBytesAtLastMiss ??= new Float64Array(HASH_SLOT_COUNT));
     const slot = crc32(firstKey, kind) % HASH_SLOT_COUNT;
     const missedBytesAtPreviousMiss = missedBytesAtLastMiss[slot]!;
-    const isRepeated = missedBytesAtPreviousMiss > 0 && this.#missedBytes - missedBytesAtPreviousMiss <= withinBytes;
+    const isRepeated =
+      missedBytesAtPreviousMiss > 0 && this.#missedBytes - missedBytesAtPreviousMiss <= withinBytes;
     missedBytesAtLastMiss[slot] = this.#missedBytes;
     this.#missedBytes += bytes;
     return isRepeated;

@@ -54,7 +54,9 @@ export class Slabs {
   /** The slabs that take no more records, oldest first. */
   readonly #closedSlabs = new Set<Slab>();
   #openSlab: Slab | undefined;
-  /** Freed slabs that are kept for reuse, because newly allocated memory costs a page fault for every 4 KiB. */
+  /**
+   * Freed slabs that are kept for reuse, because newly allocated memory costs a page fault for every 4 KiB.
+   */
   readonly #spareSlabs: Slab[] = [];
   readonly #offsetBits: number;
   readonly #offsetMask: number;
@@ -171,7 +173,10 @@ export class Slabs {
     );
   }
 
-  /** Returns a record as a key-value, or `undefined` if the record lacks the large value to which its row refers. */
+  /**
+   * Returns a record as a key-value, or `undefined` if the record lacks the large value to which its row
+   * refers.
+   */
   keyValue(address: Address): PackedKeyValue | undefined {
     const { bytes, words } = this.#slabOf(address);
     const wordOffset = address & this.#offsetMask;

@@ -16,7 +16,10 @@ export interface MergedScan {
   readonly from: Uint8Array;
   readonly to: Uint8Array | undefined;
   readonly reverse: boolean;
-  /** The keys that a bulk deletion has removed from the stored rows. These keys have no entry among the batch's changed rows. */
+  /**
+   * The keys that a bulk deletion has removed from the stored rows. These keys have no entry among the
+   * batch's changed rows.
+   */
   readonly removed?: RemovedKeys | undefined;
   /** The counters of the work that the apply batch has done. The scan adds each row that it visits. */
   readonly cost: BatchCost;
@@ -70,8 +73,11 @@ export class MergedRows implements RowIterator {
 
   seek(key: Uint8Array): void {
     if (this.#nextChangeLink !== undefined && this.#compareKeys(this.#nextChangeLink.key, key) < 0)
-      this.#nextChangeLink = this.#scanOptions.reverse ? this.#changes.before(successorOf(key)) : this.#changes.from(key);
-    // If the prefetched stored row is at or after `key`, don't seek the underlying iterator. That iterator has already returned the row, so a seek would lose it.
+      this.#nextChangeLink = this.#scanOptions.reverse
+        ? this.#changes.before(successorOf(key))
+        : this.#changes.from(key);
+    // If the prefetched stored row is at or after `key`, don't seek the underlying iterator. That iterator
+    // has already returned the row, so a seek would lose it.
     if (
       this.#isStoredRowLoaded &&
       (this.#storedRow === undefined || this.#compareKeys(this.#storedRow.key, key) >= 0)

@@ -23,9 +23,15 @@ export class RemovedKeys {
   /** The keys of the deletion that is in progress. */
   #pendingKeyStrings: string[] = [];
   #pendingLiveBytes: number[] = [];
-  /** The bulk-deleted keys that a later command of the same batch has accessed. Each of these keys is "materialized": it now has its own `LatestEntry` object. */
+  /**
+   * The bulk-deleted keys that a later command of the same batch has accessed. Each of these keys is
+   * "materialized": it now has its own `LatestEntry` object.
+   */
   readonly #materializedKeys = new Set<string>();
-  /** The revision that deleted each key. The map is filled lazily, when a key between the lowest and the highest deleted key is looked up. After most large deletions, no such lookup happens. */
+  /**
+   * The revision that deleted each key. The map is filled lazily, when a key between the lowest and the
+   * highest deleted key is looked up. After most large deletions, no such lookup happens.
+   */
   readonly #deleteRevisions = new Map<string, Revision>();
   #indexedSpanCount = 0;
   /** The lowest and the highest key of the finished deletions. */
@@ -62,13 +68,17 @@ export class RemovedKeys {
     return bounds !== undefined && compareBytes(bounds.highest, from) >= 0 && isBefore(bounds.lowest, to);
   }
 
-  /** Returns true if a bulk deletion removed the key, even if a later command has given the key a `LatestEntry`. */
+  /**
+   * Returns true if a bulk deletion removed the key, even if a later command has given the key a
+   * `LatestEntry`.
+   */
   has(key: Uint8Array): boolean {
     return this.#findDeleteRevision(key) !== undefined;
   }
 
   /**
-   * Records that a bulk-deleted key gets its own `LatestEntry` object, because a later command accesses the key.
+   * Records that a bulk-deleted key gets its own `LatestEntry` object, because a later command accesses the
+   * key.
    *
    * @returns The revision that deleted the key; `undefined` if no bulk deletion did.
    */
@@ -82,7 +92,8 @@ export class RemovedKeys {
   get spans(): readonly RemovedSpanAtRevision[] {
     if (this.#materializedKeys.size === 0) return this.#spans;
     return this.#spans.flatMap(({ names, liveBytes, main }) => {
-      const isRemaining = (_element: unknown, index: number): boolean => !this.#materializedKeys.has(names[index]!);
+      const isRemaining = (_element: unknown, index: number): boolean =>
+        !this.#materializedKeys.has(names[index]!);
       const remaining = { names: names.filter(isRemaining), liveBytes: liveBytes.filter(isRemaining), main };
       return remaining.names.length === 0 ? [] : remaining;
     });

@@ -24,7 +24,9 @@ export function keyCountDelta({ row, stored }: ChangedLatestRow): 1 | 0 | -1 {
   return stored ? -1 : 1;
 }
 
-/** A node of the doubly linked list of changed rows, in key order. The node stays valid when rows are added. */
+/**
+ * A node of the doubly linked list of changed rows, in key order. The node stays valid when rows are added.
+ */
 export interface Link<T> {
   readonly key: Uint8Array;
   readonly change: T;
@@ -32,7 +34,10 @@ export interface Link<T> {
   next: Link<T> | undefined;
 }
 
-/** The maximum number of list nodes in a page. A larger page is split, so that an insert shifts few array elements. */
+/**
+ * The maximum number of list nodes in a page. A larger page is split, so that an insert shifts few array
+ * elements.
+ */
 const PAGE_LINKS_MAX = 256;
 
 interface Page<T> {

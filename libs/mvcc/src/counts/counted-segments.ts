@@ -8,18 +8,27 @@ export interface KeyTotals {
   bytes: number;
 }
 
-/** A key range with its key count. The range goes from `from` (included) to `to` (excluded; `undefined` means no upper end). */
+/**
+ * A key range with its key count. The range goes from `from` (included) to `to` (excluded; `undefined` means
+ * no upper end).
+ */
 export interface Segment extends KeyTotals {
   from: Uint8Array;
   readonly to: Uint8Array | undefined;
-  /** The number of keys that this key range had when its keys were read. The number exceeds the target size of a range if the keys are too long to serve as range boundaries. */
+  /**
+   * The number of keys that this key range had when its keys were read. The number exceeds the target size of
+   * a range if the keys are too long to serve as range boundaries.
+   */
   readonly readCount?: number;
 }
 
 /** A range without keys. */
 export type Gap = Readonly<Record<"from" | "to", Uint8Array>>;
 
-/** A part of the key space: either a segment (a key range whose keys are counted), or a range that isn't counted yet. */
+/**
+ * A part of the key space: either a segment (a key range whose keys are counted), or a range that isn't
+ * counted yet.
+ */
 export interface KeySpaceRegion {
   readonly from: Uint8Array;
   readonly to: Uint8Array | undefined;
@@ -28,7 +37,10 @@ export interface KeySpaceRegion {
 
 /** The heap memory of one segment (a counted key range), without the bytes of its boundary key. */
 const SEGMENT_OVERHEAD_BYTES = 300;
-/** The upper limit for the target number of keys in a segment (a counted key range). Larger segments would save no reads. */
+/**
+ * The upper limit for the target number of keys in a segment (a counted key range). Larger segments would
+ * save no reads.
+ */
 const SEGMENT_KEYS_MAX = 1 << 30;
 
 /**
@@ -51,7 +63,10 @@ export class CountedSegments {
     this.#targetKeysPerSegment = segmentKeys;
   }
 
-  /** The target number of keys in a segment (a counted key range). The target doubles when the segments take too much memory. */
+  /**
+   * The target number of keys in a segment (a counted key range). The target doubles when the segments take
+   * too much memory.
+   */
   get segmentKeys(): number {
     return this.#targetKeysPerSegment;
   }
@@ -67,7 +82,10 @@ export class CountedSegments {
     return this.#segments[this.#indexAfter(key)]?.from;
   }
 
-  /** Returns the number and the bytes of the keys in a range, by adding up its segments (counted key ranges). Returns `undefined` unless the segments cover exactly this range. */
+  /**
+   * Returns the number and the bytes of the keys in a range, by adding up its segments (counted key ranges).
+   * Returns `undefined` unless the segments cover exactly this range.
+   */
   sum(from: Uint8Array, to: Uint8Array | undefined): KeyTotals | undefined {
     const segments = this.#segments;
     const firstIndex = this.#indexAfter(from) - 1;
@@ -91,7 +109,8 @@ export class CountedSegments {
   }
 
   /**
-   * Advances from the segment boundary `from` over consecutive segments (counted key ranges), as long as their total size fits into `bytes`.
+   * Advances from the segment boundary `from` over consecutive segments (counted key ranges), as long as
+   * their total size fits into `bytes`.
    *
    * @returns The boundary that was reached, and the part of `bytes` that is left.
    */
@@ -105,7 +124,10 @@ export class CountedSegments {
     }
   }
 
-  /** Returns the end of a range that contains its last `keyCount` keys, rounded up to whole segments (counted key ranges). Returns `undefined` unless the segments cover exactly the given range. */
+  /**
+   * Returns the end of a range that contains its last `keyCount` keys, rounded up to whole segments (counted
+   * key ranges). Returns `undefined` unless the segments cover exactly the given range.
+   */
   tail(from: Uint8Array, to: Uint8Array | undefined, keyCount: number): RangeTail | undefined {
     if (this.sum(from, to) === undefined) return undefined;
     const tail = { from, to, count: 0 };
@@ -121,13 +143,20 @@ export class CountedSegments {
     return tail;
   }
 
-  /** Returns a key range that is known to have no keys. The range consists of consecutive empty segments, and begins with the segment that contains `key` or with the following segment. */
+  /**
+   * Returns a key range that is known to have no keys. The range consists of consecutive empty segments, and
+   * begins with the segment that contains `key` or with the following segment.
+   */
   gapNear(key: Uint8Array): Gap | undefined {
     let index = this.#indexAfter(key) - 1;
     if (this.findSegment(key)?.count !== 0) index += 1;
     let emptyRange: Gap | undefined;
     for (let segment = this.#segments[index]; segment?.count === 0; segment = this.#segments[(index += 1)]) {
-      if (segment.to === undefined || (emptyRange !== undefined && !isSameBoundary(emptyRange.to, segment.from))) break;
+      if (
+        segment.to === undefined ||
+        (emptyRange !== undefined && !isSameBoundary(emptyRange.to, segment.from))
+      )
+        break;
       emptyRange = { from: emptyRange?.from ?? segment.from, to: segment.to };
     }
     return emptyRange;
@@ -151,7 +180,10 @@ export class CountedSegments {
    */
   change(key: Uint8Array, countDelta: number, bytesDelta: number): Segment | undefined {
     const lastChangedSegment = this.#lastChangedSegment;
-    const isInLastSegment = lastChangedSegment !== undefined && compareBytes(lastChangedSegment.from, key) <= 0 && isBefore(key, lastChangedSegment.to);
+    const isInLastSegment =
+      lastChangedSegment !== undefined &&
+      compareBytes(lastChangedSegment.from, key) <= 0 &&
+      isBefore(key, lastChangedSegment.to);
     const segment = isInLastSegment ? lastChangedSegment : this.findSegment(key);
     if (segment !== undefined) {
       segment.count += countDelta;
@@ -197,7 +229,8 @@ export class CountedSegments {
     this.#lastChangedSegment = undefined;
     let previous: Segment | undefined;
     for (const segment of this.#segments) {
-      const fitsIntoPrevious = previous !== undefined && previous.count + segment.count <= this.#targetKeysPerSegment;
+      const fitsIntoPrevious =
+        previous !== undefined && previous.count + segment.count <= this.#targetKeysPerSegment;
       if (fitsIntoPrevious && previous!.to !== undefined && isSameBoundary(previous!.to, segment.from)) {
         previous = {
           from: previous!.from,

@@ -34,7 +34,10 @@ export interface CountedViewOptions {
 
 /** The additional memory for the counts at past revisions, as a fraction of `bytesMax`. */
 const PAST_COUNTS_FRACTION = 1 / 2;
-/** The maximum number of keys that are read to count a paginated list when its first page is served. The later pages reuse that count. */
+/**
+ * The maximum number of keys that are read to count a paginated list when its first page is served. The later
+ * pages reuse that count.
+ */
 const FIRST_PAGE_READS_MAX = 4096;
 
 /** A view that counts keys at the current and at past revisions without reading all of them each time. */
@@ -71,7 +74,8 @@ export class CountedView implements ReadView {
   }
 
   scan(column: MvccColumn, from: Uint8Array, to: Uint8Array | undefined, options?: ScanOptions): RowIterator {
-    // A forward scan skips the key ranges at its start that the cached counts show to be empty. Otherwise RocksDB would step over the tombstone of each deleted key there.
+    // A forward scan skips the key ranges at its start that the cached counts show to be empty. Otherwise
+    // RocksDB would step over the tombstone of each deleted key there.
     const maySkip = column === "latest" && options?.reverse !== true && options?.seeksBack !== true;
     return this.view.scan(
       column,
@@ -146,7 +150,10 @@ export class CountedView implements ReadView {
     return this.#currentCounts.totalBytes;
   }
 
-  /** Counts about `readMax` keys in advance and caches the counts, so that later count requests read fewer keys. */
+  /**
+   * Counts about `readMax` keys in advance and caches the counts, so that later count requests read fewer
+   * keys.
+   */
   countAhead(readMax: number): void {
     this.#currentCounts.countAhead(readMax);
   }
@@ -164,7 +171,11 @@ export class CountedView implements ReadView {
   }
 
   #openPastKeys(revision: Revision, from: Uint8Array, to: Uint8Array | undefined): KeyReader {
-    const versions = new PastVersions(this.view, { key: from, rangeEnd: to ?? UNBOUNDED_RANGE_END }, revision);
+    const versions = new PastVersions(
+      this.view,
+      { key: from, rangeEnd: to ?? UNBOUNDED_RANGE_END },
+      revision,
+    );
     return { next: () => versions.next(), [Symbol.dispose]: () => versions.close() };
   }
 }

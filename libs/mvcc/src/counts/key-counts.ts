@@ -47,19 +47,34 @@ export interface KeySize extends KeyCount {
 export interface KeyCountsOptions {
   /** Memory for the counts. */
   readonly bytesMax: number;
-  /** The target number of keys in a segment (a key range whose count is cached). Default 512, which take a millisecond or two to read. */
+  /**
+   * The target number of keys in a segment (a key range whose count is cached). Default 512, which take a
+   * millisecond or two to read.
+   */
   readonly segmentKeys?: number;
 }
 
-/** A range is "short" if it has at most this fraction of the keys of a segment (a key range whose count is cached). A short range is counted by reading it, because caching its count wouldn't pay off. */
+/**
+ * A range is "short" if it has at most this fraction of the keys of a segment (a key range whose count is
+ * cached). A short range is counted by reading it, because caching its count wouldn't pay off.
+ */
 const SHORT_RANGE_FRACTION = 1 / 8;
-/** A segment (a key range whose count is cached) is split when it grows beyond this multiple of the target number of keys. */
+/**
+ * A segment (a key range whose count is cached) is split when it grows beyond this multiple of the target
+ * number of keys.
+ */
 const SEGMENT_GROWTH_FACTOR_MAX = 4;
-/** The maximum number of keys that a count reads in one step, before it stores the counts of the ranges that it has read. */
+/**
+ * The maximum number of keys that a count reads in one step, before it stores the counts of the ranges that
+ * it has read.
+ */
 const KEYS_PER_READ_STEP_MAX = 100_000;
 /** The longest key that is used as a boundary, so that many boundaries fit into memory. */
 const BOUNDARY_BYTES_MAX = 1024;
-/** The count of a short range is cached once the range has been counted this many times. A short range has few keys, but each scan of it may have to skip any number of RocksDB tombstones. */
+/**
+ * The count of a short range is cached once the range has been counted this many times. A short range has few
+ * keys, but each scan of it may have to skip any number of RocksDB tombstones.
+ */
 const SHORT_RANGE_COUNTS_BEFORE_CACHING = 8;
 /** The maximum number of short ranges whose count requests are tracked. */
 const TRACKED_SHORT_RANGES_MAX = 1024;
@@ -78,7 +93,10 @@ export class KeyCounts {
     this.#segments = new CountedSegments({ segmentKeys: 512, ...options });
   }
 
-  /** True once all keys are counted and no counted range needs splitting, so that `countAhead` has nothing left to do. */
+  /**
+   * True once all keys are counted and no counted range needs splitting, so that `countAhead` has nothing
+   * left to do.
+   */
   get isFullyCounted(): boolean {
     return this.#isFullyCounted;
   }
@@ -114,7 +132,8 @@ export class KeyCounts {
       to,
       canBeBoundaries ? SHORT_RANGE_FRACTION * this.#segments.segmentKeys : readMax,
     );
-    if (!canBeBoundaries || (scannedSize.next === undefined && !this.#isOftenCounted(from))) return scannedSize;
+    if (!canBeBoundaries || (scannedSize.next === undefined && !this.#isOftenCounted(from)))
+      return scannedSize;
     const rangeSize = this.#countSegments(Uint8Array.from(from), to && Uint8Array.from(to), readMax);
     this.#segments.enforceMemoryLimit();
     return rangeSize;
@@ -125,11 +144,15 @@ export class KeyCounts {
     return this.#segments.tail(from, to, keys);
   }
 
-  /** Returns the key at which a scan of the range can start. The result skips the leading part of the range that the cached counts show to be empty, and never skips an existing key. */
+  /**
+   * Returns the key at which a scan of the range can start. The result skips the leading part of the range
+   * that the cached counts show to be empty, and never skips an existing key.
+   */
   skipEmptySegments(from: Uint8Array, to: Uint8Array | undefined): Uint8Array {
     const emptyRange = this.#segments.gapNear(from);
     if (emptyRange === undefined || !isBefore(emptyRange.from, to)) return from;
-    if (isBefore(from, emptyRange.from) && this.#countByReading(from, emptyRange.from, 0).next !== undefined) return from;
+    if (isBefore(from, emptyRange.from) && this.#countByReading(from, emptyRange.from, 0).next !== undefined)
+      return from;
     return isBefore(emptyRange.to, to) ? emptyRange.to : to!;
   }
 
@@ -152,7 +175,10 @@ export class KeyCounts {
     return undefined;
   }
 
-  /** Updates the counts for one key. Must be called for each key that is created (`countDelta` 1) or deleted (-1), or whose size changes (0). */
+  /**
+   * Updates the counts for one key. Must be called for each key that is created (`countDelta` 1) or deleted
+   * (-1), or whose size changes (0).
+   */
   change(key: Uint8Array, countDelta: 1 | 0 | -1, bytesDelta = 0): void {
     if (this.#total !== undefined) {
       this.#total.count += countDelta;
@@ -162,7 +188,10 @@ export class KeyCounts {
     if (segment !== undefined && this.#needsSplit(segment)) this.#isFullyCounted = false;
   }
 
-  /** Updates the counts for the keys of a bulk deletion. Unlike a call of `change` for each key, this searches only once for each affected segment (counted key range). */
+  /**
+   * Updates the counts for the keys of a bulk deletion. Unlike a call of `change` for each key, this searches
+   * only once for each affected segment (counted key range).
+   */
   remove({ names, liveBytes }: RemovedSpan): void {
     if (this.#total !== undefined) {
       this.#total.count -= names.length;
@@ -181,7 +210,10 @@ export class KeyCounts {
     }
   }
 
-  /** Counts keys in advance: reads about `readMax` keys of a range that isn't counted yet, or that has grown and must be split. */
+  /**
+   * Counts keys in advance: reads about `readMax` keys of a range that isn't counted yet, or that has grown
+   * and must be split.
+   */
   countAhead(readMax: number): void {
     const region = this.#segments.findFirstRegion((segment) => this.#needsSplit(segment));
     this.#isFullyCounted = region === undefined;
@@ -190,7 +222,9 @@ export class KeyCounts {
   }
 
   /**
-   * Splits the segment (counted key range) that contains `boundary`, if that segment has grown large, and reads about `readMax` keys for this. Otherwise a later count that starts or ends at `boundary` would read the rest of the segment at once, which could be any number of keys.
+   * Splits the segment (counted key range) that contains `boundary`, if that segment has grown large, and
+   * reads about `readMax` keys for this. Otherwise a later count that starts or ends at `boundary` would read
+   * the rest of the segment at once, which could be any number of keys.
    *
    * @returns False if there was nothing to do.
    */
@@ -212,8 +246,10 @@ export class KeyCounts {
   #isOftenCounted(from: Uint8Array): boolean {
     const startKeyString = binaryString(from);
     const requestCount = (this.#countRequestsByShortRange.get(startKeyString) ?? 0) + 1;
-    if (requestCount >= SHORT_RANGE_COUNTS_BEFORE_CACHING) return this.#countRequestsByShortRange.delete(startKeyString);
-    if (requestCount === 1 && this.#countRequestsByShortRange.size >= TRACKED_SHORT_RANGES_MAX) this.#countRequestsByShortRange.clear();
+    if (requestCount >= SHORT_RANGE_COUNTS_BEFORE_CACHING)
+      return this.#countRequestsByShortRange.delete(startKeyString);
+    if (requestCount === 1 && this.#countRequestsByShortRange.size >= TRACKED_SHORT_RANGES_MAX)
+      this.#countRequestsByShortRange.clear();
     this.#countRequestsByShortRange.set(startKeyString, requestCount);
     return false;
   }
@@ -273,7 +309,10 @@ export class KeyCounts {
     return segment.count - lowerPart.count;
   }
 
-  /** Reads the keys of a range and divides them into segments (counted key ranges) of `segmentKeys` keys each. Stops at the first segment boundary after `readMax` keys. */
+  /**
+   * Reads the keys of a range and divides them into segments (counted key ranges) of `segmentKeys` keys each.
+   * Stops at the first segment boundary after `readMax` keys.
+   */
   #readSegments(from: Uint8Array, to: Uint8Array | undefined, readMax = Number.POSITIVE_INFINITY): Segment[] {
     using keys = this.#openKeys(from, to);
     const segments: Segment[] = [];

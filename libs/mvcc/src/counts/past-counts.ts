@@ -44,7 +44,10 @@ export type OpenPastKeys = (revision: Revision, from: Uint8Array, to: Uint8Array
 
 /** The heap memory of a checkpoint and of its list, without their keys. */
 const CHECKPOINT_OVERHEAD_BYTES = 400;
-/** The maximum number of keys that one count reads to get from the nearest checkpoint to the start of the requested range. */
+/**
+ * The maximum number of keys that one count reads to get from the nearest checkpoint to the start of the
+ * requested range.
+ */
 const KEYS_FROM_CHECKPOINT_MAX = 10_000;
 
 export class PastCounts {
@@ -71,17 +74,34 @@ export class PastCounts {
     this.#enforceMemoryLimit();
     const checkpoint = this.#checkpointBefore(revision, from, to);
     const { list } = checkpoint;
-    const readFromCheckpoint = this.#countFromCheckpoint(revision, checkpoint, from, Math.min(readMax, KEYS_FROM_CHECKPOINT_MAX));
+    const readFromCheckpoint = this.#countFromCheckpoint(
+      revision,
+      checkpoint,
+      from,
+      Math.min(readMax, KEYS_FROM_CHECKPOINT_MAX),
+    );
     if (readFromCheckpoint.next !== undefined) {
       // The checkpoint is far away, so reading the range itself may be cheaper.
       const { read, next } = this.#countByReading(revision, from, to, readMax);
-      return { count: next === undefined ? read : 0, read: readFromCheckpoint.read + read, next: next && from };
+      return {
+        count: next === undefined ? read : 0,
+        read: readFromCheckpoint.read + read,
+        next: next && from,
+      };
     }
     const { rank } =
-      readFromCheckpoint.read === 0 ? checkpoint : this.#addCheckpoint(list, from, checkpoint.rank + readFromCheckpoint.read);
-    if (list.endRank !== undefined) return { count: list.endRank - rank, read: readFromCheckpoint.read, next: undefined };
+      readFromCheckpoint.read === 0
+        ? checkpoint
+        : this.#addCheckpoint(list, from, checkpoint.rank + readFromCheckpoint.read);
+    if (list.endRank !== undefined)
+      return { count: list.endRank - rank, read: readFromCheckpoint.read, next: undefined };
     const lastCheckpoint = list.checkpoints.at(-1)!;
-    const remainder = this.#countFromCheckpoint(revision, lastCheckpoint, to, Math.max(1, readMax - readFromCheckpoint.read));
+    const remainder = this.#countFromCheckpoint(
+      revision,
+      lastCheckpoint,
+      to,
+      Math.max(1, readMax - readFromCheckpoint.read),
+    );
     if (remainder.next === undefined) list.endRank = lastCheckpoint.rank + remainder.read;
     return {
       count: lastCheckpoint.rank + remainder.read - rank,
@@ -91,11 +111,15 @@ export class PastCounts {
   }
 
   /**
-   * Remembers how many keys of a paginated list lie before the end of this page, as a checkpoint for counting the next page.
+   * Remembers how many keys of a paginated list lie before the end of this page, as a checkpoint for counting
+   * the next page.
    *
    * @param countRemainingKeys Counts the keys from the start of the page on, if that is cheap.
    */
-  recordPage({ revision, from, to, count, next }: ListPage, countRemainingKeys?: () => number | undefined): void {
+  recordPage(
+    { revision, from, to, count, next }: ListPage,
+    countRemainingKeys?: () => number | undefined,
+  ): void {
     this.#enforceMemoryLimit();
     const { list, key, rank } = this.#checkpointBefore(revision, from, to);
     if (!equalBytes(key, from)) return;
@@ -129,7 +153,12 @@ export class PastCounts {
     return { read, next: next && this.#addCheckpoint(list, next, rank + read).key };
   }
 
-  #countByReading(revision: Revision, from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeysRead {
+  #countByReading(
+    revision: Revision,
+    from: Uint8Array,
+    to: Uint8Array | undefined,
+    readMax: number,
+  ): KeysRead {
     if (!isBefore(from, to)) return { read: 0, next: undefined };
     using keys = this.open(revision, from, to);
     for (let read = 0; ; read += 1) {

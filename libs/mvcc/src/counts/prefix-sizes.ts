@@ -18,21 +18,30 @@ export interface PrefixSizes {
   readonly next: Uint8Array | undefined;
 }
 
-/** A long computation that runs in steps. Each step yields the approximate number of rows that it has read. The store may change between steps. */
+/**
+ * A long computation that runs in steps. Each step yields the approximate number of rows that it has read.
+ * The store may change between steps.
+ */
 export type Steps<Result> = Generator<number, Result, void>;
 
 const SLASH = 0x2f;
 const PAGE_PARTS_MAX = 200;
 /** A page of prefix sizes ends early once its prefixes and keys have this total length. */
 const PAGE_NAME_BYTES_MAX = 128 * 1024;
-/** How many keys are sampled to find the large sub-prefixes. The samples are evenly spaced by cumulative bytes. So every sub-prefix with more than 1/32 of the bytes contains a sample, and none of these is missed. */
+/**
+ * How many keys are sampled to find the large sub-prefixes. The samples are evenly spaced by cumulative
+ * bytes. So every sub-prefix with more than 1/32 of the bytes contains a sample, and none of these is missed.
+ */
 const SAMPLE_COUNT = 32;
 const ROWS_PER_STEP = 250;
 /** Opening an iterator takes about as long as reading this many rows. */
 const SEEK_COST_IN_ROWS = 10;
 
 /**
- * Measures the parts of a key prefix, like `du` does for a directory. A part is a sub-prefix up to the next slash, or a single key. Once the view has cached its key counts, the work doesn't depend on the number of keys. A prefix may have millions of parts, so the result is paginated. The first page also includes all large parts.
+ * Measures the parts of a key prefix, like `du` does for a directory. A part is a sub-prefix up to the next
+ * slash, or a single key. Once the view has cached its key counts, the work doesn't depend on the number of
+ * keys. A prefix may have millions of parts, so the result is paginated. The first page also includes all
+ * large parts.
  *
  * @param from Where the page begins. Empty: the first page.
  */
@@ -42,7 +51,8 @@ export function* prefixSizes(view: CountedView, prefix: Uint8Array, from: Uint8A
   const parts: PartSize[] = [];
   let nameBytes = 0;
   /**
-   * Measures the sub-prefix or single key that contains `key`, and adds it to the result if it has at least `bytesMin`.
+   * Measures the sub-prefix or single key that contains `key`, and adds it to the result if it has at least
+   * `bytesMin`.
    *
    * @returns The first possible key after that sub-prefix or key.
    */
@@ -89,7 +99,8 @@ function* measurePrefix(view: CountedView, prefix: Uint8Array): Steps<PartSize> 
   let keyCount = 0;
   let bytes = 0;
   for (let from: Uint8Array | undefined = prefix; from !== undefined;) {
-    while (view.countAround(from, ROWS_PER_STEP) || (end && view.countAround(end, ROWS_PER_STEP))) yield ROWS_PER_STEP;
+    while (view.countAround(from, ROWS_PER_STEP) || (end && view.countAround(end, ROWS_PER_STEP)))
+      yield ROWS_PER_STEP;
     const size = view.measure(from, end, ROWS_PER_STEP);
     keyCount += size.count;
     bytes += size.bytes;

@@ -5,13 +5,19 @@ import { SupersededVersions } from "./superseded-versions";
 import type { Revision } from "../model/types";
 import type { ReadView, ScanOptions, WriteBatch } from "../model/view";
 
-/** The progress of physical compaction (the deletion of compacted rows) on this member. Each member deletes at its own pace. Reads are unaffected by that, because all deleted rows are below the compact revision. */
+/**
+ * The progress of physical compaction (the deletion of compacted rows) on this member. Each member deletes at
+ * its own pace. Reads are unaffected by that, because all deleted rows are below the compact revision.
+ */
 export interface CompactionProgress {
   /** All versions superseded at or before this revision are deleted; -1 at first. */
   readonly done: Revision;
   /** The revision that the current run compacts up to; equal to `done` when idle. */
   readonly target: Revision;
-  /** The key of the event row at which compaction continues. Earlier event rows are already deleted, unless they hold the large value of a version that still exists. */
+  /**
+   * The key of the event row at which compaction continues. Earlier event rows are already deleted, unless
+   * they hold the large value of a version that still exists.
+   */
   readonly row: Uint8Array;
   /** How many events of the event row `row` are already processed. Meaningless while no compaction runs. */
   readonly finishedEvents: number;
@@ -25,7 +31,10 @@ export const NO_COMPACTION: CompactionProgress = {
 };
 
 export interface CompactionStep {
-  /** Where the next compaction step continues. The caller must store this progress in the same write batch as the deletions. When the compaction has finished, `done` equals the compact revision. */
+  /**
+   * Where the next compaction step continues. The caller must store this progress in the same write batch as
+   * the deletions. When the compaction has finished, `done` equals the compact revision.
+   */
   readonly progress: CompactionProgress;
   /** Bytes of the deleted rows, keys and values. */
   readonly freedBytes: number;
@@ -40,7 +49,10 @@ export interface CompactionLimits {
 
 /** Bytes of rows that count as one unit of work for reading and decoding. */
 const BYTES_PER_WORK_UNIT = 4096;
-/** The minimum work budget at which a compaction step uses a large read-ahead for its scan. A step with a smaller budget would leave most of the prefetched data unused. */
+/**
+ * The minimum work budget at which a compaction step uses a large read-ahead for its scan. A step with a
+ * smaller budget would leave most of the prefetched data unused.
+ */
 const READ_AHEAD_BUDGET_MIN = 1000;
 const SMALL_STEP_SCAN_OPTIONS: ScanOptions = { aheadBytesMax: 16 * 1024 };
 
@@ -73,7 +85,10 @@ export function compactEvents(
   let freedBytes = 0;
   const supersededVersions = new SupersededVersions(view, inlineBytesMax);
   const stopAt = (row: Uint8Array, finishedEvents: number): CompactionStep => {
-    return { progress: { done: compactedRevision, target: targetRevision, row: copyBytes(row), finishedEvents }, freedBytes };
+    return {
+      progress: { done: compactedRevision, target: targetRevision, row: copyBytes(row), finishedEvents },
+      freedBytes,
+    };
   };
 
   const end = eventRowKey((targetRevision + 1) as Revision, 0);
@@ -96,7 +111,8 @@ export function compactEvents(
         const version = supersededVersions.take(events, index, readSupersededValueLocation(row.value));
         for (const [column, key] of version.rows) batch.del(column, key);
         freedBytes += version.bytes;
-        // Deleting rows costs extra work units only if a lookup was needed to find them. Otherwise the event's own work unit covers them, or the compaction of small values would fall behind the writes.
+        // Deleting rows costs extra work units only if a lookup was needed to find them. Otherwise the
+        // event's own work unit covers them, or the compaction of small values would fall behind the writes.
         if (version.readBytes > 0) workDone += version.rows.length - 1 + workToRead(version.readBytes);
       }
       eventsToSkip = 0;
@@ -107,7 +123,8 @@ export function compactEvents(
         freedBytes += row.key.length + row.value.length;
         workDone += 1;
       }
-      // The work of reading a row is added after the row is processed, so that a row larger than the whole budget can't block the compaction.
+      // The work of reading a row is added after the row is processed, so that a row larger than the whole
+      // budget can't block the compaction.
       workDone += workToRead(row.value.length);
     }
   } finally {

@@ -24,10 +24,17 @@ interface Chunk {
   heapIndex: number;
 }
 
-/** The maximum number of chunks whose large values are still to be read and hashed. This many take about 6 MiB. */
+/**
+ * The maximum number of chunks whose large values are still to be read and hashed. This many take about 6
+ * MiB.
+ */
 const PENDING_CHUNKS_MAX = 65_536;
 
-/** Computes the CRC-32C of a byte stream that contains large values. These values are stored in the `event` column, and are read later, in storage order. Writes after the construction are not visible. The object must be disposed. */
+/**
+ * Computes the CRC-32C of a byte stream that contains large values. These values are stored in the `event`
+ * column, and are read later, in storage order. Writes after the construction are not visible. The object
+ * must be disposed.
+ */
 export class DeferredValuesCrc implements Disposable {
   readonly #eventRows: RowIterator;
   /** The CRC of the stream up to the first chunk that isn't combined yet. */
@@ -46,7 +53,10 @@ export class DeferredValuesCrc implements Disposable {
     this.#eventRows = view.scan("event", EMPTY_BYTES, undefined, { seeksBack: true, expect: Infinity });
   }
 
-  /** True if the maximum number of large values is waiting to be read. The caller must then call `processPendingChunk` until `hasPendingChunks` is false. */
+  /**
+   * True if the maximum number of large values is waiting to be read. The caller must then call
+   * `processPendingChunk` until `hasPendingChunks` is false.
+   */
   get isFull(): boolean {
     return this.#chunks.length >= this.chunksMax;
   }

@@ -12,8 +12,8 @@ import type { ReadView } from "../model/view";
  * error. Keys and values are views into rows that stay valid. An iterator stays open until the generator has
  * ended.
  *
- * @param lastRevision The last revision to read. Without it, the caller is expected to read many, so the scan reads
- *   far ahead.
+ * @param lastRevision The last revision to read. Without it, the caller is expected to read many, so the scan
+ *   reads far ahead.
  */
 export function* readEvents(
   view: ReadView,
@@ -37,7 +37,10 @@ export function* readEvents(
   }
 }
 
-/** Returns the key of the first event row that may contain events at or after (`from`, `sub`). A row holds several events and is keyed by its first event, so the result may be the key of a row that starts earlier. */
+/**
+ * Returns the key of the first event row that may contain events at or after (`from`, `sub`). A row holds
+ * several events and is keyed by its first event, so the result may be the key of a row that starts earlier.
+ */
 export function firstEventRow(view: ReadView, from: Revision, sub = 0): Uint8Array {
   const exactRowKey = eventRowKey(from, sub);
   const reverseScan = view.scan("event", EMPTY_BYTES, successorOf(exactRowKey), {
@@ -99,9 +102,13 @@ export function previousKeyValues(
   return versions.map((version) => version && previousKvs[cursor++]);
 }
 
-function hasPreviousKeyValue({ kind, kv, main, supersededRevision }: Event, compactRevision: Revision): boolean {
+function hasPreviousKeyValue(
+  { kind, kv, main, supersededRevision }: Event,
+  compactRevision: Revision,
+): boolean {
   // As in etcd: a transaction that deletes a key and puts it again creates the key.
   if (supersededRevision === 0 || (kind === "put" && kv.createRevision === main)) return false;
-  // The previous version was last visible at revision `main - 1`. Below the compact revision it counts as gone, so that the response doesn't depend on whether this member has already deleted its row.
+  // The previous version was last visible at revision `main - 1`. Below the compact revision it counts as
+  // gone, so that the response doesn't depend on whether this member has already deleted its row.
   return main - 1 >= compactRevision;
 }

@@ -15,7 +15,10 @@ const RETAINED_BUFFER_BYTES_MAX = 4 << 20;
 /** Space that is reserved before the first event, for the header of its row. */
 const HEADER_PADDING = new Uint8Array(EVENT_ROW_HEADER_BYTES_MAX);
 
-/** The size at which a member begins a new event row. Readers always decode whole rows, so a row must not become too large. */
+/**
+ * The size at which a member begins a new event row. Readers always decode whole rows, so a row must not
+ * become too large.
+ */
 export const EVENT_ROW_BYTES = 64 * 1024;
 
 interface EventRowStart {
@@ -36,9 +39,15 @@ export interface EventRecorderOptions {
 export interface ValueChange {
   /** True if the event has a large value, to which the key's new row refers in place of a copy. */
   readonly holdsValue: boolean;
-  /** The sub-revision of an earlier put in the same main revision whose large value this change leaves unreferenced; `undefined` if there is no such put. */
+  /**
+   * The sub-revision of an earlier put in the same main revision whose large value this change leaves
+   * unreferenced; `undefined` if there is no such put.
+   */
   readonly droppedSub: number | undefined;
-  /** Where the value of the superseded version is stored. Set only if the new event's row should record this location. */
+  /**
+   * Where the value of the superseded version is stored. Set only if the new event's row should record this
+   * location.
+   */
   readonly supersededValue: ValueLocation | undefined;
 }
 
@@ -83,10 +92,15 @@ export class EventRecorder {
     this.repeatedChanges?.record(event, undefined);
   }
 
-  /** Marks the event row of the put at (`main`, `droppedSub`) as holding no referenced large value. The key changed again within the same revision, so the version of that put was never visible. */
+  /**
+   * Marks the event row of the put at (`main`, `droppedSub`) as holding no referenced large value. The key
+   * changed again within the same revision, so the version of that put was never visible.
+   */
   dropValue(main: Revision, droppedSub: number | undefined): void {
     if (droppedSub === undefined) return;
-    const row = this.#rowStarts.findLast((candidate) => candidate.main === main && candidate.sub === droppedSub);
+    const row = this.#rowStarts.findLast(
+      (candidate) => candidate.main === main && candidate.sub === droppedSub,
+    );
     if (row !== undefined) row.holdsValue = false;
   }
 
@@ -105,9 +119,14 @@ export class EventRecorder {
     this.#lastSubRevision = sub;
   }
 
-  /** Returns whether an event directly follows the previous event. Only then may the two share a row, because a row stores only the revision of its first event. */
+  /**
+   * Returns whether an event directly follows the previous event. Only then may the two share a row, because
+   * a row stores only the revision of its first event.
+   */
   #followsLastEvent(main: Revision, sub: number): boolean {
-    return main === this.#lastMainRevision ? sub === this.#lastSubRevision + 1 : main === this.#lastMainRevision + 1 && sub === 0;
+    return main === this.#lastMainRevision
+      ? sub === this.#lastSubRevision + 1
+      : main === this.#lastMainRevision + 1 && sub === 0;
   }
 
   /**

@@ -117,15 +117,23 @@ export class KeyValueHash implements IncrementalHash {
     return this.#crc.hasPendingChunks ? 1 + workToRead(this.#crc.catchUp()) : this.#hashEvent();
   }
 
-  /** Reads the next row of `latestRow` or `history` in key order, and hashes its version if that was visible at the compact revision. At most one version of each key was visible then. */
+  /**
+   * Reads the next row of `latestRow` or `history` in key order, and hashes its version if that was visible
+   * at the compact revision. At most one version of each key was visible then.
+   */
   #hashRetainedVersion(): number {
     const latestRow = this.#latestRow;
     const historyRow = this.#historyRow;
     const historyUserKey = historyRow && userKeyOfPrefix(prefixOfHistoryKey(historyRow.key));
     const revision = Math.min(this.#compactRevision, this.#lastRevision);
-    if (latestRow !== undefined && (historyUserKey === undefined || compareBytes(latestRow.key, historyUserKey) < 0)) {
-      // In state format 2, a large value is stored only in `history`. Such a version is hashed when its `history` row is read.
-      const isRetained = !hasSeparateValue(latestRow.value) && modRevisionOfLatest(latestRow.value) <= revision;
+    if (
+      latestRow !== undefined &&
+      (historyUserKey === undefined || compareBytes(latestRow.key, historyUserKey) < 0)
+    ) {
+      // In state format 2, a large value is stored only in `history`. Such a version is hashed when its
+      // `history` row is read.
+      const isRetained =
+        !hasSeparateValue(latestRow.value) && modRevisionOfLatest(latestRow.value) <= revision;
       if (isRetained) this.#hashVersion(decodeLatestVersion(latestRow.key, latestRow.value), 0);
       this.#latestRow = this.#latestRows.next();
       return rowWork(latestRow);

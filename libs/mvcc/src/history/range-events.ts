@@ -39,9 +39,16 @@ export interface EventStore {
 }
 
 export interface RangeEventsLimits {
-  /** After the event scan has skipped this many events of other keys, the reader tries to reconstruct the events from the versions in the requested ranges instead. Each matching event raises the threshold by a few events. */
+  /**
+   * After the event scan has skipped this many events of other keys, the reader tries to reconstruct the
+   * events from the versions in the requested ranges instead. Each matching event raises the threshold by a
+   * few events.
+   */
   readonly skippedEventsMin: number;
-  /** The maximum number of `latest` and `history` rows that are read to reconstruct events. If the ranges have more rows, the event scan continues instead. */
+  /**
+   * The maximum number of `latest` and `history` rows that are read to reconstruct events. If the ranges have
+   * more rows, the event scan continues instead.
+   */
   readonly rowsMax: number;
 }
 
@@ -50,9 +57,16 @@ const DEFAULT_LIMITS: RangeEventsLimits = { skippedEventsMin: 64, rowsMax: 4096 
 const SKIPPED_EVENTS_PER_MATCH = 4;
 /** Opening the two scans of a range takes as long as reading this many rows. */
 const RANGE_COST_IN_ROWS = 32;
-/** The cost of scanning the events of one revision, measured in rows read. The cost is high, because the scan may decode a large event row for only a few events. */
+/**
+ * The cost of scanning the events of one revision, measured in rows read. The cost is high, because the scan
+ * may decode a large event row for only a few events.
+ */
 const REVISION_SCAN_COST_IN_ROWS = 200;
-/** How many too-old versions a scan of `history` steps over before it seeks to the next key. The number is high because each seek discards up to as many rows that the engine has read ahead, and those rows don't count against the row limit. */
+/**
+ * How many too-old versions a scan of `history` steps over before it seeks to the next key. The number is
+ * high because each seek discards up to as many rows that the engine has read ahead, and those rows don't
+ * count against the row limit.
+ */
 const OLDER_ROWS_BEFORE_SEEK = 512;
 /** A large row counts against the row limit as one extra row for each this many bytes. */
 const BYTES_PER_EXTRA_ROW = 1024;
@@ -69,7 +83,8 @@ export interface ScannedEvent {
 }
 
 /**
- * Like {@link readEvents}, but may leave out the events outside `ranges`. If only one event of a revision is inside the ranges, its sub-revision may be reported as 0.
+ * Like {@link readEvents}, but may leave out the events outside `ranges`. If only one event of a revision is
+ * inside the ranges, its sub-revision may be reported as 0.
  *
  * @param ranges The ranges must not overlap. `undefined` means all keys.
  * @param onWork Is called with the work that yields no event, counted in rows.
@@ -238,7 +253,10 @@ class RangeChangeCollector {
   }
 }
 
-function* toEvents(view: ReadView, changes: readonly ReconstructedChange[]): Generator<ScannedEvent, void, undefined> {
+function* toEvents(
+  view: ReadView,
+  changes: readonly ReconstructedChange[],
+): Generator<ScannedEvent, void, undefined> {
   const puts = withValues(
     view,
     changes.flatMap(({ version }) => version ?? []),

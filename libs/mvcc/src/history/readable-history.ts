@@ -34,15 +34,23 @@ export function retainedLatestVersion(
     : undefined;
 }
 
-/** Selects the versions in the `history` column that were readable at the compact revision. Rows must be added in key order, because state format 2 stores the revision that superseded a version in an "end row" right after the version's row. */
+/**
+ * Selects the versions in the `history` column that were readable at the compact revision. Rows must be added
+ * in key order, because state format 2 stores the revision that superseded a version in an "end row" right
+ * after the version's row.
+ */
 export class RetainedHistoryFilter {
-  /** A version of state format 2 whose superseding revision isn't known yet, because it may be in the next row (the version's "end row"). */
+  /**
+   * A version of state format 2 whose superseding revision isn't known yet, because it may be in the next row
+   * (the version's "end row").
+   */
   #versionAwaitingEndRow: StoredVersion | undefined;
 
   /**
    * Adds the next row of `history`.
    *
-   * @returns The versions that are now known to have been readable at the compact revision: this row's version, the previous row's version, both or none.
+   * @returns The versions that are now known to have been readable at the compact revision: this row's
+   *   version, the previous row's version, both or none.
    */
   add(rowKey: Uint8Array, row: Uint8Array, compactRevision: Revision): readonly StoredVersion[] {
     if (isEndRowKey(rowKey)) {
@@ -61,7 +69,10 @@ export class RetainedHistoryFilter {
     return previousVersions;
   }
 
-  /** Returns the last version if it was held back to wait for its superseding revision. Must be called after the last row. */
+  /**
+   * Returns the last version if it was held back to wait for its superseding revision. Must be called after
+   * the last row.
+   */
   end(): readonly StoredVersion[] {
     const pendingVersion = this.#versionAwaitingEndRow;
     this.#versionAwaitingEndRow = undefined;
@@ -69,7 +80,11 @@ export class RetainedHistoryFilter {
   }
 }
 
-/** Returns the key-value of an event row if the row holds a large value that was put at or before the compact revision. The version may have been superseded and compacted since. Only the `latest` and `history` columns show whether it is still readable. */
+/**
+ * Returns the key-value of an event row if the row holds a large value that was put at or before the compact
+ * revision. The version may have been superseded and compacted since. Only the `latest` and `history` columns
+ * show whether it is still readable.
+ */
 export function retainedLargeValue(
   rowKey: Uint8Array,
   row: Uint8Array,

@@ -11,9 +11,15 @@ import type { Event, Revision } from "../model/types";
 export class RepeatedChangeTracker {
   /** The revision after the last recorded one that changed a key twice. */
   #revisionAfterLastRepeat = 0;
-  /** From this revision on, all events were checked for keys that change twice in one revision, either when they were written or when they were read. */
+  /**
+   * From this revision on, all events were checked for keys that change twice in one revision, either when
+   * they were written or when they were read.
+   */
   #verifiedFromRevision: number;
-  /** The contiguous run of older events that readers have scanned. `from` is the revision from which no scanned revision changes a key twice. `main` and `sub` are the position of the last scanned event. */
+  /**
+   * The contiguous run of older events that readers have scanned. `from` is the revision from which no
+   * scanned revision changes a key twice. `main` and `sub` are the position of the last scanned event.
+   */
   #scannedRun = { from: Infinity, main: 0, sub: 0 };
 
   /** @param revision The store's current revision. All later events must be passed to {@link record}. */
@@ -46,12 +52,16 @@ export class RepeatedChangeTracker {
   ): Generator<Event, void, undefined> {
     if (from >= this.#verifiedFromRevision) return yield* events;
     const previousRun = this.#scannedRun;
-    const continuesPreviousRun = from >= previousRun.from && (from - previousRun.main || fromSub - previousRun.sub) <= 0;
-    const run = continuesPreviousRun ? previousRun : { from: fromSub > 0 ? from + 1 : from, main: from, sub: fromSub };
+    const continuesPreviousRun =
+      from >= previousRun.from && (from - previousRun.main || fromSub - previousRun.sub) <= 0;
+    const run = continuesPreviousRun
+      ? previousRun
+      : { from: fromSub > 0 ? from + 1 : from, main: from, sub: fromSub };
     this.#scannedRun = run;
     for (const event of events) {
       const { main, sub } = event;
-      if (main >= this.#verifiedFromRevision) this.#verifiedFromRevision = Math.min(this.#verifiedFromRevision, run.from);
+      if (main >= this.#verifiedFromRevision)
+        this.#verifiedFromRevision = Math.min(this.#verifiedFromRevision, run.from);
       if ((main - run.main || sub - run.sub) > 0) {
         run.main = main;
         run.sub = sub;

@@ -12,7 +12,10 @@ import type { Event, ValueLocation } from "../model/types";
 import type { MvccColumn, ReadView } from "../model/view";
 import { endRowKey, END_ROW_BYTES } from "../migrations/separate-values";
 
-/** The maximum number of rows in one batched lookup. `LOOKUP_BYTES_MAX` limits their total size, as estimated from the events, because a row may contain its value. */
+/**
+ * The maximum number of rows in one batched lookup. `LOOKUP_BYTES_MAX` limits their total size, as estimated
+ * from the events, because a row may contain its value.
+ */
 const LOOKUP_ROWS_MAX = 256;
 const LOOKUP_BYTES_MAX = 1 << 20;
 
@@ -58,14 +61,19 @@ export class SupersededVersions {
     // A key that changes twice in one revision supersedes the same version twice.
     if (this.#returnedHistoryKeys.has(keyString)) return NO_ROWS;
     this.#returnedHistoryKeys.add(keyString);
-    if (valueLocation !== undefined || !this.#needsLookup(event)) return rowsFromEvent(event, key, valueLocation);
+    if (valueLocation !== undefined || !this.#needsLookup(event))
+      return rowsFromEvent(event, key, valueLocation);
     if (!this.#prefetchedVersions.has(keyString)) this.#lookUp(events, index);
     const rows = this.#prefetchedVersions.get(keyString)!;
     this.#prefetchedVersions.delete(keyString);
     return rows;
   }
 
-  /** Returns true if the superseded version's row must be read: either its value may be large and stored elsewhere, or the event lacks the row's size. The size is missing for the second change of a key within one revision. */
+  /**
+   * Returns true if the superseded version's row must be read: either its value may be large and stored
+   * elsewhere, or the event lacks the row's size. The size is missing for the second change of a key within
+   * one revision.
+   */
   #needsLookup({ kv, supersededRevision, historyBytes }: Event): boolean {
     if (supersededRevision === 0) return false;
     return historyBytes === 0 || historyBytes > historyRowBytes(kv.key, this.inlineBytesMax);

@@ -19,7 +19,10 @@ const VERSION_OFFSET = 16;
 const SEPARATE_VALUE_FLAG = 0x80;
 const NUMBER_BYTES = 8;
 
-/** The size of the value of an end row, the row in which state format 2 records the revision that superseded a version. */
+/**
+ * The size of the value of an end row, the row in which state format 2 records the revision that superseded a
+ * version.
+ */
 export const END_ROW_BYTES = NUMBER_BYTES;
 
 /** True if the value of this row of `latestRow` is in `history`. */
@@ -40,7 +43,10 @@ export function toSeparateLatestRow(inlineRow: Uint8Array): Uint8Array {
   return row;
 }
 
-/** Returns the key of a version's end row: the `history` row in which state format 2 records the revision that superseded the version. */
+/**
+ * Returns the key of a version's end row: the `history` row in which state format 2 records the revision that
+ * superseded the version.
+ */
 export function endRowKey(rowKey: Uint8Array, memory = UNPOOLED_ALLOCATOR): Uint8Array {
   const key = memory.allocate(rowKey.length + 1);
   key.set(rowKey);

@@ -7,7 +7,10 @@ interface Interval {
   readonly end: string;
 }
 
-/** A set of keys, stored as half-open intervals of binary strings. The first lookup after a change sorts and merges the intervals. Later lookups only do a binary search. */
+/**
+ * A set of keys, stored as half-open intervals of binary strings. The first lookup after a change sorts and
+ * merges the intervals. Later lookups only do a binary search.
+ */
 export class KeyIntervals {
   #intervals: Interval[] = [];
   #isSortedAndDisjoint = true;

@@ -27,13 +27,22 @@ export interface Event {
   readonly sub: number;
   /** A delete has only `key` and `modRevision`; the other fields are 0 or empty. */
   readonly kv: KeyValue;
-  /** The mod revision that the key had before this main revision; 0 if the key didn't exist. The version with this mod revision is the event's `prev_kv`. */
+  /**
+   * The mod revision that the key had before this main revision; 0 if the key didn't exist. The version with
+   * this mod revision is the event's `prev_kv`.
+   */
   readonly supersededRevision: Revision;
-  /** The size (key and value) of the `history` row that this change created for the superseded version. Compaction will free these bytes. 0 if the change created no such row. */
+  /**
+   * The size (key and value) of the `history` row that this change created for the superseded version.
+   * Compaction will free these bytes. 0 if the change created no such row.
+   */
   readonly historyBytes: number;
 }
 
-/** Locates the event row that holds the large value of a version. The row's main revision isn't stored here, because it equals the version's mod revision. */
+/**
+ * Locates the event row that holds the large value of a version. The row's main revision isn't stored here,
+ * because it equals the version's mod revision.
+ */
 export interface ValueLocation {
   readonly sub: number;
   /** Size of the row, key and value. 0: there is no such row, because the value is inline. */
@@ -83,7 +92,10 @@ export interface DeleteRangeRequest extends KeyRange {
   readonly prevKv: boolean;
 }
 
-/** The field that a transaction's compare checks, and the operand to compare it with. If the protobuf request sets a different field of its `oneof` than the target names, the operand is 0 or empty. */
+/**
+ * The field that a transaction's compare checks, and the operand to compare it with. If the protobuf request
+ * sets a different field of its `oneof` than the target names, the operand is 0 or empty.
+ */
 export type CompareTarget =
   | { readonly kind: "version" | "create" | "mod"; readonly operand: number }
   | { readonly kind: "lease"; readonly operand: LeaseId }
@@ -108,7 +120,10 @@ export interface TxnRequest {
   readonly failure: readonly RequestOp[];
 }
 
-/** A version of a key, as stored in the `latest` and `history` columns. A large value may be only a reference that hasn't been read yet. */
+/**
+ * A version of a key, as stored in the `latest` and `history` columns. A large value may be only a reference
+ * that hasn't been read yet.
+ */
 export interface StoredVersion extends Omit<KeyValue, "value"> {
   readonly value: Uint8Array | UnreadValue;
 }
@@ -125,12 +140,18 @@ export interface UnreadRange {
    * next revision.
    */
   readonly changed: readonly KeyRange[];
-  /** The versions that the changed keys have at this point of the transaction. Set only if the transaction changes a key twice, because such intermediate versions can't be read at any revision. */
+  /**
+   * The versions that the changed keys have at this point of the transaction. Set only if the transaction
+   * changes a key twice, because such intermediate versions can't be read at any revision.
+   */
   readonly interim?: readonly StoredVersion[];
 }
 
 interface ResponseWithUnreadRange {
-  /** If set, the response's key-values were too large for memory and must still be read from this range. A range response then also lacks `more` and `count`. */
+  /**
+   * If set, the response's key-values were too large for memory and must still be read from this range. A
+   * range response then also lacks `more` and `count`.
+   */
   readonly unread?: UnreadRange;
 }
 

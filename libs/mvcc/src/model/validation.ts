@@ -33,7 +33,10 @@ export type RequestError = {
 export const KEY_BYTES_MAX = 8192;
 
 export interface TxnLimits {
-  /** The maximum number of compares in a transaction, and of operations in each branch. A nested transaction's limit is this number minus what its parent uses. */
+  /**
+   * The maximum number of compares in a transaction, and of operations in each branch. A nested transaction's
+   * limit is this number minus what its parent uses.
+   */
   readonly txnOpsMax: number;
 }
 
@@ -61,7 +64,8 @@ export function validateDeleteRange(request: DeleteRangeRequest): RequestError |
 export function validateTxn(txn: TxnRequest, limits: TxnLimits): RequestError | undefined {
   const error = validateOperations(txn, limits.txnOpsMax);
   if (error !== undefined) return error;
-  const hasDuplicateKeys = collectChanges(txn.success) === undefined || collectChanges(txn.failure) === undefined;
+  const hasDuplicateKeys =
+    collectChanges(txn.success) === undefined || collectChanges(txn.failure) === undefined;
   return hasDuplicateKeys ? { code: "duplicate-key" } : undefined;
 }
 
@@ -118,7 +122,11 @@ function collectChanges(ops: readonly RequestOp[]): ChangedKeys | undefined {
   return { puts, deletes };
 }
 
-/** Adds the keys that a nested transaction can put and delete. Returns false if one of its branches conflicts with itself or with the keys collected so far. The two branches may change the same keys, since only one of them runs. */
+/**
+ * Adds the keys that a nested transaction can put and delete. Returns false if one of its branches conflicts
+ * with itself or with the keys collected so far. The two branches may change the same keys, since only one of
+ * them runs.
+ */
 function addNestedTxn(puts: Set<string>, deletes: KeyIntervals, txn: TxnRequest): boolean {
   const success = collectChanges(txn.success);
   const failure = success === undefined ? undefined : collectChanges(txn.failure);
@@ -136,7 +144,11 @@ function addPut(puts: Set<string>, deletes: KeyIntervals, key: string): boolean 
   return true;
 }
 
-/** Adds the keys of a delete for the duplicate-key check. As in etcd, the check takes the range end literally: a single zero byte, which elsewhere means "no upper end", gives an empty interval here. So a transaction may combine such a delete with a put in its range, and the two run in order. */
+/**
+ * Adds the keys of a delete for the duplicate-key check. As in etcd, the check takes the range end literally:
+ * a single zero byte, which elsewhere means "no upper end", gives an empty interval here. So a transaction
+ * may combine such a delete with a put in its range, and the two run in order.
+ */
 function addDelete(deletes: KeyIntervals, { key, rangeEnd }: DeleteRangeRequest): void {
   if (rangeEnd === undefined || rangeEnd.length === 0) deletes.addPoint(binaryString(key));
   else deletes.add(binaryString(key), binaryString(rangeEnd));

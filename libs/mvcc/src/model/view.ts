@@ -10,7 +10,10 @@ export type MvccColumn = "latest" | "history" | "event";
  * says that its bytes stay valid, that doesn't hold within `CachedView.readZeroCopy`.
  */
 export interface ReadView<Column extends string = MvccColumn> {
-  /** True if the bytes that `getMany` returns for the `event` and `history` columns stay valid after later calls, so that large values need not be copied. */
+  /**
+   * True if the bytes that `getMany` returns for the `event` and `history` columns stay valid after later
+   * calls, so that large values need not be copied.
+   */
   readonly hasLastingValues?: boolean | undefined;
   get(column: Column, key: Uint8Array): Uint8Array | undefined;
   /** One result per key, in order; `undefined` for missing keys. */
@@ -63,11 +66,17 @@ export interface ListPage {
   readonly next: Uint8Array;
 }
 
-/** A request for the first rows from `from` (included) to `to` (excluded; `undefined` means no upper end). The keys are returned as binary strings, with one character per byte. */
+/**
+ * A request for the first rows from `from` (included) to `to` (excluded; `undefined` means no upper end). The
+ * keys are returned as binary strings, with one character per byte.
+ */
 export interface NamedScan {
   readonly from: Uint8Array;
   readonly to: Uint8Array | undefined;
-  /** The length of the prefix that all keys of the range share with `from`. The returned keys omit this prefix. */
+  /**
+   * The length of the prefix that all keys of the range share with `from`. The returned keys omit this
+   * prefix.
+   */
   readonly sharedBytes: number;
   readonly keysOnly: boolean;
   readonly rowsMax: number;
@@ -87,7 +96,10 @@ export interface CountOptions {
   readonly revision?: Revision | undefined;
   /** The count stops after it has read about this many keys. */
   readonly readMax: number;
-  /** If set, the result's `tail` gives a sub-range at the end of the range that contains the last this many keys. */
+  /**
+   * If set, the result's `tail` gives a sub-range at the end of the range that contains the last this many
+   * keys.
+   */
   readonly lastKeys?: number;
 }
 
@@ -138,9 +150,15 @@ export interface KeyCount {
   readonly count: number;
   /** How many keys had to be read. */
   readonly read: number;
-  /** The key at which the uncounted rest of the range begins; `undefined` if all keys were counted. The key may equal the start of the range, if the count has so far only read keys that precede the range. */
+  /**
+   * The key at which the uncounted rest of the range begins; `undefined` if all keys were counted. The key
+   * may equal the start of the range, if the count has so far only read keys that precede the range.
+   */
   readonly next: Uint8Array | undefined;
-  /** The sub-range that contains the range's last keys. Set if the option `lastKeys` requested it and the cached counts can locate it. */
+  /**
+   * The sub-range that contains the range's last keys. Set if the option `lastKeys` requested it and the
+   * cached counts can locate it.
+   */
   readonly tail?: RangeTail | undefined;
 }
 

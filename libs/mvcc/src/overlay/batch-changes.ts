@@ -34,12 +34,20 @@ export class BatchChanges {
   readonly #largeValues = new Map<Revision, Uint8Array[]>();
   /** The first main revision that changed something. */
   #firstChangedRevision: Revision | undefined;
-  /** The net number of bytes that bulk deletions have added to the store. Their rows are already in the engine's write batch. */
+  /**
+   * The net number of bytes that bulk deletions have added to the store. Their rows are already in the
+   * engine's write batch.
+   */
   #bulkDeleteGrowthBytes = 0;
-  /** The size limits that decide whether values that are put from now on are stored inline. Existing large values stay where they are: updates and deletes neither read nor move them. */
+  /**
+   * The size limits that decide whether values that are put from now on are stored inline. Existing large
+   * values stay where they are: updates and deletes neither read nor move them.
+   */
   layout = VALUE_LAYOUT;
 
-  /** @param cost The counters of the apply batch's work. Each row that is read or changed is added to them. */
+  /**
+   * @param cost The counters of the apply batch's work. Each row that is read or changed is added to them.
+   */
   constructor(readonly cost: BatchCost) {}
 
   /** The rows of `latest` that have changed, without those that `deleteDirectly` has written. */
@@ -95,14 +103,20 @@ export class BatchChanges {
     this.#firstChangedRevision ??= main;
   }
 
-  /** Fills in the in-memory entry of a key that `deleteDirectly` has deleted without one. The entry ends up in the same state as after `delete`. */
+  /**
+   * Fills in the in-memory entry of a key that `deleteDirectly` has deleted without one. The entry ends up in
+   * the same state as after `delete`.
+   */
   materializeDeletion(entry: LatestEntry, main: Revision): void {
     this.#supersede(entry, main, true);
     this.#setRow(entry, undefined);
     entry.isWritten = true;
   }
 
-  /** Marks the key's current version, if there is one, as superseded at revision `main`, and adds its `history` row. The caller must call `#setRow` next. */
+  /**
+   * Marks the key's current version, if there is one, as superseded at revision `main`, and adds its
+   * `history` row. The caller must call `#setRow` next.
+   */
   #supersede(entry: LatestEntry, main: Revision, isWritten = false): void {
     const { row } = entry;
     this.#firstChangedRevision ??= main;
@@ -114,7 +128,10 @@ export class BatchChanges {
       if (row !== undefined && hasValueReference(row)) entry.droppedSub = readValueReference(row).sub;
       return;
     }
-    invariant(entry.changedAtRevision < main, "revisions of a key only rise", { changedIn: entry.changedAtRevision, main });
+    invariant(entry.changedAtRevision < main, "revisions of a key only rise", {
+      changedIn: entry.changedAtRevision,
+      main,
+    });
     entry.changedAtRevision = main;
     entry.supersededRevision = row === undefined ? (0 as Revision) : modRevisionOfLatest(row);
     entry.supersededRow = row;
@@ -187,7 +204,11 @@ export class BatchChanges {
   /** Returns the net number of keys that the changes add to a range. It may be negative. */
   keyCountDelta(from: Uint8Array, to: Uint8Array | undefined): number {
     let delta = 0;
-    for (let link = this.#latestChanges.from(from); link !== undefined && isBefore(link.key, to); link = link.next) {
+    for (
+      let link = this.#latestChanges.from(from);
+      link !== undefined && isBefore(link.key, to);
+      link = link.next
+    ) {
       delta += keyCountDelta(link.change);
       this.cost.rows += 1;
     }

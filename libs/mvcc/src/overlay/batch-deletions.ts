@@ -17,7 +17,9 @@ import { LOOKUPS_MAX, type BatchEntries } from "./batch-entries";
 import { BATCH_ARENA } from "./batch-memory";
 import { LatestEntry } from "./latest-entry";
 
-/** A range delete first scans up to this many rows and deletes them one by one. Most ranges have fewer rows. */
+/**
+ * A range delete first scans up to this many rows and deletes them one by one. Most ranges have fewer rows.
+ */
 const INITIAL_SCAN_ROWS = 32;
 
 const SCRATCH_USER_KEY = new ScratchMemory();
@@ -37,7 +39,10 @@ export interface Deletion {
 /** The options of bulk deletions, which write their rows straight into the engine's batch. */
 export interface BulkDeleteOptions {
   readonly batch: WriteBatch;
-  /** How many keys an apply batch deletes one by one, with an in-memory entry for each, before it switches to bulk deletion. */
+  /**
+   * How many keys an apply batch deletes one by one, with an in-memory entry for each, before it switches to
+   * bulk deletion.
+   */
   readonly afterKeys: number;
 }
 
@@ -79,7 +84,10 @@ export class BatchDeletions {
     return true;
   }
 
-  /** How many more keys may be deleted one by one, with an in-memory entry for each, before bulk deletion begins. */
+  /**
+   * How many more keys may be deleted one by one, with an in-memory entry for each, before bulk deletion
+   * begins.
+   */
   get #entryDeletionsLeft(): number {
     const { bulkDelete } = this.dependencies;
     if (bulkDelete === undefined) return Number.POSITIVE_INFINITY;
@@ -102,7 +110,11 @@ export class BatchDeletions {
     while (nextKey !== undefined && !mustPause()) {
       const hasChangesInRange = entries.removed.overlaps(nextKey, to) || changes.hasChangeIn(nextKey, to);
       const scan = { from: nextKey, to, sharedBytes: 0, keysOnly: false, rowsMax: LOOKUPS_MAX };
-      const { names, values, isLast } = readNamed<MvccColumn>(hasChangesInRange ? overlay : base, "latest", scan);
+      const { names, values, isLast } = readNamed<MvccColumn>(
+        hasChangesInRange ? overlay : base,
+        "latest",
+        scan,
+      );
       if (!hasChangesInRange) changes.cost.rows += names.length;
       if (!this.#tryDeleteWithEntries(names, deletion)) this.#deleteInBulk(names, values, deletion);
       nextKey = isLast ? undefined : successorOf(keyFromBinaryString(names.at(-1)!, SCRATCH_USER_KEY));

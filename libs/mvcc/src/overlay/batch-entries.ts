@@ -8,12 +8,18 @@ import type { BatchChanges } from "./batch-changes";
 import { BATCH_ARENA } from "./batch-memory";
 import { LatestEntry } from "./latest-entry";
 
-/** The maximum number of rows that one call to the storage engine looks up. A larger batch would save little time, and need more memory at once. */
+/**
+ * The maximum number of rows that one call to the storage engine looks up. A larger batch would save little
+ * time, and need more memory at once.
+ */
 export const LOOKUPS_MAX = 1000;
 
 const NOTHING_PREFETCHED = new PrefetchedEntries<LatestEntry>([], []);
 
-/** The in-memory entries of the keys that one apply batch has read or changed. Each key is loaded from the store only once, in a batched lookup if possible. */
+/**
+ * The in-memory entries of the keys that one apply batch has read or changed. Each key is loaded from the
+ * store only once, in a batched lookup if possible.
+ */
 export class BatchEntries {
   readonly #entries = new Map<string, LatestEntry>();
   #prefetched = NOTHING_PREFETCHED;
@@ -29,17 +35,26 @@ export class BatchEntries {
     return this.#bulkDeletedKeys;
   }
 
-  /** Returns the in-memory entry of a key, given as a binary string, if there is one. Unlike `findTouched`, this creates no entry for a key that was deleted in bulk. */
+  /**
+   * Returns the in-memory entry of a key, given as a binary string, if there is one. Unlike `findTouched`,
+   * this creates no entry for a key that was deleted in bulk.
+   */
   peek(keyString: string): LatestEntry | undefined {
     return this.#entries.get(keyString);
   }
 
-  /** Loads the keys that the next commands will look up. Pass them in about the order of the lookups. The key arrays are retained without a copy. */
+  /**
+   * Loads the keys that the next commands will look up. Pass them in about the order of the lookups. The key
+   * arrays are retained without a copy.
+   */
   prefetch(keys: readonly Uint8Array[]): void {
     this.#prefetched = new PrefetchedEntries(keys, this.#loadAll(keys));
   }
 
-  /** Calls `visit` with the in-memory entry of each key, in the order of `keys`. The key arrays are retained without a copy. */
+  /**
+   * Calls `visit` with the in-memory entry of each key, in the order of `keys`. The key arrays are retained
+   * without a copy.
+   */
   forEachEntry(keys: readonly Uint8Array[], visit: (entry: LatestEntry) => void): void {
     for (let from = 0; from < keys.length; from += LOOKUPS_MAX)
       for (const entry of this.load(keys.slice(from, from + LOOKUPS_MAX))) visit(entry);
@@ -52,7 +67,9 @@ export class BatchEntries {
     return entries;
   }
 
-  /** Returns the in-memory entries of the keys. Rows that aren't loaded yet are read with one batched lookup. */
+  /**
+   * Returns the in-memory entries of the keys. Rows that aren't loaded yet are read with one batched lookup.
+   */
   load(keys: readonly Uint8Array[]): readonly LatestEntry[] {
     const unloadedEntries: LatestEntry[] = [];
     const entries = keys.map((key) => {
@@ -85,7 +102,10 @@ export class BatchEntries {
     return entry;
   }
 
-  /** Copies the entry of a key from an earlier write step of the same batch. If the key changes again within the same revision, the second change then supersedes the same version as the first change. */
+  /**
+   * Copies the entry of a key from an earlier write step of the same batch. If the key changes again within
+   * the same revision, the second change then supersedes the same version as the first change.
+   */
   carryOver({ key, row, changedAtRevision, supersededRevision }: LatestEntry): void {
     const entry = new LatestEntry(key, row);
     entry.changedAtRevision = changedAtRevision;
@@ -93,12 +113,17 @@ export class BatchEntries {
     this.#entries.set(binaryString(key), entry);
   }
 
-  /** Returns the in-memory entry of a key that the apply batch has already read or changed. For a key that was deleted in bulk, the entry is created now. */
+  /**
+   * Returns the in-memory entry of a key that the apply batch has already read or changed. For a key that was
+   * deleted in bulk, the entry is created now.
+   */
   findTouched(keyString: string, key: Uint8Array): LatestEntry | undefined {
     const existing = this.#entries.get(keyString);
     if (existing !== undefined) return existing;
     const deleteRevision = this.#bulkDeletedKeys.markMaterialized(key);
-    return deleteRevision === undefined ? undefined : this.#materializeEntry(key, this.base.get("latest", key)!, deleteRevision);
+    return deleteRevision === undefined
+      ? undefined
+      : this.#materializeEntry(key, this.base.get("latest", key)!, deleteRevision);
   }
 
   /** Creates the entry that a key would have if it had not been deleted in bulk. */

@@ -2,7 +2,10 @@ import { hasValueReference, liveKeyValueBytes } from "../rows/latest-row";
 import type { ChangedLatestRow } from "../changes/sorted-rows";
 import type { Revision, ValueLocation } from "../model/types";
 
-/** The in-memory state of a key that the current apply batch has read or changed. A change replaces `row`, and never modifies its bytes. */
+/**
+ * The in-memory state of a key that the current apply batch has read or changed. A change replaces `row`, and
+ * never modifies its bytes.
+ */
 export class LatestEntry implements ChangedLatestRow {
   row: Uint8Array | undefined;
   largeValue: Uint8Array | undefined;
@@ -14,9 +17,14 @@ export class LatestEntry implements ChangedLatestRow {
   changedAtRevision = 0 as Revision;
   /** The key's mod revision before the revision that last changed it; 0 if the key didn't exist then. */
   supersededRevision = 0 as Revision;
-  /** The size of the `history` row that the key's last change created; 0 if the change created no such row. */
+  /**
+   * The size of the `history` row that the key's last change created; 0 if the change created no such row.
+   */
   historyBytes = 0;
-  /** Set if the key's last change replaced a large value that was put in the same main revision: the sub-revision of that put. Nothing refers to its value any more. See `ValueChange`. */
+  /**
+   * Set if the key's last change replaced a large value that was put in the same main revision: the
+   * sub-revision of that put. Nothing refers to its value any more. See `ValueChange`.
+   */
   droppedSub: number | undefined;
   supersededValue: ValueLocation | undefined;
   /** The key's `latest` row from before the revision that last changed it. */

@@ -42,7 +42,10 @@ export class OverlayView implements ReadView {
     this.deletions = new BatchDeletions({ base, overlay: this, entries, changes, bulkDelete });
   }
 
-  /** The underlying view's cache of large values. The cache has no values that this apply batch has put, so those miss and are read from the overlay. */
+  /**
+   * The underlying view's cache of large values. The cache has no values that this apply batch has put, so
+   * those miss and are read from the overlay.
+   */
   get values(): ReadView["values"] {
     const { values } = this.base;
     return (
@@ -106,12 +109,14 @@ export class OverlayView implements ReadView {
 
   countKeys(from: Uint8Array, to: Uint8Array | undefined, options: CountOptions): KeyCount | undefined {
     const { revision } = options;
-    // The underlying store can't count at a revision that this batch has created, because the batch isn't written yet.
+    // The underlying store can't count at a revision that this batch has created, because the batch isn't
+    // written yet.
     if (revision !== undefined && this.changes.affectsRevision(revision)) return undefined;
     this.entries.materializeBulkDeletions(from, to);
     const storedCount = this.base.countKeys?.(from, to, options);
     this.cost.rows += storedCount?.read ?? 0;
-    if (storedCount === undefined || revision !== undefined || !this.changes.hasChangeIn(from, to)) return storedCount;
+    if (storedCount === undefined || revision !== undefined || !this.changes.hasChangeIn(from, to))
+      return storedCount;
     return {
       ...storedCount,
       tail: undefined,

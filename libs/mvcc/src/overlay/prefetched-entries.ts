@@ -1,7 +1,13 @@
-/** The maximum number of prefetched keys that a lookup skips. Skips occur because a transaction doesn't look up the keys of the branch that it doesn't take. */
+/**
+ * The maximum number of prefetched keys that a lookup skips. Skips occur because a transaction doesn't look
+ * up the keys of the branch that it doesn't take.
+ */
 const SKIPPED_KEYS_MAX = 128;
 
-/** The entries of prefetched keys. Commands look the keys up in about the order of the prefetch, and with the same key objects. So most lookups compare one pointer, and need neither a string nor a `Map`. */
+/**
+ * The entries of prefetched keys. Commands look the keys up in about the order of the prefetch, and with the
+ * same key objects. So most lookups compare one pointer, and need neither a string nor a `Map`.
+ */
 export class PrefetchedEntries<Entry> {
   #nextIndex = 0;
 
@@ -11,7 +17,10 @@ export class PrefetchedEntries<Entry> {
     private readonly entries: readonly Entry[],
   ) {}
 
-  /** Returns the entry of `key` if it is among the next prefetched keys. `undefined` doesn't prove that the key has no entry. */
+  /**
+   * Returns the entry of `key` if it is among the next prefetched keys. `undefined` doesn't prove that the
+   * key has no entry.
+   */
   find(key: Uint8Array): Entry | undefined {
     const end = Math.min(this.#nextIndex + SKIPPED_KEYS_MAX, this.keys.length);
     for (let index = this.#nextIndex; index < end; index += 1) {

@@ -34,7 +34,8 @@ export function lastVersions(
 ): { readonly versions: readonly StoredVersion[]; readonly count: number } | undefined {
   const { key, limit, sortOrder, sortTarget } = request;
   const isPastRevision = request.revision > 0 && request.revision < currentRevision;
-  if (sortOrder !== "descend" || sortTarget !== "key" || isPastRevision || isFiltered(request)) return undefined;
+  if (sortOrder !== "descend" || sortTarget !== "key" || isPastRevision || isFiltered(request))
+    return undefined;
   if (limit <= 0 || limit >= budget.rows) return undefined;
   const to = upperBound(request);
   const keyCount = view.countKeys?.(key, to, { readMax: budget.rows, lastKeys: limit });

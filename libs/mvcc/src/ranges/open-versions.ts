@@ -41,7 +41,9 @@ export function openStoredVersions(
   if (isSingleKey(keyRange))
     return new SingleKeyVersions(
       keyRange.key,
-      revision < currentRevision ? versionAt(view, keyRange.key, revision) : currentVersion(view, keyRange.key),
+      revision < currentRevision
+        ? versionAt(view, keyRange.key, revision)
+        : currentVersion(view, keyRange.key),
     );
   if (isEmptyRange(keyRange)) return new SingleKeyVersions(keyRange.key, undefined);
   if (revision < currentRevision) return new PastVersions(view, keyRange, revision, budget);

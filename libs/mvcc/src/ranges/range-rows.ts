@@ -3,7 +3,10 @@ import type { KeyValue, RangeRequest, StoredVersion } from "../model/types";
 import type { ReadView } from "../model/view";
 import { withoutValue, withValues } from "../rows/stored-version";
 
-/** An upper bound for the bytes that a key-value takes in a response, besides its key and value. The number must never change, because it affects whether a replicated command runs. */
+/**
+ * An upper bound for the bytes that a key-value takes in a response, besides its key and value. The number
+ * must never change, because it affects whether a replicated command runs.
+ */
 export const KEY_VALUE_OVERHEAD_BYTES = 64;
 
 export function isFiltered(request: RangeRequest): boolean {

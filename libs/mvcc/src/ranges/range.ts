@@ -11,7 +11,10 @@ import { detachedCopy, withoutValue, withValues } from "../rows/stored-version";
 import type { Versions } from "./versions";
 import type { ReadView, KeyCount } from "../model/view";
 
-/** The minimum `limit` at which a range request is treated as the first page of a paginated list. Requests with a lower limit are frequent, and are rarely followed by a second page. */
+/**
+ * The minimum `limit` at which a range request is treated as the first page of a paginated list. Requests
+ * with a lower limit are frequent, and are rarely followed by a second page.
+ */
 const PAGE_KEYS_MIN = 100;
 
 /**
@@ -29,17 +32,24 @@ export function range(
   shouldCount = true,
 ): RangeResponse {
   if (limitsBeforeSorting(request) || isOrderIrrelevant(request)) {
-    return readRangeInKeyOrder(view, request, currentRevision, { counting: shouldCount, budget: undefined }).response;
+    return readRangeInKeyOrder(view, request, currentRevision, { counting: shouldCount, budget: undefined })
+      .response;
   }
   const budget: RangeBudget = { bytes: Number.POSITIVE_INFINITY, rows: Number.POSITIVE_INFINITY };
   const sortedResult = readSortedRange(view, request, currentRevision, budget, Number.POSITIVE_INFINITY);
-  invariant(sortedResult !== undefined && "response" in sortedResult, "a range without a budget is read whole");
+  invariant(
+    sortedResult !== undefined && "response" in sortedResult,
+    "a range without a budget is read whole",
+  );
   return shouldCount ? sortedResult.response : { ...sortedResult.response, count: 0 };
 }
 
 /** A part of a range. `next` is the start of the rest; `undefined` if this is the last part. */
 export interface RangeSlice {
-  /** The response for this slice of the range. Its `count` is the number of keys read for this slice. Its `more` is true if the limit was reached and at least one more key exists. */
+  /**
+   * The response for this slice of the range. Its `count` is the number of keys read for this slice. Its
+   * `more` is true if the limit was reached and at least one more key exists.
+   */
   readonly response: RangeResponse;
   readonly next: Uint8Array | undefined;
 }
@@ -151,7 +161,10 @@ function readRangeInKeyOrder(
 }
 
 interface CollectedVersions {
-  /** The versions that pass the request's filters. One extra version beyond the limit indicates that the range has more. */
+  /**
+   * The versions that pass the request's filters. One extra version beyond the limit indicates that the range
+   * has more.
+   */
   readonly matches: StoredVersion[];
   /** The number of all versions that were read. */
   readonly read: number;
@@ -161,7 +174,10 @@ interface CollectedVersions {
   readonly next: Uint8Array | undefined;
 }
 
-/** Reads versions until the request's limit or the read budget is reached, and collects those that pass the filters. Reads at least one row, and no large values. */
+/**
+ * Reads versions until the request's limit or the read budget is reached, and collects those that pass the
+ * filters. Reads at least one row, and no large values.
+ */
 function collectVersions(
   versions: Versions,
   request: RangeRequest,
@@ -187,7 +203,8 @@ function collectVersions(
     if (hasFilters && !matchesFilters(request, version)) continue;
     const retainedVersion = dropsValues ? withoutValue(version) : version;
     matches.push(hasFilters ? detachedCopy(retainedVersion) : retainedVersion);
-    if (matches.length === limit && !isSingleKey(request)) page = { count: readCount, next: versions.nextKey };
+    if (matches.length === limit && !isSingleKey(request))
+      page = { count: readCount, next: versions.nextKey };
     if (budget !== undefined) budget.bytes -= versionBytes(retainedVersion);
   }
 }

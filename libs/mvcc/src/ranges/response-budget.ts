@@ -6,11 +6,17 @@ import { limitsBeforeSorting } from "./sorting";
 import type { RangeRequest, Revision } from "../model/types";
 import type { ReadView } from "../model/view";
 
-/** The minimum fraction of the response budget that each command gets. This keeps a small response from being deferred just because earlier responses were large. */
+/**
+ * The minimum fraction of the response budget that each command gets. This keeps a small response from being
+ * deferred just because earlier responses were large.
+ */
 const COMMAND_FRACTION_MIN = 1 / 256;
 /** The limit for all responses that their clients haven't fetched yet, as a multiple of `bytesMax`. */
 const UNSENT_BUDGET_FACTOR = 4;
-/** Key-values that are scanned but not returned are charged to the budget with this fraction of their size. They cost time, but no memory. */
+/**
+ * Key-values that are scanned but not returned are charged to the budget with this fraction of their size.
+ * They cost time, but no memory.
+ */
 const SCANNED_BYTES_WEIGHT = 1 / 16;
 /** The rows that are read at most to find the last keys of a range. */
 const LAST_KEYS_READ_ROWS_MAX = 10_000;
@@ -20,7 +26,10 @@ const LAST_KEYS_READ_ROWS_MAX = 10_000;
  * for its responses. A range that exceeds the budget becomes an `UnreadRange`, and is read later.
  */
 export class ResponseBudget {
-  /** The total size of the key-values that commands have requested so far, including those that exceeded the budget. */
+  /**
+   * The total size of the key-values that commands have requested so far, including those that exceeded the
+   * budget.
+   */
   requestedBytes = 0;
   #remainingBytes: number;
 
@@ -56,7 +65,10 @@ export class ResponseBudget {
 
   #measureLastKeys(view: ReadView, request: RangeRequest, currentRevision: Revision): number | undefined {
     if (isSingleKey(request)) return undefined;
-    const last = lastVersions(view, request, currentRevision, { bytes: Infinity, rows: LAST_KEYS_READ_ROWS_MAX });
+    const last = lastVersions(view, request, currentRevision, {
+      bytes: Infinity,
+      rows: LAST_KEYS_READ_ROWS_MAX,
+    });
     return last?.versions.reduce((bytes, version) => bytes + sizeInResponse(version, request.keysOnly), 0);
   }
 
@@ -79,7 +91,8 @@ export class ResponseBudget {
           largestMatchBytes = Math.max(largestMatchBytes, size);
           versionsLeft -= 1;
         }
-        // A sorted range may return any of its key-values, so assume that each returned key-value is as large as the largest match.
+        // A sorted range may return any of its key-values, so assume that each returned key-value is as large
+        // as the largest match.
         const returnedBytes =
           request.limit > 0 ? Math.min(matchedBytes, request.limit * largestMatchBytes) : matchedBytes;
         chargedBytes = Math.max(returnedBytes, Math.ceil(SCANNED_BYTES_WEIGHT * scannedBytes));

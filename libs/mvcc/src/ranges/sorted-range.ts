@@ -8,9 +8,15 @@ import type { KeyValue, RangeRequest, RangeResponse, Revision, StoredVersion } f
 import type { ReadView } from "../model/view";
 import { detachedCopy, withoutValue } from "../rows/stored-version";
 
-/** The maximum size of the response to a range request that isn't in key order. Such a response must be in memory as a whole to be sorted. */
+/**
+ * The maximum size of the response to a range request that isn't in key order. Such a response must be in
+ * memory as a whole to be sorted.
+ */
 export const SORTED_BYTES_MAX = 32 * 1024 * 1024;
-/** How many times a compaction may force a stepwise read to restart. After that many restarts, the range is read in a single step. */
+/**
+ * How many times a compaction may force a stepwise read to restart. After that many restarts, the range is
+ * read in a single step.
+ */
 export const RESTARTS_MAX = 2;
 
 export type SortedRangeResult =
@@ -24,7 +30,11 @@ export interface SortedRangeSource {
   readonly bytesMax?: number;
 }
 
-/** Reads a range whose sort order isn't key order. The read runs in steps, and the store may change between them. All steps read at the revision of the first step. The class first selects the versions to return, and then reads only their values. */
+/**
+ * Reads a range whose sort order isn't key order. The read runs in steps, and the store may change between
+ * them. All steps read at the revision of the first step. The class first selects the versions to return, and
+ * then reads only their values.
+ */
 export class SortedRange implements Disposable {
   #readGenerator = this.#readInSteps();
   #budget: RangeBudget = { bytes: 0, rows: 0 };
@@ -115,7 +125,10 @@ export class SortedRange implements Disposable {
   }
 }
 
-/** A top-k selection of the first versions in a request's sort order. It keeps at most about twice as many versions as the request's limit. */
+/**
+ * A top-k selection of the first versions in a request's sort order. It keeps at most about twice as many
+ * versions as the request's limit.
+ */
 class TopVersions {
   /** The number of all versions, including those that the filters exclude. */
   count = 0;
@@ -147,7 +160,8 @@ class TopVersions {
     if (!matchesFilters(request, version)) return;
     this.#matchCount += 1;
     if (limit > 0 && this.#limitsBeforeSorting && this.#matchCount > limit + 1) return;
-    // A version that ties with the cutoff (the last version within the limit) comes later in key order, so it is beyond the limit.
+    // A version that ties with the cutoff (the last version within the limit) comes later in key order, so it
+    // is beyond the limit.
     if (this.#cutoff !== undefined && this.#compare(version, this.#cutoff) >= 0) return;
     const candidate = needsNoValues(request) ? withoutValue(version) : version;
     this.#candidates.push(detachedCopy(candidate));

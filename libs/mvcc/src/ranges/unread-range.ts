@@ -46,7 +46,10 @@ export type CurrentStore = () => { readonly view: ReadView; readonly revision: R
 export interface UnreadRangeLimits {
   /** The bytes of the key-values in one chunk. The last key-value may exceed them. Default 128 KiB. */
   readonly chunkBytes?: number;
-  /** Returns how much memory one pass over a sorted range may use for the key-values that it selects. The result may change during the pass. */
+  /**
+   * Returns how much memory one pass over a sorted range may use for the key-values that it selects. The
+   * result may change during the pass.
+   */
   readonly sortedBytes: () => number;
 }
 
@@ -170,7 +173,10 @@ export class UnreadRangeReader {
       yield chunk.filter((version) => matchesFilters(range.request, version));
   }
 
-  /** Yields all versions that the range sees, in key order: the versions at the request's revision, overlaid with the changes of the earlier operations in the same transaction. */
+  /**
+   * Yields all versions that the range sees, in key order: the versions at the request's revision, overlaid
+   * with the changes of the earlier operations in the same transaction.
+   */
   *#visibleVersions({ request, changed, interim }: UnreadRange): Chunks<StoredVersion> {
     const versionsPutByTxn: readonly StoredVersion[] =
       interim ??

@@ -44,7 +44,10 @@ export class VersionsWithValues implements Omit<Versions, "countRemaining"> {
     this.versions.close();
   }
 
-  /** Collects `first` and the following versions into a group whose large values will be read with one lookup. The group ends at the first version whose value is already loaded. */
+  /**
+   * Collects `first` and the following versions into a group whose large values will be read with one lookup.
+   * The group ends at the first version whose value is already loaded.
+   */
   #readAhead(first: StoredVersion): readonly StoredVersion[] {
     const versions = [first];
     let bytes = 0;

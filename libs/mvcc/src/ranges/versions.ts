@@ -28,16 +28,28 @@ export interface Versions {
   countRemaining(readMax?: number): KeyCount;
   /** The key from which another reader can continue. */
   readonly nextKey: Uint8Array;
-  /** True if `next` has stopped before the end of the range, because the read budget was used up by skipping keys that have no visible version. */
+  /**
+   * True if `next` has stopped before the end of the range, because the read budget was used up by skipping
+   * keys that have no visible version.
+   */
   readonly isTruncated?: boolean;
   close(): void;
 }
 
-/** The maximum number of rows that are counted with the already open iterator, which also reads values. For more rows, a new keys-only iterator is faster, although it takes tens of microseconds to open. */
+/**
+ * The maximum number of rows that are counted with the already open iterator, which also reads values. For
+ * more rows, a new keys-only iterator is faster, although it takes tens of microseconds to open.
+ */
 const COUNT_WITH_VALUES_MAX = 64;
-/** If a range request has read at most this many rows, its count starts again at the beginning of the range, where cached counts are likely to exist. */
+/**
+ * If a range request has read at most this many rows, its count starts again at the beginning of the range,
+ * where cached counts are likely to exist.
+ */
 const RECOUNTED_ROWS_MAX = 384;
-/** How many `history` rows of one key are skipped one by one before the scan seeks past the rest. A seek costs about as much as this many steps. */
+/**
+ * How many `history` rows of one key are skipped one by one before the scan seeks past the rest. A seek costs
+ * about as much as this many steps.
+ */
 const STEPS_BEFORE_SEEK = 8;
 
 /** The current version of a key. */
@@ -101,7 +113,12 @@ export class CurrentVersions implements Versions {
     return { ...remainder, count: count + remainder.count, read: count + remainder.read };
   }
 
-  /** Counts the remaining keys with the view's cached counts. A count from a new start key must read the keys near that key. In a queue, clients request the first keys again and again while those keys change, but the start of the range stays the same. So after a short read, this counts from the start of the range and subtracts the rows that were read. */
+  /**
+   * Counts the remaining keys with the view's cached counts. A count from a new start key must read the keys
+   * near that key. In a queue, clients request the first keys again and again while those keys change, but
+   * the start of the range stays the same. So after a short read, this counts from the start of the range and
+   * subtracts the rows that were read.
+   */
   #countWithCachedCounts(options: CountOptions): KeyCount | undefined {
     if (this.#rowsRead > 0 && this.#rowsRead <= RECOUNTED_ROWS_MAX) {
       const countFromStart = this.#view.countKeys?.(this.#start, this.#to, options);
@@ -158,7 +175,10 @@ export class PastVersions implements Versions {
   #lastVisited: Pick<Row, "key"> | undefined;
   isTruncated = false;
 
-  /** @param budget The read budget, which is charged for each skipped key that has no visible version. A prefix that is used as a queue may have any number of such deleted keys. */
+  /**
+   * @param budget The read budget, which is charged for each skipped key that has no visible version. A
+   *   prefix that is used as a queue may have any number of such deleted keys.
+   */
   constructor(
     view: ReadView,
     range: KeyRange,
@@ -191,9 +211,16 @@ export class PastVersions implements Versions {
       else if (historyUserKey === undefined) comparison = -1;
       else comparison = compareBytes(latestRow.key, historyUserKey);
       const visibleLatestVersion = comparison <= 0 ? this.#takeLatest(latestRow!) : undefined;
-      const visibleHistoryRow = comparison >= 0 ? this.#skipHistoryOfKey(visibleLatestVersion === undefined) : undefined;
+      const visibleHistoryRow =
+        comparison >= 0 ? this.#skipHistoryOfKey(visibleLatestVersion === undefined) : undefined;
       const version =
-        visibleLatestVersion ?? (visibleHistoryRow && decodeHistoryVersion(historyUserKey!, modRevisionOfHistoryKey(visibleHistoryRow.key), visibleHistoryRow.value));
+        visibleLatestVersion ??
+        (visibleHistoryRow &&
+          decodeHistoryVersion(
+            historyUserKey!,
+            modRevisionOfHistoryKey(visibleHistoryRow.key),
+            visibleHistoryRow.value,
+          ));
       if (version !== undefined) {
         this.#lastVisited = version;
         return version;
@@ -246,7 +273,8 @@ export class PastVersions implements Versions {
     const prefix = prefixOfHistoryKey(this.#historyRow!.key);
     let visibleRow: VersionRow | undefined;
     if (needsVersion) {
-      // A key's rows are sorted newest first. So this finds the newest version at or before the revision. That version was visible unless it had already been superseded by then.
+      // A key's rows are sorted newest first. So this finds the newest version at or before the revision.
+      // That version was visible unless it had already been superseded by then.
       const candidate = this.#advanceToHistoryRow(
         prefix,
         (row) => modRevisionOfHistoryKey(row.key) <= this.#revision,
@@ -259,7 +287,10 @@ export class PastVersions implements Versions {
     return visibleRow;
   }
 
-  /** Advances through the `history` rows of one key, starting at the current row, until `isMatch` is true. Returns that row, or `undefined` if no row of the key matches. */
+  /**
+   * Advances through the `history` rows of one key, starting at the current row, until `isMatch` is true.
+   * Returns that row, or `undefined` if no row of the key matches.
+   */
   #advanceToHistoryRow(
     prefix: Uint8Array,
     isMatch: (row: Row) => boolean,

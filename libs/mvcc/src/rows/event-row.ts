@@ -27,11 +27,21 @@ import { NO_LEASE, type Event, type KeyValue, type Revision, type ValueLocation 
  * bytes of an event don't depend on its row, and the effect hash can cover them.
  */
 const PLAIN_FORMAT = 2;
-/** The format of an event row with a single put, whose large value a row of `latest` or `history` refers to. Compaction deletes such an event row together with the referring row. */
+/**
+ * The format of an event row with a single put, whose large value a row of `latest` or `history` refers to.
+ * Compaction deletes such an event row together with the referring row.
+ */
 const LARGE_VALUE_FORMAT = 3;
-/** Like `LARGE_VALUE_FORMAT`, but the row's header also has the location of the value that the put superseded. The location isn't part of the encoded event, because it may differ between members. */
+/**
+ * Like `LARGE_VALUE_FORMAT`, but the row's header also has the location of the value that the put superseded.
+ * The location isn't part of the encoded event, because it may differ between members.
+ */
 const LINKED_LARGE_VALUE_FORMAT = 4;
-const READABLE_FORMATS: readonly (number | undefined)[] = [PLAIN_FORMAT, LARGE_VALUE_FORMAT, LINKED_LARGE_VALUE_FORMAT];
+const READABLE_FORMATS: readonly (number | undefined)[] = [
+  PLAIN_FORMAT,
+  LARGE_VALUE_FORMAT,
+  LINKED_LARGE_VALUE_FORMAT,
+];
 const LINKED_HEADER_BYTES = 9;
 export const EVENT_ROW_HEADER_BYTES_MAX = LINKED_HEADER_BYTES;
 
@@ -70,7 +80,10 @@ export function encodeDelete(writer: ByteWriter, key: Uint8Array, event: EventMe
 
 type EventMetadata = Omit<Event, "kind" | "kv">;
 
-/** Returns the size (key and value) of the event row for a put with a large value. Such a put gets a row of its own, which ends with the value's bytes. */
+/**
+ * Returns the size (key and value) of the event row for a put with a large value. Such a put gets a row of
+ * its own, which ends with the value's bytes.
+ */
 export function valueRowBytes(
   kv: KeyValue,
   { main, sub, supersededRevision, historyBytes }: EventMetadata,
@@ -91,7 +104,12 @@ export function valueRowBytes(
 }
 
 /** Writes the part that puts and deletes have in common. */
-function encodeCommonFields(writer: ByteWriter, kindFlags: number, key: Uint8Array, event: EventMetadata): void {
+function encodeCommonFields(
+  writer: ByteWriter,
+  kindFlags: number,
+  key: Uint8Array,
+  event: EventMetadata,
+): void {
   const { main, sub, supersededRevision, historyBytes } = event;
   let flags = kindFlags;
   if (sub === 0) flags |= FLAG_FIRST_OF_REVISION;
@@ -149,12 +167,18 @@ export function writeEventRowHeader(
   writeUint32(row, 5, supersededValue.rowBytes);
 }
 
-/** Builds a plain event row from a copy of the encoded events. A plain row holds no large value that other rows refer to. */
+/**
+ * Builds a plain event row from a copy of the encoded events. A plain row holds no large value that other
+ * rows refer to.
+ */
 export function eventRow(encodedEvents: Uint8Array): Uint8Array {
   return concatBytes([Uint8Array.of(PLAIN_FORMAT), encodedEvents]);
 }
 
-/** Returns true if this event row has a single put, whose large value a row of `latest` or `history` refers to. */
+/**
+ * Returns true if this event row has a single put, whose large value a row of `latest` or `history` refers
+ * to.
+ */
 export function holdsValue(row: Uint8Array): boolean {
   return row[0] === LARGE_VALUE_FORMAT || row[0] === LINKED_LARGE_VALUE_FORMAT;
 }
@@ -164,7 +188,9 @@ export function holdsValue(row: Uint8Array): boolean {
  * record it.
  */
 export function readSupersededValueLocation(row: Uint8Array): ValueLocation | undefined {
-  return row[0] === LINKED_LARGE_VALUE_FORMAT ? { sub: readUint32(row, 1), rowBytes: readUint32(row, 5) } : undefined;
+  return row[0] === LINKED_LARGE_VALUE_FORMAT
+    ? { sub: readUint32(row, 1), rowBytes: readUint32(row, 5) }
+    : undefined;
 }
 
 /** All events of a row, in order. Keys and values are views into the row. */
@@ -190,7 +216,9 @@ export function decodeEventRow(key: Uint8Array, row: Uint8Array): Event[] {
 
 function decodeEvent(reader: ByteReader, flags: number, main: Revision, sub: number): Event {
   const key = reader.raw(reader.varint());
-  const supersededRevision = ((flags & FLAG_SUPERSEDES_VERSION) === 0 ? 0 : main - reader.varint()) as Revision;
+  const supersededRevision = (
+    (flags & FLAG_SUPERSEDES_VERSION) === 0 ? 0 : main - reader.varint()
+  ) as Revision;
   const historyBytes = (flags & FLAG_HAS_HISTORY_BYTES) === 0 ? 0 : reader.varint();
   if ((flags & FLAG_DELETE) !== 0)
     return { kind: "delete", main, sub, kv: tombstone(key, main), supersededRevision, historyBytes };
@@ -214,12 +242,17 @@ export function tombstone(key: Uint8Array, main: Revision): Event["kv"] {
   };
 }
 
-/** An event row has an unknown format: a newer Quorate version wrote it, or it is corrupt. This member must not use the store any more. */
+/**
+ * An event row has an unknown format: a newer Quorate version wrote it, or it is corrupt. This member must
+ * not use the store any more.
+ */
 export class EventFormatError extends Error {
   override readonly name = "EventFormatError";
   readonly code = "event-format";
 
   constructor(readonly format: number | undefined) {
-    super(`Cannot read an event row of format ${format}: this version knows formats up to ${LINKED_LARGE_VALUE_FORMAT}`);
+    super(
+      `Cannot read an event row of format ${format}: this version knows formats up to ${LINKED_LARGE_VALUE_FORMAT}`,
+    );
   }
 }

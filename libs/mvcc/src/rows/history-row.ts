@@ -37,12 +37,18 @@ const SUPERSEDING_REVISION_OFFSET = 24;
 /** The same size as the header of a `latestRow` row, so that `toHistoryRow` can copy the whole row. */
 const HISTORY_HEADER_BYTES = LATEST_HEADER_BYTES;
 
-/** Returns the common prefix of all `history` row keys of the user key `key`. The prefix sorts before these rows, and after the rows of all smaller user keys. */
+/**
+ * Returns the common prefix of all `history` row keys of the user key `key`. The prefix sorts before these
+ * rows, and after the rows of all smaller user keys.
+ */
 export function historyPrefix(key: Uint8Array): Uint8Array {
   return allocateEscapedKey(key, 0, UNPOOLED_ALLOCATOR);
 }
 
-/** Returns the `history` row key of the version with this mod revision. A seek to the result finds the newest version at or before that revision. */
+/**
+ * Returns the `history` row key of the version with this mod revision. A seek to the result finds the newest
+ * version at or before that revision.
+ */
 export function historyKey(key: Uint8Array, modRevision: Revision, memory = UNPOOLED_ALLOCATOR): Uint8Array {
   const rowKey = allocateEscapedKey(key, REVISION_BYTES, memory);
   writeUint64(rowKey, rowKey.length - REVISION_BYTES, Number.MAX_SAFE_INTEGER - modRevision);
@@ -72,7 +78,10 @@ export function modRevisionOfHistoryKey(rowKey: Uint8Array): Revision {
   return (Number.MAX_SAFE_INTEGER - readUint64(rowKey, rowKey.length - REVISION_BYTES)) as Revision;
 }
 
-/** Extracts the user key from the prefix of a `history` row key. The result is a view into the prefix, unless the key has zero bytes that had to be unescaped. */
+/**
+ * Extracts the user key from the prefix of a `history` row key. The result is a view into the prefix, unless
+ * the key has zero bytes that had to be unescaped.
+ */
 export function userKeyOfPrefix(prefix: Uint8Array): Uint8Array {
   const escapedKey = prefix.subarray(0, prefix.length - TERMINATOR_BYTES);
   if (escapedKey.indexOf(0) === -1) return escapedKey;
@@ -87,8 +96,14 @@ export function userKeyOfPrefix(prefix: Uint8Array): Uint8Array {
 }
 
 /** Makes the `history` row of a version from its `latestRow` row. */
-export function toHistoryRow(latestRow: Uint8Array, supersedingRevision: Revision, memory: Allocator): Uint8Array {
-  invariant(latestRow.length >= LATEST_HEADER_BYTES, "a latest row has a header", { length: latestRow.length });
+export function toHistoryRow(
+  latestRow: Uint8Array,
+  supersedingRevision: Revision,
+  memory: Allocator,
+): Uint8Array {
+  invariant(latestRow.length >= LATEST_HEADER_BYTES, "a latest row has a header", {
+    length: latestRow.length,
+  });
   const row = memory.allocate(latestRow.length);
   // One copy of the whole row is faster than one for each part. Only version and lease move.
   row.set(latestRow);
@@ -98,12 +113,20 @@ export function toHistoryRow(latestRow: Uint8Array, supersedingRevision: Revisio
   return row;
 }
 
-/** Returns the size (key and value) that a superseded version's `history` row has with its value inline. The size goes into the hash by which members compare their applied changes, so it must not depend on where the value is really stored. */
+/**
+ * Returns the size (key and value) that a superseded version's `history` row has with its value inline. The
+ * size goes into the hash by which members compare their applied changes, so it must not depend on where the
+ * value is really stored.
+ */
 export function historyRowBytes(key: Uint8Array, valueBytes: number): number {
   return escapedLength(key) + TERMINATOR_BYTES + REVISION_BYTES + HISTORY_HEADER_BYTES + valueBytes;
 }
 
-/** Returns the revision that superseded the version in a row of `history`. The result is 0 for a large value of state format 2. That format stores the revision in an extra "end row", which is absent while the version is current. */
+/**
+ * Returns the revision that superseded the version in a row of `history`. The result is 0 for a large value
+ * of state format 2. That format stores the revision in an extra "end row", which is absent while the version
+ * is current.
+ */
 export function readSupersedingRevision(row: Uint8Array): Revision {
   return readUint64(row, SUPERSEDING_REVISION_OFFSET) as Revision;
 }

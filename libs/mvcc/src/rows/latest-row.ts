@@ -81,7 +81,10 @@ export function hasValueReference(row: Uint8Array): boolean {
   return row[LATEST_VERSION_OFFSET] === VALUE_IN_EVENT_FLAG;
 }
 
-/** Decodes the reference to a large value in the `event` column from a row of `latest` or `history`. The reference has the same offset in both kinds of row. */
+/**
+ * Decodes the reference to a large value in the `event` column from a row of `latest` or `history`. The
+ * reference has the same offset in both kinds of row.
+ */
 export function readValueReference(row: Uint8Array): EventReference {
   return {
     valueBytes: readUint32(row, LATEST_HEADER_BYTES),
@@ -90,7 +93,10 @@ export function readValueReference(row: Uint8Array): EventReference {
   };
 }
 
-/** Returns the sub-revision of the event that holds the row's large value. The row must have a reference to such a value. */
+/**
+ * Returns the sub-revision of the event that holds the row's large value. The row must have a reference to
+ * such a value.
+ */
 export function subRevisionOfLatest(row: Uint8Array): number {
   return readUint32(row, SUB_REVISION_OFFSET);
 }

@@ -1,7 +1,10 @@
 import { binaryString, EMPTY_BYTES, type Allocator } from "@quorate/base";
 import type { NamedRows, NamedScan, ReadView } from "../model/view";
 
-/** Long scans return keys as binary strings (called "names" here), because the storage engine creates a string in a tenth of the time that it needs for a byte array. */
+/**
+ * Long scans return keys as binary strings (called "names" here), because the storage engine creates a string
+ * in a tenth of the time that it needs for a byte array.
+ */
 
 /** The most bytes of keys and values that one call reads. */
 const READ_BYTES_MAX = 512 * 1024;

@@ -11,7 +11,10 @@ const LEASE_TAG = 0x30;
 /** The maximum total size of the protobuf tags, lengths and numbers in one encoded key-value. */
 const OVERHEAD_BYTES_MAX = 64;
 
-/** Writes a key-value as the protobuf message that etcd stores: fields in order, and zero or empty fields omitted. */
+/**
+ * Writes a key-value as the protobuf message that etcd stores: fields in order, and zero or empty fields
+ * omitted.
+ */
 export function writeStoredKeyValue(writer: ByteWriter, kv: KeyValue): void {
   writeBeforeValue(writer, kv);
   writer.raw(kv.value);

@@ -17,7 +17,10 @@ import { UnreadValue } from "../model/unread-value";
 import type { ReadView, ReferringVersion } from "../model/view";
 import { hasSeparateValue } from "../migrations/separate-values";
 
-/** One batched lookup reads large values up to about this total size. The size is limited because the storage engine keeps the blocks of all these values in memory until the lookup returns. */
+/**
+ * One batched lookup reads large values up to about this total size. The size is limited because the storage
+ * engine keeps the blocks of all these values in memory until the lookup returns.
+ */
 const LOOKUP_BYTES_MAX = 512 * 1024;
 
 class ValueInEvent extends UnreadValue {
@@ -51,10 +54,16 @@ class ValueInHistory extends UnreadValue {
   }
 }
 
-/** The arena that allocates row keys. V8 would put a small standalone array on the JavaScript heap, and the native storage engine would first have to move it off that heap. */
+/**
+ * The arena that allocates row keys. V8 would put a small standalone array on the JavaScript heap, and the
+ * native storage engine would first have to move it off that heap.
+ */
 const ROW_KEY_ARENA = new ByteArena();
 
-/** Decodes the version in a row of `latest`. The result has views into `key` and `row`, so the caller must first copy a row whose memory the storage engine will reuse. */
+/**
+ * Decodes the version in a row of `latest`. The result has views into `key` and `row`, so the caller must
+ * first copy a row whose memory the storage engine will reuse.
+ */
 export function decodeLatestVersion(key: Uint8Array, row: Uint8Array): StoredVersion {
   const modRevision = modRevisionOfLatest(row);
   return {

@@ -9,11 +9,17 @@ export const NOT_SUPERSEDED = Number.POSITIVE_INFINITY as Revision;
 
 /** A version in `history`. */
 export interface VersionRow extends Row {
-  /** The revision that superseded the version, or {@link NOT_SUPERSEDED} if the version is still current. A current version is in `history` only if it has a large value of state format 2. */
+  /**
+   * The revision that superseded the version, or {@link NOT_SUPERSEDED} if the version is still current. A
+   * current version is in `history` only if it has a large value of state format 2.
+   */
   readonly superseding: Revision;
 }
 
-/** Iterates over the versions in the `history` column, each with the revision that superseded it. State format 2 stores that revision in an extra "end row" after the version, and this iterator combines the two rows. */
+/**
+ * Iterates over the versions in the `history` column, each with the revision that superseded it. State format
+ * 2 stores that revision in an extra "end row" after the version, and this iterator combines the two rows.
+ */
 export class VersionRows implements Disposable {
   readonly #rows: RowIterator;
   #lookaheadRow: Row | undefined;
@@ -29,7 +35,8 @@ export class VersionRows implements Disposable {
       if (row === undefined) return undefined;
       if (isEndRowKey(row.key)) continue; // this row only ends a version that lies before the seek target
       const supersedingRevision = readSupersedingRevision(row.value);
-      if (supersedingRevision !== 0) return { key: row.key, value: row.value, superseding: supersedingRevision };
+      if (supersedingRevision !== 0)
+        return { key: row.key, value: row.value, superseding: supersedingRevision };
       this.#lookaheadRow = this.#rows.next();
       return { key: row.key, value: row.value, superseding: this.#consumeEndRow() };
     }

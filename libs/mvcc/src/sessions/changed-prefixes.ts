@@ -1,6 +1,9 @@
 import { maxOf } from "@quorate/base";
 
-/** The maximum number of prefixes. With `PREFIX_BYTES_MAX`, all prefixes take at most 64 KiB. There are only 256 different one-byte prefixes, so shortening never has to make a prefix empty. */
+/**
+ * The maximum number of prefixes. With `PREFIX_BYTES_MAX`, all prefixes take at most 64 KiB. There are only
+ * 256 different one-byte prefixes, so shortening never has to make a prefix empty.
+ */
 const PREFIXES_MAX = 256;
 const PREFIX_BYTES_MAX = 256;
 

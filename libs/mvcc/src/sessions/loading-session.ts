@@ -53,7 +53,8 @@ export class LoadingSession {
     if (kind === "delete") this.#overlay.changes.delete(entry, main);
     else this.#overlay.changes.put(entry, kv, sub);
     const { supersededRevision, historyBytes } = entry;
-    // Below the compact revision, an event is recorded only if it holds a large value, or if compaction needs it to find and delete the version that it superseded.
+    // Below the compact revision, an event is recorded only if it holds a large value, or if compaction needs
+    // it to find and delete the version that it superseded.
     if (main < this.#compactRevision && supersededRevision === 0 && !entry.holdsValue)
       this.#recorder.dropValue(main, entry.droppedSub);
     else this.#recorder.append({ ...change, supersededRevision, historyBytes }, entry);
@@ -93,7 +94,8 @@ export function deleteWithoutEvent(
   if (!(version.value instanceof UnreadValue)) return { kv, freedBytes };
   const { column, rowKey } = version.value;
   const valueRow = view.get(column, rowKey)!;
-  // Compaction may still need this event to find and delete the version that it superseded. So the row is rewritten as a plain event row, which compaction deletes later.
+  // Compaction may still need this event to find and delete the version that it superseded. So the row is
+  // rewritten as a plain event row, which compaction deletes later.
   if (column === "event" && compareBytes(rowKey, compaction.row) >= 0) {
     const writer = new ByteWriter();
     encodeEvent(writer, decodeEventRow(rowKey, valueRow)[0]!);

@@ -62,7 +62,8 @@ export class ReplaySession {
       );
     const entry = this.#overlay.entries.getOrLoad(kv.key);
     const versionBefore = entry.row === undefined ? 0 : versionOfLatest(entry.row);
-    const matchesStoredVersion = event.kind === "delete" ? entry.row !== undefined : kv.version === versionBefore + 1;
+    const matchesStoredVersion =
+      event.kind === "delete" ? entry.row !== undefined : kv.version === versionBefore + 1;
     if (event.kind === "delete") this.#overlay.changes.delete(entry, main);
     else this.#overlay.changes.put(entry, kv, sub);
     const { supersededRevision, historyBytes } = entry;

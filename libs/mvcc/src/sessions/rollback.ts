@@ -23,8 +23,8 @@ import { toSeparateLatestRow, endRowKey } from "../migrations/separate-values";
 /**
  * Undoes all changes after `targetRevision`, with one batch per event row.
  *
- * Each key gets back the version that its first change after `targetRevision` superseded, or is deleted if there was
- * none. The later versions are deleted from `history`.
+ * Each key gets back the version that its first change after `targetRevision` superseded, or is deleted if
+ * there was none. The later versions are deleted from `history`.
  *
  * @param targetRevision Not below the compact revision, so that all versions visible then still exist.
  * @param write Calls `fill` with a batch and writes the batch before it returns.
@@ -52,10 +52,16 @@ export function rollbackTo(
   }
 }
 
-function undoEvents(view: ReadView, batch: WriteBatch, events: readonly Event[], targetRevision: Revision): void {
+function undoEvents(
+  view: ReadView,
+  batch: WriteBatch,
+  events: readonly Event[],
+  targetRevision: Revision,
+): void {
   const restoredKeys = new Set<string>();
   for (const { kv, supersededRevision, main } of events) {
-    // A current version has a `history` row only if it has a large value of state format 2. Otherwise this deletes nothing.
+    // A current version has a `history` row only if it has a large value of state format 2. Otherwise this
+    // deletes nothing.
     batch.del("history", historyKey(kv.key, main));
     const supersededRowKey = historyKey(kv.key, supersededRevision);
     if (supersededRevision > targetRevision) {
@@ -63,7 +69,8 @@ function undoEvents(view: ReadView, batch: WriteBatch, events: readonly Event[],
       batch.del("history", endRowKey(supersededRowKey));
       continue;
     }
-    // If a key changes twice in one revision, both events refer to the same superseded version. Restore it only once.
+    // If a key changes twice in one revision, both events refer to the same superseded version. Restore it
+    // only once.
     const keyString = binaryString(kv.key);
     if (restoredKeys.has(keyString)) continue;
     restoredKeys.add(keyString);

@@ -84,9 +84,14 @@ export interface WriteSessionDependencies {
 
 /** Lets a session write its changes in steps, also in the middle of a command. */
 export interface WriteSteps {
-  /** The maximum memory for unwritten changes. Above it, the session writes the changes so far as one step. */
+  /**
+   * The maximum memory for unwritten changes. Above it, the session writes the changes so far as one step.
+   */
   readonly bytesMax: number;
-  /** Writes one step. The implementation must call the session's `flush`, and write the resulting batch to the store. */
+  /**
+   * Writes one step. The implementation must call the session's `flush`, and write the resulting batch to the
+   * store.
+   */
   write(): void;
 }
 
@@ -106,8 +111,9 @@ export interface ChangeCounts {
 }
 
 /**
- * The changes of one apply batch. Commands run one after another, each between `beginCommand` and `endCommand`. A command
- * that changes something takes the next main revision, and numbers its changes with sub revisions from 0.
+ * The changes of one apply batch. Commands run one after another, each between `beginCommand` and
+ * `endCommand`. A command that changes something takes the next main revision, and numbers its changes with
+ * sub revisions from 0.
  *
  * Keys and large values of requests are kept, other values are copied. Nothing is written before `flush`,
  * except by large deletions and by {@link WriteSteps}.
@@ -120,18 +126,29 @@ export class WriteSession implements TxnStore, StoreRevisions {
   readonly #supersededRows: (Uint8Array | undefined)[] = [];
   /** The number of keys that were deleted in bulk. Their events have no objects in `#events`. */
   #bulkDeleteCount = 0;
-  /** Copies of all event rows of the batch. They are kept only after a bulk deletion, whose events are missing from `#events`. */
+  /**
+   * Copies of all event rows of the batch. They are kept only after a bulk deletion, whose events are missing
+   * from `#events`.
+   */
   readonly #eventRows: Row[] = [];
   #revision: Revision;
   #compactRevision: Revision;
   #nextSub = 0;
-  /** The listener that is notified of the size change of each key that is put or deleted after this field is set. */
+  /**
+   * The listener that is notified of the size change of each key that is put or deleted after this field is
+   * set.
+   */
   sizeListener: KeySizeListener | undefined;
-  /** The values that puts with `ignore_value` have written again. The list grows until the session's owner resets this field to `undefined`. */
+  /**
+   * The values that puts with `ignore_value` have written again. The list grows until the session's owner
+   * resets this field to `undefined`.
+   */
   rewrittenValues: RewrittenValue[] | undefined;
   /** The memory used by the changes that aren't written yet, not counting their encoded events. */
   #unwrittenChangeBytes = 0;
-  /** The change counts and key prefixes of the parts of a large batch that were already written to the store. */
+  /**
+   * The change counts and key prefixes of the parts of a large batch that were already written to the store.
+   */
   #writtenSteps: { readonly counts: ChangeCounts; readonly prefixes: readonly string[] } | undefined;
   #txn: RunningTxn | undefined;
 
@@ -168,7 +185,10 @@ export class WriteSession implements TxnStore, StoreRevisions {
     return this.#txn !== undefined && this.#nextSub > 0 && this.#txn.keysChangedTwice.length > 0;
   }
 
-  /** True if the batch was too large for memory, and a part of it is already written. Its events must then be read from the store. */
+  /**
+   * True if the batch was too large for memory, and a part of it is already written. Its events must then be
+   * read from the store.
+   */
   get hasSteps(): boolean {
     return this.#writtenSteps !== undefined;
   }
@@ -233,7 +253,10 @@ export class WriteSession implements TxnStore, StoreRevisions {
     this.#overlay.changes.layout = layout;
   }
 
-  /** Loads the keys that the next commands need, with batched lookups. Pass the keys in the order in which the commands will use them, which is fastest. */
+  /**
+   * Loads the keys that the next commands need, with batched lookups. Pass the keys in the order in which the
+   * commands will use them, which is fastest.
+   */
   prefetch(keys: readonly Uint8Array[]): void {
     this.#overlay.entries.prefetch(keys);
   }
@@ -292,10 +315,12 @@ export class WriteSession implements TxnStore, StoreRevisions {
     let deletedCount = 0;
     const deleteEntry = (entry: LatestEntry): void => {
       if (entry.row === undefined) return;
-      // If this same command has put the value, it must be read now, because it can't be read after the deletion.
+      // If this same command has put the value, it must be read now, because it can't be read after the
+      // deletion.
       const wasPutByThisCommand = entry.changedAtRevision === this.#nextRevision;
       const version = decodeLatestVersion(entry.key, entry.row);
-      if (request.prevKv) previousVersions.push(wasPutByThisCommand ? withValue(this.#overlay, version) : version);
+      if (request.prevKv)
+        previousVersions.push(wasPutByThisCommand ? withValue(this.#overlay, version) : version);
       this.#delete(entry, entry.row);
       deletedCount += 1;
     };
@@ -318,7 +343,11 @@ export class WriteSession implements TxnStore, StoreRevisions {
         );
       }
     }
-    return { revision: this.visibleRevision, deleted: deletedCount, prevKvs: withValues(this.#overlay, previousVersions) };
+    return {
+      revision: this.visibleRevision,
+      deleted: deletedCount,
+      prevKvs: withValues(this.#overlay, previousVersions),
+    };
   }
 
   /** Deletes keys, given as sorted binary strings. Missing keys are ignored. */
@@ -369,7 +398,10 @@ export class WriteSession implements TxnStore, StoreRevisions {
     return steps !== undefined && this.unwrittenBytes > steps.bytesMax;
   }
 
-  /** Writes the changes so far to the store if they exceed the memory limit for one step, and continues with an empty overlay. */
+  /**
+   * Writes the changes so far to the store if they exceed the memory limit for one step, and continues with
+   * an empty overlay.
+   */
   #writeStepIfDue(): void {
     if (!this.#isStepDue) return;
     const { steps, view, bulkDelete } = this.dependencies;
@@ -387,7 +419,11 @@ export class WriteSession implements TxnStore, StoreRevisions {
     this.#unwrittenChangeBytes = 0;
   }
 
-  /** Returns the entries of the keys that the running transaction has changed and may change again. If such a key has a large value that the transaction will replace, its event row is marked as unreferenced now, because the row can't be changed once it is written. */
+  /**
+   * Returns the entries of the keys that the running transaction has changed and may change again. If such a
+   * key has a large value that the transaction will replace, its event row is marked as unreferenced now,
+   * because the row can't be changed once it is written.
+   */
   #entriesThatMayChangeAgain(): readonly LatestEntry[] {
     const txn = this.#txn;
     if (txn === undefined) return [];
@@ -443,7 +479,8 @@ export class WriteSession implements TxnStore, StoreRevisions {
     this.#events.push(event);
     this.#supersededRows.push(entry.supersededRow);
     this.#recorder.append(event, entry);
-    this.#unwrittenChangeBytes += CHANGE_OVERHEAD_BYTES + entry.key.length + (entry.supersededRow?.length ?? 0);
+    this.#unwrittenChangeBytes +=
+      CHANGE_OVERHEAD_BYTES + entry.key.length + (entry.supersededRow?.length ?? 0);
     this.#nextSub += 1;
   }
 }

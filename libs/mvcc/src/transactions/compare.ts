@@ -18,7 +18,10 @@ export function evaluateCompare(view: ReadView, compare: Compare, currentRevisio
   }
 }
 
-/** Evaluates a transaction's compare against one version of a key. If the compare targets the value, a large value must already be loaded. */
+/**
+ * Evaluates a transaction's compare against one version of a key. If the compare targets the value, a large
+ * value must already be loaded.
+ */
 export function evaluateOnVersion(compare: Compare, kv: StoredVersion): boolean {
   const { target } = compare;
   switch (target.kind) {

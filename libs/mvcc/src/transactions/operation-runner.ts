@@ -35,7 +35,10 @@ export interface TxnStore {
 
 const UNSET_REVISION = 0 as Revision;
 
-/** Runs the operations of one command whose response a client waits for. Key-values that exceed the memory budget for responses aren't read now, but later, while the response is sent. */
+/**
+ * Runs the operations of one command whose response a client waits for. Key-values that exceed the memory
+ * budget for responses aren't read now, but later, while the response is sent.
+ */
 export class OperationRunner {
   readonly #startRevision: Revision;
   readonly #changedRanges: KeyRange[] = [];
@@ -90,16 +93,22 @@ export class OperationRunner {
     return store.changesKeyTwice === true ? { ...unread, interim: this.#interimVersions(request) } : unread;
   }
 
-  /** Returns the versions that the command has put in a key range so far. Each version is copied only once, and all of the command's range operations share that copy. */
+  /**
+   * Returns the versions that the command has put in a key range so far. Each version is copied only once,
+   * and all of the command's range operations share that copy.
+   */
   #interimVersions(keyRange: KeyRange): StoredVersion[] {
     const { view } = this.store;
     const copies = (this.#interimVersionCopies ??= new Map<KeyRange, StoredVersion>());
     const versionsByKey = new Map<string, StoredVersion>();
     for (const change of this.#changedRanges) {
       const version =
-        isSingleKey(change) && rangeContains(keyRange, change.key) ? currentVersion(view, change.key) : undefined;
+        isSingleKey(change) && rangeContains(keyRange, change.key)
+          ? currentVersion(view, change.key)
+          : undefined;
       if (version === undefined) continue;
-      // A large value in an event row can be read later, because compaction keeps the row until this response is sent. A large value in `history` must be read now, because the key's second change removes it.
+      // A large value in an event row can be read later, because compaction keeps the row until this response
+      // is sent. A large value in `history` must be read now, because the key's second change removes it.
       const isValueInEventRow = version.value instanceof UnreadValue && version.value.column === "event";
       if (!copies.has(change)) copies.set(change, isValueInEventRow ? version : withValue(view, version));
       versionsByKey.set(binaryString(change.key), copies.get(change)!);

@@ -26,7 +26,10 @@ export interface ReadTxnSource {
   readonly view: ReadView;
   /** Returns the revisions of the view, which may rise between two steps. */
   readonly revisions: () => StoreRevisions;
-  /** The size limit of the response. Once the limit is reached, the remaining ranges are deferred, to be read while the response is sent. */
+  /**
+   * The size limit of the response. Once the limit is reached, the remaining ranges are deferred, to be read
+   * while the response is sent.
+   */
   readonly responseBytesMax: number;
 }
 
@@ -47,7 +50,10 @@ function isMultiKeyRange(op: RequestOp): boolean {
   return op.kind === "range" && !isSingleKey(op.request);
 }
 
-/** Runs a read-only transaction in steps. The store may change between steps, but all steps read at the revision of the first step. */
+/**
+ * Runs a read-only transaction in steps. The store may change between steps, but all steps read at the
+ * revision of the first step.
+ */
 export class ReadTxn implements Disposable {
   #readGenerator = this.#runInSteps();
   #budget: RangeBudget = { bytes: 0, rows: 0 };
@@ -95,7 +101,8 @@ export class ReadTxn implements Disposable {
       requests.push(op.request.revision > 0 ? op.request : { ...op.request, revision });
     }
     for (const request of requests) this.#oldestRevision = Math.min(this.#oldestRevision, request.revision);
-    // A compaction during the compares may have removed a revision that one of the ranges requests. In that case, yield, so that the next `step` call restarts the transaction.
+    // A compaction during the compares may have removed a revision that one of the ranges requests. In that
+    // case, yield, so that the next `step` call restarts the transaction.
     if (this.source.revisions().compactRevision > this.#oldestRevision) yield;
     const responses: ResponseOp[] = [];
     for (const request of requests) {

@@ -10,7 +10,11 @@ export interface ResponseSizeLimits {
   readonly view: ReadView;
   /** The newest revision in `view`. */
   readonly revision: Revision;
-  /** An upper bound for the bytes of all keys and values in the view. If the bound is small enough, the size check needs to read no rows. Members may pass different bounds, because the result of the check doesn't depend on the bound. */
+  /**
+   * An upper bound for the bytes of all keys and values in the view. If the bound is small enough, the size
+   * check needs to read no rows. Members may pass different bounds, because the result of the check doesn't
+   * depend on the bound.
+   */
   readonly storedBytes: number;
   /** Maximum size of a key with its value. */
   readonly keyValueBytesMax: number;
@@ -35,7 +39,8 @@ export function isTxnTooLarge(limits: ResponseSizeLimits, txn: TxnRequest, path:
     else if (op.kind === "range" && !op.request.countOnly)
       returnedRanges.push({ keys: op.request, range: op.request });
   }
-  // Assume the worst case: each operation that returns key-values also returns everything that the transaction puts.
+  // Assume the worst case: each operation that returns key-values also returns everything that the
+  // transaction puts.
   return isTooLarge(limits, returnedRanges, putBytes * returnedRanges.length);
 }
 
@@ -51,7 +56,8 @@ function isTooLarge(
   putBytes: number,
 ): boolean {
   const { storedBytes, keyValueBytesMax, responseBytesMax } = limits;
-  // A stored row has 32 bytes of overhead besides key and value, and a key-value in a response has at most 64. So a response is never larger than twice the store.
+  // A stored row has 32 bytes of overhead besides key and value, and a key-value in a response has at most 64.
+  // So a response is never larger than twice the store.
   const wholeStoreBytes = 2 * storedBytes;
   let upperBoundBytes = putBytes;
   for (const { keys } of returnedRanges)
@@ -79,7 +85,8 @@ function measureReturnedBytes(
     let bytes = 0;
     let largestKeyValueBytes = 0;
     let count = 0;
-    // A sorted range may return any of the key-values, so assume that each returned key-value is as large as the largest.
+    // A sorted range may return any of the key-values, so assume that each returned key-value is as large as
+    // the largest.
     const returnedBytes = (): number => Math.min(bytes, limit * largestKeyValueBytes);
     while (returnedBytes() <= bytesMax && !(stopsAtLimit && count === limit)) {
       const version = versions.next();

@@ -17,7 +17,10 @@ export interface KeyChangedTwice {
 export class RunningTxn {
   /** The number of puts that have run. */
   puts = 0;
-  /** The cached result of `keysChangedTwice`. It is computed lazily, because most transactions are written at once and never need it. */
+  /**
+   * The cached result of `keysChangedTwice`. It is computed lazily, because most transactions are written at
+   * once and never need it.
+   */
   #cachedKeysChangedTwice: readonly KeyChangedTwice[] | undefined;
 
   constructor(

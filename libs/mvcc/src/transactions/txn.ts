@@ -19,7 +19,12 @@ export function choosePath(view: ReadView, txn: TxnRequest, currentRevision: Rev
   return path;
 }
 
-function appendBranchChoices(view: ReadView, txn: TxnRequest, currentRevision: Revision, path: boolean[]): void {
+function appendBranchChoices(
+  view: ReadView,
+  txn: TxnRequest,
+  currentRevision: Revision,
+  path: boolean[],
+): void {
   const succeeded = txn.compare.every((compare) => evaluateCompare(view, compare, currentRevision));
   path.push(succeeded);
   for (const op of succeeded ? txn.success : txn.failure) {
@@ -27,7 +32,11 @@ function appendBranchChoices(view: ReadView, txn: TxnRequest, currentRevision: R
   }
 }
 
-/** Checks whether the transaction can run with the branches in `path`. Nothing can fail after this check, which makes the transaction atomic. As in etcd, all puts are checked before any range. This order decides which error a transaction with two faults gets. */
+/**
+ * Checks whether the transaction can run with the branches in `path`. Nothing can fail after this check,
+ * which makes the transaction atomic. As in etcd, all puts are checked before any range. This order decides
+ * which error a transaction with two faults gets.
+ */
 export function checkTxn(
   view: ReadView,
   txn: TxnRequest,
@@ -107,7 +116,8 @@ export function runTxn(
   if (budget === undefined) applyWritesOnly(store, executedOperations(txn, path));
   const responses =
     budget === undefined ? [] : new TxnRunner(new OperationRunner(store, budget), path).run(txn).responses;
-  // Only the outermost transaction response has the store's revision in its header. Nested responses have revision 0.
+  // Only the outermost transaction response has the store's revision in its header. Nested responses have
+  // revision 0.
   return { revision: store.visibleRevision, succeeded: path[0] === true, responses };
 }
 

@@ -12,7 +12,10 @@ export interface Alarm {
   readonly memberId: bigint;
 }
 
-/** A request that activates or deactivates an alarm. `type` is `undefined` if the client has named an unknown alarm type. */
+/**
+ * A request that activates or deactivates an alarm. `type` is `undefined` if the client has named an unknown
+ * alarm type.
+ */
 export interface AlarmRequest {
   readonly action: "activate" | "deactivate";
   readonly type: AlarmType | undefined;

@@ -83,7 +83,10 @@ export function encodeBatchEntryHead(responseBytes: number): Uint8Array {
   return Uint8Array.from([...encodeFieldOneHead(okFieldHead.length + responseBytes), ...okFieldHead]);
 }
 
-/** Encodes the protobuf tag and length of a length-delimited field with the number 1, such as `answers` and `ok`. */
+/**
+ * Encodes the protobuf tag and length of a length-delimited field with the number 1, such as `answers` and
+ * `ok`.
+ */
 function encodeFieldOneHead(length: number): number[] {
   const head = [0x0a];
   let remaining = length;

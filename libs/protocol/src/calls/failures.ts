@@ -14,7 +14,10 @@ const UNAVAILABLE = 14;
 const DATA_LOSS = 15;
 const UNAUTHENTICATED = 16;
 
-/** The placeholder for a failure that has no fixed error text. The text is supplied each time the failure occurs. */
+/**
+ * The placeholder for a failure that has no fixed error text. The text is supplied each time the failure
+ * occurs.
+ */
 const NO_FIXED_TEXT = undefined;
 
 /**
@@ -24,7 +27,8 @@ const NO_FIXED_TEXT = undefined;
  */
 export const FAILURES = {
   "key-not-provided": [INVALID_ARGUMENT, "etcdserver: key is not provided"],
-  // etcd has no error text of its own for a transaction operation without a request, and sends "key not found".
+  // etcd has no error text of its own for a transaction operation without a request, and sends "key not
+  // found".
   "empty-operation": [INVALID_ARGUMENT, "etcdserver: key not found"],
   "key-not-found": [INVALID_ARGUMENT, "etcdserver: key not found"],
   "value-provided": [INVALID_ARGUMENT, "etcdserver: value is provided"],
@@ -60,13 +64,15 @@ export const FAILURES = {
     FAILED_PRECONDITION,
     "etcdserver: re-configuration failed due to not enough started members",
   ],
-  // etcd has no error of its own for the removal of the last voter, and sends the "not enough started members" text.
+  // etcd has no error of its own for the removal of the last voter, and sends the "not enough started
+  // members" text.
   "no-voters-left": [
     FAILED_PRECONDITION,
     "etcdserver: re-configuration failed due to not enough started members",
   ],
   "unhealthy-cluster": [UNAVAILABLE, "etcdserver: unhealthy cluster"],
-  // etcd has no error for a membership change while another is in progress: the request just waits until it times out.
+  // etcd has no error for a membership change while another is in progress: the request just waits until it
+  // times out.
   "membership-unsettled": [UNAVAILABLE, "etcdserver: request timed out"],
   "bad-transferee": [FAILED_PRECONDITION, "etcdserver: bad leader transferee"],
   "transfer-failed": [UNKNOWN, "etcdserver: request timed out, leader transfer took too long"],
@@ -124,14 +130,16 @@ export const FAILURES = {
   ],
   // etcd documents RESOURCE_EXHAUSTED but sends UNKNOWN by mistake. Clients compare the text.
   "too-many-requests": [RESOURCE_EXHAUSTED, "etcdserver: too many requests"],
-  // The gateway's home member (the member that it represents) isn't the leader, and the request must not be forwarded.
+  // The gateway's home member (the member that it represents) isn't the leader, and the request must not be
+  // forwarded.
   "not-leader": [FAILED_PRECONDITION, "etcdserver: not leader"],
   // The caller requires a leader, and none is known.
   "no-leader": [UNAVAILABLE, "etcdserver: no leader"],
   // A former leader has rejected the write, and a later write of the same connection has overtaken it
   // meanwhile.
   "leader-changed": [UNAVAILABLE, "etcdserver: leader changed"],
-  // The leader has rejected a write by its sequence number or epoch: see write-sequence.ts. The client library resends the write, unless it has already given up on that write.
+  // The leader has rejected a write by its sequence number or epoch: see write-sequence.ts. The client
+  // library resends the write, unless it has already given up on that write.
   "stale-write": [
     UNAVAILABLE,
     "quorate: the write has arrived too late: the leader has changed, or a later write of its client was first",
@@ -144,14 +152,16 @@ export const FAILURES = {
   ],
   "timeout-connection-lost": [UNAVAILABLE, "etcdserver: request timed out, possibly due to connection lost"],
   "no-fanout": [UNAVAILABLE, NO_FIXED_TEXT],
-  // No watch fan-out process is available, and the client requires a leader. Such a client wants to see the failure, so it gets ABORTED: Go clients would retry UNAVAILABLE silently.
+  // No watch fan-out process is available, and the client requires a leader. Such a client wants to see the
+  // failure, so it gets ABORTED: Go clients would retry UNAVAILABLE silently.
   "no-fanout-told": [ABORTED, NO_FIXED_TEXT],
   stopped: [UNAVAILABLE, "etcdserver: server stopped"],
   "audit-log-behind": [
     UNAVAILABLE,
     "quorate: the audit log can't be written, so this member refuses the request",
   ],
-  // When an etcd member is down, its clients can't connect, see UNAVAILABLE, and retry at another endpoint. The same code has the same effect here.
+  // When an etcd member is down, its clients can't connect, see UNAVAILABLE, and retry at another endpoint.
+  // The same code has the same effect here.
   "member-unreachable": [UNAVAILABLE, "etcdserver: server stopped"],
   malformed: [INVALID_ARGUMENT, NO_FIXED_TEXT],
   "unsupported-content-type": [INVALID_ARGUMENT, NO_FIXED_TEXT],
@@ -177,13 +187,17 @@ export type FailureName = keyof typeof FAILURES;
 
 const FAILURE_NAMES_BY_TEXT: ReadonlyMap<string | undefined, FailureName> = new Map([
   ...Object.entries(FAILURES).map(([name, [, text]]) => [text, name as FailureName] as const),
-  // Several failures share each of these error texts. If a server sends only the text, it maps to the failure that etcd means by it.
+  // Several failures share each of these error texts. If a server sends only the text, it maps to the failure
+  // that etcd means by it.
   ...(["key-not-found", "not-enough-started", "stopped", "timeout"] as const).map(
     (name) => [FAILURES[name][1], name] as const,
   ),
 ]);
 
-/** Returns the failure name for an error text from a server that sends no failure names, such as etcd. Only an exact match of the whole text counts, because other error texts may quote a user's key. */
+/**
+ * Returns the failure name for an error text from a server that sends no failure names, such as etcd. Only an
+ * exact match of the whole text counts, because other error texts may quote a user's key.
+ */
 export function failureNameForText(text: string): FailureName | undefined {
   return FAILURE_NAMES_BY_TEXT.get(text);
 }

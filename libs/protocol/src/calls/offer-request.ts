@@ -27,14 +27,18 @@ export function hasOfferRequest(encodedRange: Uint8Array): boolean {
   return encodedRange[0] === OFFER_FIELD_TAG[0] && encodedRange[1] === OFFER_FIELD_TAG[1];
 }
 
-/** Returns whether a range request is a queue worker's request for job offers, and is small enough to be served as such. These requests share batches, so a long range would delay the requests of other workers. */
+/**
+ * Returns whether a range request is a queue worker's request for job offers, and is small enough to be
+ * served as such. These requests share batches, so a long range would delay the requests of other workers.
+ */
 export function isShortOfferRequest(bytes: Uint8Array, range: RangeRequest): boolean {
   const hasFewJobs = range.limit > 0 && range.limit <= OFFERED_JOBS_MAX;
   return hasOfferRequest(bytes) && hasFewJobs && !isLongRange({ ...range, limit: 1 });
 }
 
 /**
- * Decodes a queue worker's request for job offers from an encoded range request. Returns `undefined` for an ordinary range request.
+ * Decodes a queue worker's request for job offers from an encoded range request. Returns `undefined` for an
+ * ordinary range request.
  *
  * @throws {DecodeError}
  */

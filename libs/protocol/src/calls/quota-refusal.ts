@@ -56,7 +56,10 @@ interface QuotaDetails {
   readonly retryMs?: number | undefined;
 }
 
-/** Encodes the fields of a quota error as JSON. Non-ASCII characters are escaped, because the text is sent in headers. */
+/**
+ * Encodes the fields of a quota error as JSON. Non-ASCII characters are escaped, because the text is sent in
+ * headers.
+ */
 export function quotaDetails({ prefix, user, name, limit, use, retryMs }: QuotaRefusal): string {
   const subject = user === "" ? { prefix: Buffer.from(prefix).toString("base64") } : { user };
   const details: QuotaDetails = { ...subject, resource: name, limit, used: use, retryMs };

@@ -4,7 +4,10 @@ import { DecodeError } from "../encoding/errors";
 import { saturatingNumber, type WireInt64 } from "../encoding/int64";
 import { etcdserverpb, BYTES, tag, VARINT } from "../encoding/messages";
 
-/** The parts of an encoded `RangeResponse`, split so that a stream can forward the key-values without decoding them. */
+/**
+ * The parts of an encoded `RangeResponse`, split so that a stream can forward the key-values without decoding
+ * them.
+ */
 export interface RangePage {
   /** The encoded `kvs` fields, as a view into the response. */
   readonly kvs: Uint8Array;
@@ -75,7 +78,10 @@ export interface RangeEnd {
   readonly count: number;
 }
 
-/** Encodes the start of a `RangeStreamResponse`. The caller must append `kvsBytes` bytes of encoded `kvs` fields. */
+/**
+ * Encodes the start of a `RangeStreamResponse`. The caller must append `kvsBytes` bytes of encoded `kvs`
+ * fields.
+ */
 export function encodeChunkHead(kvsBytes: number, end?: RangeEnd): Uint8Array {
   const fields = end === undefined ? [] : [encodeRangeHead(end.header), encodeRangeTail(end)];
   const writer = Writer.create().uint32(tag(1, BYTES));
@@ -105,7 +111,10 @@ export function decodeHeaderRevision(response: Uint8Array): number {
   return saturatingNumber(etcdserverpb.ResponseHeader.decode(reader.bytes()).revision);
 }
 
-/** The largest `limit` at which a range request counts as short. Reading that many keys takes less time than the fixed overhead of a request. */
+/**
+ * The largest `limit` at which a range request counts as short. Reading that many keys takes less time than
+ * the fixed overhead of a request.
+ */
 const SHORT_RANGE_KEYS_MAX = 100;
 
 type RevisionFilterField = "minModRevision" | "maxModRevision" | "minCreateRevision" | "maxCreateRevision";

@@ -16,16 +16,25 @@ export interface WriteSequence {
   readonly client: number;
   /** The number of this message, from 1. */
   readonly sequence: number;
-  /** The highest sequence number of a message that the client has given up on without learning the outcome of its writes, or 0. */
+  /**
+   * The highest sequence number of a message that the client has given up on without learning the outcome of
+   * its writes, or 0.
+   */
   readonly highestAbandoned: number;
   /** True if the message has several writes of one key, which must keep their order. */
   readonly repeatsKeys: boolean;
-  /** The epoch of the leader's table of sequence numbers, as the last rejection reported it. The value is opaque to the client. */
+  /**
+   * The epoch of the leader's table of sequence numbers, as the last rejection reported it. The value is
+   * opaque to the client.
+   */
   readonly epoch: string;
 }
 
 export const WRITE_SEQUENCE_HEADER = "Quorate-Write";
-/** The epoch that a client sends before it knows the leader's epoch. No leader has this epoch, so the client's first write is rejected, and the rejection carries the right epoch. */
+/**
+ * The epoch that a client sends before it knows the leader's epoch. No leader has this epoch, so the client's
+ * first write is rejected, and the rejection carries the right epoch.
+ */
 export const NO_EPOCH = "0";
 
 const HEADER_PATTERN = /^(\d{1,16}) (\d{1,15}) (\d{1,15}) ([01]) ([\d.]{1,40})$/;

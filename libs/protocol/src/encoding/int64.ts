@@ -7,12 +7,17 @@ export type WireInt64 = number | Long;
 
 const TWO_TO_32 = 0x1_0000_0000;
 
-// One 64-bit buffer, viewed both as a bigint and as two 32-bit halves. Converting with bigint shifts instead would allocate a bigint per step. The low half comes first, because all platforms of Node are little endian.
+// One 64-bit buffer, viewed both as a bigint and as two 32-bit halves. Converting with bigint shifts instead
+// would allocate a bigint per step. The low half comes first, because all platforms of Node are little
+// endian.
 const int32Halves = new Int32Array(2);
 const signed64View = new BigInt64Array(int32Halves.buffer);
 const unsigned64View = new BigUint64Array(int32Halves.buffer);
 
-/** Converts a signed 64-bit field to a number, clamped to the range of safe integers. Clients may send any int64, and clamping keeps such a value's order relative to all values that the store can have. */
+/**
+ * Converts a signed 64-bit field to a number, clamped to the range of safe integers. Clients may send any
+ * int64, and clamping keeps such a value's order relative to all values that the store can have.
+ */
 export function saturatingNumber(value: WireInt64): number {
   if (typeof value === "number") return clampToSafeInteger(value);
   const { high, low } = value;

@@ -11,7 +11,8 @@ export { authpb, etcdserverpb, grpc, mvccpb, quorate, v3electionpb, v3lockpb } f
  */
 export const NESTING_MAX = 512;
 
-// The generated protobuf code reads the nesting limit from these globals on each call. There is no other way to set the limit.
+// The generated protobuf code reads the nesting limit from these globals on each call. There is no other way
+// to set the limit.
 Reader.recursionLimit = NESTING_MAX;
 util.recursionLimit = NESTING_MAX;
 recycleWriters();

@@ -17,7 +17,10 @@ export class PartWriter {
   #usedBytes = 0;
   #fullParts: Uint8Array[] = [];
 
-  /** @param allocate Returns the memory for one part of the message. The memory must not come from a shared pool, because each part's buffer is transferred to another thread. */
+  /**
+   * @param allocate Returns the memory for one part of the message. The memory must not come from a shared
+   *   pool, because each part's buffer is transferred to another thread.
+   */
   constructor(
     private readonly partBytes: number,
     private readonly allocate: (bytes: number) => Uint8Array = Buffer.allocUnsafeSlow,
@@ -86,7 +89,8 @@ export class PartWriter {
   bytesSlice(field: number, source: Buffer, start: number, length: number): void {
     if (length === 0) return;
     this.begin(field, length);
-    if (length > this.#currentPart.length - this.#usedBytes) return this.raw(source.subarray(start, start + length));
+    if (length > this.#currentPart.length - this.#usedBytes)
+      return this.raw(source.subarray(start, start + length));
     this.#usedBytes += source.copy(this.#currentPart, this.#usedBytes, start, start + length);
   }
 

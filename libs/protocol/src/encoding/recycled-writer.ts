@@ -6,7 +6,11 @@ const EMPTY = new Uint8Array(0);
 
 let spareBuffer: Uint8Array | undefined;
 
-/** A protobuf writer that reuses the buffer of the previous writer. The default writer of protobufjs starts with 128 bytes and doubles its buffer, copying everything each time. With that writer, a batch of 300 KB leaves 1.5 MB of garbage, and collecting the garbage takes a seventh of a leader's time. */
+/**
+ * A protobuf writer that reuses the buffer of the previous writer. The default writer of protobufjs starts
+ * with 128 bytes and doubles its buffer, copying everything each time. With that writer, a batch of 300 KB
+ * leaves 1.5 MB of garbage, and collecting the garbage takes a seventh of a leader's time.
+ */
 export class RecycledWriter extends BufferWriter {
   constructor() {
     super();
@@ -15,7 +19,10 @@ export class RecycledWriter extends BufferWriter {
     spareBuffer = undefined; // another writer may start before this one finishes
   }
 
-  /** Grows the buffer if needed. protobufjs calls this before it writes `bytes` more. It is overridden because the original method computes a negative size for buffers of 1 GiB or more. */
+  /**
+   * Grows the buffer if needed. protobufjs calls this before it writes `bytes` more. It is overridden because
+   * the original method computes a negative size for buffers of 1 GiB or more.
+   */
   _reserve(bytes: number): void {
     const requiredBytes = this.pos + bytes;
     if (requiredBytes <= this.buf.length) return;

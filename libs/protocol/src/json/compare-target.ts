@@ -14,7 +14,9 @@ const TARGETS_BY_OPERAND_FIELD: Readonly<Record<string, keyof typeof CompareTarg
 };
 
 /**
- * Infers the `target` of a transaction compare that has an operand but no target. Otherwise the target would default to VERSION, as in etcd, and `mod_revision: 5` would mean "the version is 0", which is true for a missing key.
+ * Infers the `target` of a transaction compare that has an operand but no target. Otherwise the target would
+ * default to VERSION, as in etcd, and `mod_revision: 5` would mean "the version is 0", which is true for a
+ * missing key.
  *
  * @param compare The fields that are given, by their names in the proto.
  * @param path The JSON path of the compare in the request.
@@ -25,7 +27,8 @@ export function completeCompare(compare: Record<string, unknown>, path: string):
   if (operandField === undefined) return;
   const target = TARGETS_BY_OPERAND_FIELD[operandField]!;
   compare["target"] ??= CompareTarget[target];
-  // If the operand field doesn't match the target, etcd compares the target with 0. That is harmless if the given operand is 0 too.
+  // If the operand field doesn't match the target, etcd compares the target with 0. That is harmless if the
+  // given operand is 0 too.
   if (compare["target"] !== CompareTarget[target] && !isZero(compare[operandField]))
     throw new JsonMappingError(path, `${operandField} needs the target ${target}, or none`);
 }

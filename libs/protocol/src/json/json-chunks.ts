@@ -4,7 +4,10 @@ import { findMessageType } from "./json-schema";
 import { decodedMessageToJson, type JsonOutputOptions } from "./json-output";
 import { decodeMessage } from "../encoding/messages";
 
-/** How many bytes of protobuf are converted to JSON at once. This amount takes a fraction of a millisecond. A single larger value is converted whole. */
+/**
+ * How many bytes of protobuf are converted to JSON at once. This amount takes a fraction of a millisecond. A
+ * single larger value is converted whole.
+ */
 const CHUNK_BYTES = 64 * 1024;
 
 const LENGTH_DELIMITED = 2;
@@ -34,7 +37,10 @@ interface FieldRun {
   readonly field: Field | undefined;
   readonly start: number;
   readonly end: number;
-  /** The offset at which the content of the run's first occurrence starts, after the tag and length of a length-delimited field. */
+  /**
+   * The offset at which the content of the run's first occurrence starts, after the tag and length of a
+   * length-delimited field.
+   */
   readonly contentStart: number;
   readonly isSingleOccurrence: boolean;
 }
@@ -60,16 +66,21 @@ function* messageChunks(
     const isLarge = run.end - run.contentStart > CHUNK_BYTES && run.isSingleOccurrence;
     if (isLarge && field.resolvedType !== null) {
       const openingText =
-        openListField === field ? "," : `${separator}${JSON.stringify(field.name)}:${field.repeated ? "[" : ""}`;
+        openListField === field
+          ? ","
+          : `${separator}${JSON.stringify(field.name)}:${field.repeated ? "[" : ""}`;
       yield Buffer.from(openingText);
       yield* messageChunks(field.resolvedType as Type, bytes.subarray(run.contentStart, run.end), options);
     } else {
-      // Convert a message that has only this field to JSON. Then strip the outer braces, and for a list also the closing bracket.
+      // Convert a message that has only this field to JSON. Then strip the outer braces, and for a list also
+      // the closing bracket.
       const text = JSON.stringify(decodeToJson(type, bytes.subarray(run.start, run.end), options));
       if (text === "{}") continue;
       const fieldJson = field.repeated ? text.slice(1, -2) : text.slice(1, -1);
       yield Buffer.from(
-        openListField === field ? `,${fieldJson.slice(JSON.stringify(field.name).length + 2)}` : separator + fieldJson,
+        openListField === field
+          ? `,${fieldJson.slice(JSON.stringify(field.name).length + 2)}`
+          : separator + fieldJson,
       );
     }
     if (field.repeated) openListField = field;
@@ -86,7 +97,10 @@ function decodeToJson(
   return decodedMessageToJson(type, decodeMessage(type.name, type, bytes), options);
 }
 
-/** Splits an encoded message into runs of adjacent occurrences of the same field. A run has at most `CHUNK_BYTES`, unless it is a single larger occurrence. */
+/**
+ * Splits an encoded message into runs of adjacent occurrences of the same field. A run has at most
+ * `CHUNK_BYTES`, unless it is a single larger occurrence.
+ */
 function* fieldRuns(type: Type, bytes: Uint8Array): Generator<FieldRun, void> {
   const reader = Reader.create(bytes);
   let run: FieldRun | undefined;

@@ -12,7 +12,11 @@ import Long from "long";
 type MessageObject = Record<string, unknown>;
 
 export interface JsonInputOptions {
-  /** If true, three mistakes that etcd ignores are refused, because they change what a request does: an unknown field, plain text in place of base64 (as far as that is detectable), and a compare whose operand doesn't belong to its target. Also, a compare without a target gets the target that matches its operand. */
+  /**
+   * If true, three mistakes that etcd ignores are refused, because they change what a request does: an
+   * unknown field, plain text in place of base64 (as far as that is detectable), and a compare whose operand
+   * doesn't belong to its target. Also, a compare without a target gets the target that matches its operand.
+   */
   readonly strict?: boolean;
   /** True: bytes are given as text, or as `{"base64":"AAE="}`. */
   readonly text?: boolean;
@@ -86,7 +90,10 @@ function joinPath(path: string, name: string): string {
   return path === "" ? name : `${path}.${name}`;
 }
 
-/** Creates the error for an unknown field, with a hint at the field that was probably meant. `path` is the JSON path of the enclosing message. */
+/**
+ * Creates the error for an unknown field, with a hint at the field that was probably meant. `path` is the
+ * JSON path of the enclosing message.
+ */
 function unknownFieldError(type: Type, name: string, path: string): JsonMappingError {
   const fieldNames = type.fieldsArray.map((field) => field.name);
   const suggestedName = nearestName(name, fieldNames);
@@ -135,15 +142,20 @@ function readValue(field: Field, json: JsonValue, location: JsonLocation): unkno
 function readEnum(type: Enum, json: JsonValue, path: string): number {
   if (typeof json === "string") {
     const number = Object.hasOwn(type.values, json) ? type.values[json] : undefined;
-    if (number === undefined) throw typeMismatchError(path, `one of ${Object.keys(type.values).join(", ")}`, json);
+    if (number === undefined)
+      throw typeMismatchError(path, `one of ${Object.keys(type.values).join(", ")}`, json);
     return number;
   }
   // Unknown enum numbers are passed on. The service refuses them, as it does for gRPC clients.
-  if (typeof json !== "number") throw typeMismatchError(path, `one of ${Object.keys(type.values).join(", ")}`, json);
+  if (typeof json !== "number")
+    throw typeMismatchError(path, `one of ${Object.keys(type.values).join(", ")}`, json);
   return readInteger(json, path, -(2n ** 31n), 2n ** 31n - 1n).toNumber();
 }
 
-/** Reads an integer between `min` and `max`, and returns it as a `Long` with the right 64 bits. The `Long`'s signedness doesn't matter for encoding. */
+/**
+ * Reads an integer between `min` and `max`, and returns it as a `Long` with the right 64 bits. The `Long`'s
+ * signedness doesn't matter for encoding.
+ */
 function readInteger(json: JsonValue, path: string, min: bigint, max: bigint): Long {
   const value = parseInteger(json);
   if (value === undefined) throw typeMismatchError(path, "an integer, as a number or a string", json);
@@ -168,7 +180,8 @@ function readText(json: JsonValue, path: string): Uint8Array {
     return utf8(json);
   }
   const propertyNames = typeof json === "object" && json !== null ? Object.keys(json) : [];
-  if (propertyNames.length !== 1 || propertyNames[0] !== "base64") throw typeMismatchError(path, 'text or {"base64":"…"}', json);
+  if (propertyNames.length !== 1 || propertyNames[0] !== "base64")
+    throw typeMismatchError(path, 'text or {"base64":"…"}', json);
   return readBytes((json as { readonly base64: JsonValue }).base64, `${path}.base64`, true);
 }
 
@@ -176,7 +189,8 @@ function readText(json: JsonValue, path: string): Uint8Array {
 function readBytes(json: JsonValue, path: string, strict: boolean): Uint8Array {
   if (typeof json !== "string") throw typeMismatchError(path, "bytes in base64", json);
   const bytes = Buffer.from(json, "base64"); // accepts both alphabets, and skips what it can't read
-  // Fast path: most clients send standard, padded base64. Re-encoding the bytes confirms this form much faster than the regular expressions below could.
+  // Fast path: most clients send standard, padded base64. Re-encoding the bytes confirms this form much
+  // faster than the regular expressions below could.
   if (bytes.toString("base64") === json) return bytes;
   const text = json.includes("\n") ? json.replace(/[\r\n]/g, "") : json;
   const base64Digits = text.replace(/={1,2}$/, "");
@@ -185,11 +199,16 @@ function readBytes(json: JsonValue, path: string, strict: boolean): Uint8Array {
   if (!hasValidLength || !(/^[A-Za-z0-9+/]*$/.test(base64Digits) || /^[A-Za-z0-9_-]*$/.test(base64Digits))) {
     throw notBase64Error(path, json);
   }
-  if (strict && !isPadded && base64Digits.length % 4 !== 0 && isPlainText(base64Digits, bytes)) throw notBase64Error(path, json);
+  if (strict && !isPadded && base64Digits.length % 4 !== 0 && isPlainText(base64Digits, bytes))
+    throw notBase64Error(path, json);
   return bytes;
 }
 
-/** Returns true if an unpadded base64 string is more likely plain text, such as `foo` or `jobs/7`. There are two signs. First, a real encoder sets the unused bits of the last character to 0. Second, the base64 of binary data hardly ever lacks both upper-case letters and digits. */
+/**
+ * Returns true if an unpadded base64 string is more likely plain text, such as `foo` or `jobs/7`. There are
+ * two signs. First, a real encoder sets the unused bits of the last character to 0. Second, the base64 of
+ * binary data hardly ever lacks both upper-case letters and digits.
+ */
 function isPlainText(base64Digits: string, bytes: Buffer): boolean {
   const reencoded = bytes.toString("base64url");
   if (reencoded.at(-1) !== base64Digits.at(-1)!.replace("+", "-").replace("/", "_")) return true;
@@ -200,7 +219,10 @@ function notBase64Error(path: string, text: string): JsonMappingError {
   const shownInput = describeJsonValue(text);
   const encodingHint =
     text.length > 30 ? "" : `: ${JSON.stringify(Buffer.from(text).toString("base64"))} for this text`;
-  return new JsonMappingError(path, `expected bytes in base64, given ${shownInput}. Encode it first${encodingHint}`);
+  return new JsonMappingError(
+    path,
+    `expected bytes in base64, given ${shownInput}. Encode it first${encodingHint}`,
+  );
 }
 
 function typeMismatchError(path: string, expected: string, actual: JsonValue): JsonMappingError {

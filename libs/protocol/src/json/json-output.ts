@@ -56,7 +56,10 @@ function formatLong(value: Long): string {
   return `${value.unsigned ? unsignedId(value) : signedId(value)}`;
 }
 
-/** True for an empty bytes value. Only an `optional` field that was sent empty has one, because decoding drops other empty values. */
+/**
+ * True for an empty bytes value. Only an `optional` field that was sent empty has one, because decoding drops
+ * other empty values.
+ */
 function isEmptyBytes(value: unknown): boolean {
   return value instanceof Uint8Array && value.length === 0;
 }

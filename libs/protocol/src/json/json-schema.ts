@@ -1,7 +1,8 @@
 import { Root, Type, type Field, type INamespace } from "protobufjs/light";
 import "../encoding/messages"; // sets the nesting limit, which reflection obeys too
 
-// This uses `require` instead of `import`, because the JSON file lies outside of `src`. Bundlers inline it either way.
+// This uses `require` instead of `import`, because the JSON file lies outside of `src`. Bundlers inline it
+// either way.
 // eslint-disable-next-line @typescript-eslint/no-require-imports
 const protoDescriptor = require("../../gen/protocol.json") as INamespace;
 
@@ -10,12 +11,18 @@ const typesByName = new Map<string, Type>();
 const fieldsByType = new WeakMap<Type, ReadonlyMap<string, Field>>();
 const oneofsByType = new WeakMap<Type, ReadonlySet<string>>();
 
-/** Returns the protobufjs type of a message. `name` must come from the server's route table, never from a client. */
+/**
+ * Returns the protobufjs type of a message. `name` must come from the server's route table, never from a
+ * client.
+ */
 export function findMessageType(name: string): Type {
   return typesByName.getOrInsertComputed(name, () => loadRoot().lookupType(name));
 }
 
-/** Maps each name that JSON input may use for a field to that field. A field has its name in the proto file and in lowerCamelCase. A member of a oneof also has the name that Go's generated code uses. */
+/**
+ * Maps each name that JSON input may use for a field to that field. A field has its name in the proto file
+ * and in lowerCamelCase. A member of a oneof also has the name that Go's generated code uses.
+ */
 export function inputFieldsOf(type: Type): ReadonlyMap<string, Field> {
   let fields = fieldsByType.get(type);
   if (fields === undefined) {
@@ -52,7 +59,10 @@ export function isOneofMember(field: Field): boolean {
   return field.partOf !== null && !field.partOf.isProto3Optional;
 }
 
-/** Returns the protobufjs root of all message types. The root is built on first use, because most processes never need JSON. */
+/**
+ * Returns the protobufjs root of all message types. The root is built on first use, because most processes
+ * never need JSON.
+ */
 function loadRoot(): Root {
   if (loadedRoot === undefined) {
     loadedRoot = Root.fromJSON(protoDescriptor);

@@ -28,10 +28,12 @@ export class TooManyEntriesError extends SyntaxError {}
 export function parseJson(text: string, entriesMax = LIST_ENTRIES_MAX): JsonValue {
   const { hasLongNumber } = checkJsonLimits(text, entriesMax);
   try {
-    // Use the reviver only if the text has a long number, because a reviver makes the parser ten times slower.
+    // Use the reviver only if the text has a long number, because a reviver makes the parser ten times
+    // slower.
     return JSON.parse(text, hasLongNumber ? reviveLargeInteger : undefined) as JsonValue;
   } catch (error) {
-    // V8's error message quotes the text around the syntax error, which may contain a password. So the quote is removed.
+    // V8's error message quotes the text around the syntax error, which may contain a password. So the quote
+    // is removed.
     throw new SyntaxError(
       (error as Error).message.replace(/, (?:\.\.\.)?".*"(?:\.\.\.)? is not valid JSON$/s, ""),
     );
@@ -74,15 +76,26 @@ export function messageToJson(
  * four.
  */
 const FIELDS_PER_ENTRY = 5;
-/** The maximum number of distinct object layouts (sequences of field names) in one JSON text. V8 creates a hidden class for each new layout, which takes about fifty times the bytes of the field name. So one object with many fields, or many objects with different fields, cost far more memory than a large transaction, whose objects repeat a few layouts. */
+/**
+ * The maximum number of distinct object layouts (sequences of field names) in one JSON text. V8 creates a
+ * hidden class for each new layout, which takes about fifty times the bytes of the field name. So one object
+ * with many fields, or many objects with different fields, cost far more memory than a large transaction,
+ * whose objects repeat a few layouts.
+ */
 const LAYOUTS_MAX = 16_384;
-/** The seed for hashing sequences of field names. The seed is random, so that no client can choose field names whose hashes collide. */
+/**
+ * The seed for hashing sequences of field names. The seed is random, so that no client can choose field names
+ * whose hashes collide.
+ */
 const HASH_SEED = (Math.random() * 2 ** 32) | 0;
-/** The number of decimal digits of 2^53. A number with this many digits may lose precision in `JSON.parse`. */
+/**
+ * The number of decimal digits of 2^53. A number with this many digits may lose precision in `JSON.parse`.
+ */
 const LONG_NUMBER_DIGITS = 16;
 
 /**
- * Scans a JSON text and checks the limits on nesting, entries and object layouts, before `JSON.parse` builds any object. The scan doesn't validate the syntax.
+ * Scans a JSON text and checks the limits on nesting, entries and object layouts, before `JSON.parse` builds
+ * any object. The scan doesn't validate the syntax.
  *
  * @throws {SyntaxError}
  */
@@ -91,7 +104,8 @@ function checkJsonLimits(text: string, entriesMax: number): { readonly hasLongNu
   const openBrackets: number[] = [];
   /** For each nesting depth, a hash of the field names that the open object has had so far. */
   const layoutHashesByDepth = [HASH_SEED];
-  // A field takes at least 4 characters, so a shorter text can't exceed `LAYOUTS_MAX`, and its layouts aren't tracked.
+  // A field takes at least 4 characters, so a shorter text can't exceed `LAYOUTS_MAX`, and its layouts aren't
+  // tracked.
   const seenLayoutHashes = text.length > 4 * LAYOUTS_MAX ? new Set<number>() : undefined;
   let listEntryCount = 0;
   let fieldCount = 0;
@@ -165,7 +179,9 @@ const CLOSE_LIST = 0x5d;
  */
 function reviveLargeInteger(_name: string, value: unknown, context?: { readonly source?: string }): unknown {
   if (typeof value !== "number" || Number.isSafeInteger(value)) return value;
-  return context?.source !== undefined && INTEGER_64_PATTERN.test(context.source) ? BigInt(context.source) : value;
+  return context?.source !== undefined && INTEGER_64_PATTERN.test(context.source)
+    ? BigInt(context.source)
+    : value;
 }
 
 /** Matches an integer with at most as many digits as a 64-bit one has. */

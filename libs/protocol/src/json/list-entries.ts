@@ -1,14 +1,24 @@
 import { Reader } from "protobufjs/minimal";
 import { BYTES, NESTING_MAX } from "../encoding/messages";
 
-// An entry of a repeated field may take two bytes in an encoded request, but a hundred times as much memory once it is decoded. So the entries are counted before a request is decoded.
+// An entry of a repeated field may take two bytes in an encoded request, but a hundred times as much memory
+// once it is decoded. So the entries are counted before a request is decoded.
 
-/** The maximum total number of entries in all repeated fields of one request. A transaction within the default of `--max-txn-ops` has far fewer. */
+/**
+ * The maximum total number of entries in all repeated fields of one request. A transaction within the default
+ * of `--max-txn-ops` has far fewer.
+ */
 export const LIST_ENTRIES_MAX = 65_536;
-/** A message that carries many requests may have this many times the list entries of a single request. Such messages are a batch of calls, and the commands of a watch stream. */
+/**
+ * A message that carries many requests may have this many times the list entries of a single request. Such
+ * messages are a batch of calls, and the commands of a watch stream.
+ */
 export const BATCH_ENTRIES_FACTOR = 4;
 
-/** Returns the maximum number of list entries in one request. The limit allows for a transaction with `txnOpsMax` entries in each of its three lists (compare, success and failure). */
+/**
+ * Returns the maximum number of list entries in one request. The limit allows for a transaction with
+ * `txnOpsMax` entries in each of its three lists (compare, success and failure).
+ */
 export function listEntriesMax(txnOpsMax: number): number {
   return Math.max(LIST_ENTRIES_MAX, 3 * txnOpsMax);
 }
@@ -16,7 +26,10 @@ export function listEntriesMax(txnOpsMax: number): number {
 /** The fields of a message that are lists or contain lists, by their numbers. */
 export interface ListFields {
   [field: number]: {
-    /** How many list entries each occurrence of the field counts as, or 0 if the field is not repeated. "packed" means a packed repeated field, where each number counts as one entry. */
+    /**
+     * How many list entries each occurrence of the field counts as, or 0 if the field is not repeated.
+     * "packed" means a packed repeated field, where each number counts as one entry.
+     */
     readonly entries: number | "packed";
     readonly inner?: ListFields;
   };
@@ -25,7 +38,10 @@ export interface ListFields {
 const REPEATED_FIELD = { entries: 1 };
 const PACKED_FIELD = { entries: "packed" } as const;
 const TXN_LIST_FIELDS: ListFields = { 1: REPEATED_FIELD };
-TXN_LIST_FIELDS[2] = TXN_LIST_FIELDS[3] = { entries: 1, inner: { 4: { entries: 0, inner: TXN_LIST_FIELDS } } };
+TXN_LIST_FIELDS[2] = TXN_LIST_FIELDS[3] = {
+  entries: 1,
+  inner: { 4: { entries: 0, inner: TXN_LIST_FIELDS } },
+};
 
 /** The requests that have lists, by their full names. A spec compares this table with the proto files. */
 export const REQUEST_LISTS: Readonly<Record<string, ListFields>> = {
@@ -40,7 +56,9 @@ export const REQUEST_LISTS: Readonly<Record<string, ListFields>> = {
  * The list fields of a batch request. A call counts as 12 entries, because it takes much more memory than an
  * entry of a transaction.
  */
-export const BATCH_LISTS: ListFields = { 1: { entries: 12, inner: { 4: { entries: 0, inner: TXN_LIST_FIELDS } } } };
+export const BATCH_LISTS: ListFields = {
+  1: { entries: 12, inner: { 4: { entries: 0, inner: TXN_LIST_FIELDS } } },
+};
 
 /** The list fields of both WatchOpen and WatchControl. */
 export const WATCH_COMMAND_LISTS: ListFields = {
@@ -52,7 +70,8 @@ export const WATCH_COMMAND_LISTS: ListFields = {
  * as it can be read.
  */
 export function hasMoreEntries(message: Uint8Array, lists: ListFields, max: number): boolean {
-  // The densest case is a call in a batch, which counts as 12 entries and takes 2 bytes. So a message has at most 6 entries per byte, and a short message needs no scan.
+  // The densest case is a call in a batch, which counts as 12 entries and takes 2 bytes. So a message has at
+  // most 6 entries per byte, and a short message needs no scan.
   if (message.length * 6 <= max) return false;
   const reader = Reader.create(message);
   let entryCount = 0;

@@ -14,7 +14,10 @@ export function nearestName(input: string, names: Iterable<string>): string | un
   return nearest;
 }
 
-/** Longer input gets no suggestion: no field name is that long, and the cost of the edit distance grows with the length. */
+/**
+ * Longer input gets no suggestion: no field name is that long, and the cost of the edit distance grows with
+ * the length.
+ */
 const NAME_CHARACTERS_MAX = 64;
 
 function normalize(name: string): string {

@@ -5,7 +5,9 @@ const QUOTA_ERROR_PATTERN =
   /^quorate: quota exceeded: (prefix|user) "([^"]*)" has a limit of (\d+) ([a-z ]+?) and uses (\d+)(?:\. Try again in (\d+) ms)?/;
 
 /**
- * Parses the quota error of a Quorate 0.4.0 server, which sends the error's fields only inside its text. During a rolling upgrade, applications must still get a `QuotaError`, and must still be able to wait out a rate limit.
+ * Parses the quota error of a Quorate 0.4.0 server, which sends the error's fields only inside its text.
+ * During a rolling upgrade, applications must still get a `QuotaError`, and must still be able to wait out a
+ * rate limit.
  *
  * @returns `undefined` for the text of another error.
  */

@@ -26,7 +26,10 @@ export interface RpcSchema {
 export function rpcSchemaOf(name: string): RpcSchema {
   const [service = "", method = ""] = name.split("/");
   const serviceDeclaration = findDeclaration(service);
-  const rpc = serviceDeclaration !== undefined && isService(serviceDeclaration) ? serviceDeclaration.methods[method] : undefined;
+  const rpc =
+    serviceDeclaration !== undefined && isService(serviceDeclaration)
+      ? serviceDeclaration.methods[method]
+      : undefined;
   if (rpc === undefined) throw new Error(`no such method: ${name}`);
   return {
     request: resolveTypeName(rpc.requestType, service)!,
@@ -37,7 +40,8 @@ export function rpcSchemaOf(name: string): RpcSchema {
 }
 
 /**
- * Returns the field names of the given message types and of all message types nested in them. The result is keyed by message name, without the package.
+ * Returns the field names of the given message types and of all message types nested in them. The result is
+ * keyed by message name, without the package.
  *
  * @param types Full names: `etcdserverpb.RangeRequest`.
  */
@@ -112,11 +116,17 @@ export interface DeclaredRpc extends RpcSchema {
 /** The option `google.api.http`, as far as the proto files use it. */
 interface HttpRule {
   readonly post?: string;
-  /** Further HTTP routes of the method. protobufjs gives a single binding as an object, and several bindings as an array. */
+  /**
+   * Further HTTP routes of the method. protobufjs gives a single binding as an object, and several bindings
+   * as an array.
+   */
   readonly additional_bindings?: HttpRule | readonly HttpRule[];
 }
 
-/** Returns all RPCs in the order of the proto files. This walks the whole proto descriptor, so call it only at startup. */
+/**
+ * Returns all RPCs in the order of the proto files. This walks the whole proto descriptor, so call it only at
+ * startup.
+ */
 export function declaredRpcs(): readonly DeclaredRpc[] {
   return findServices(protoDescriptor, []).flatMap(([service, { methods }]) =>
     Object.entries(methods).map(([method, methodDeclaration]) => {
@@ -140,7 +150,9 @@ function isService(nested: AnyNestedObject): nested is IService {
 
 function httpPathsOf({ parsedOptions = [] }: IMethod): string[] {
   const options = parsedOptions as readonly { readonly "(google.api.http)"?: HttpRule }[];
-  return options.flatMap(({ "(google.api.http)": rule }) => (rule === undefined ? [] : collectPostPaths(rule)));
+  return options.flatMap(({ "(google.api.http)": rule }) =>
+    rule === undefined ? [] : collectPostPaths(rule),
+  );
 }
 
 function collectPostPaths({ post, additional_bindings: additionalBindings = [] }: HttpRule): string[] {

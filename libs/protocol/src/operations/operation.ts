@@ -7,28 +7,51 @@ import type { ApiService } from "../subjects/public-subjects";
  */
 export interface Operation {
   readonly permission: Permission;
-  /** The operation's category in the audit log. Use `read` only if the operation never changes anything, because the caller of a read is told that a failed call had no effect. */
+  /**
+   * The operation's category in the audit log. Use `read` only if the operation never changes anything,
+   * because the caller of a read is told that a failed call had no effect.
+   */
   readonly audit: AuditKind | "none";
-  /** The extra fields of the operation's audit log entries. Maps the name of each log field to the request field whose value it shows. */
+  /**
+   * The extra fields of the operation's audit log entries. Maps the name of each log field to the request
+   * field whose value it shows.
+   */
   readonly logs?: Readonly<Record<string, string>>;
-  /** The end of the operation's NATS subject. The default is the lower-case service and method, such as `kv.deleterange`. `none` means that the operation is not served over NATS. */
+  /**
+   * The end of the operation's NATS subject. The default is the lower-case service and method, such as
+   * `kv.deleterange`. `none` means that the operation is not served over NATS.
+   */
   readonly subject?: NatsSubject | "none";
-  /** If set, NATS users with the role `client` may use this operation's subject. Otherwise the brokers allow only operators to use subjects below `cluster` and `maintenance`. */
+  /**
+   * If set, NATS users with the role `client` may use this operation's subject. Otherwise the brokers allow
+   * only operators to use subjects below `cluster` and `maintenance`.
+   */
   readonly isForClients?: true;
-  /** If set, unknown fields in a JSON request are always rejected. Otherwise a mistyped `dry_run` would be ignored, and the operation would really be carried out. */
+  /**
+   * If set, unknown fields in a JSON request are always rejected. Otherwise a mistyped `dry_run` would be
+   * ignored, and the operation would really be carried out.
+   */
   readonly isStrict?: true;
   /** The operation's call kind in a batch over NATS, if the operation can be batched. */
   readonly inBatch?: BatchCall["kind"];
   /**
-   * Exempts the operation from rate limits. By default, a request counts against the rate limits that command-line flags and quotas set.
+   * Exempts the operation from rate limits. By default, a request counts against the rate limits that
+   * command-line flags and quotas set.
    *
    * - `outside-quotas`: no quota refuses the request, because it frees space or changes the quota
-   * - `unlimited`: no limit refuses the request, because its client would lose a lease, give up a watch or a backup, or consider the gateway dead
+   * - `unlimited`: no limit refuses the request, because its client would lose a lease, give up a watch or a
+   *   backup, or consider the gateway dead
    */
   readonly rate?: "outside-quotas" | "unlimited";
-  /** Which part of the call may be large. While memory is short, that part waits in a queue with other large requests or streams. Never set `request` for a call that may block for a long time. */
+  /**
+   * Which part of the call may be large. While memory is short, that part waits in a queue with other large
+   * requests or streams. Never set `request` for a call that may block for a long time.
+   */
   readonly large?: "request" | "stream";
-  /** Set if the call waits for other clients, possibly forever. Such a call must be cancelled when its connection closes. Otherwise a disconnected client could acquire a lock. */
+  /**
+   * Set if the call waits for other clients, possibly forever. Such a call must be cancelled when its
+   * connection closes. Otherwise a disconnected client could acquire a lock.
+   */
   readonly waitsForOthers?: true;
 }
 

@@ -125,7 +125,8 @@ const OPERATION_TABLE = {
     rate: "outside-quotas",
   },
 
-  // The NATS brokers let clients call the quota operations, like the `auth` operations. That is safe because the cluster itself lets only root change quotas.
+  // The NATS brokers let clients call the quota operations, like the `auth` operations. That is safe because
+  // the cluster itself lets only root change quotas.
   "quorate.api.v1.Quotas/QuotaSet": {
     permission: "root",
     audit: "admin",
@@ -178,7 +179,8 @@ const OPERATION_TABLE = {
   },
   "v3electionpb.Election/Resign": { permission: "recipe", audit: "write", rate: "outside-quotas" },
 
-  // Some of the Inspection operations check further permissions in their handlers. Their subjects are below `maintenance`, a group that the brokers' permissions already cover.
+  // Some of the Inspection operations check further permissions in their handlers. Their subjects are below
+  // `maintenance`, a group that the brokers' permissions already cover.
   "quorate.api.v1.Inspection/Overview": {
     permission: "health",
     audit: "read",
@@ -210,7 +212,10 @@ export function operationNames(): OperationName[] {
   return Object.keys(OPERATIONS) as OperationName[];
 }
 
-/** Returns an operation's entry in the table of operations, or `undefined` if the name is unknown. Use it for names that are only known at run time. */
+/**
+ * Returns an operation's entry in the table of operations, or `undefined` if the name is unknown. Use it for
+ * names that are only known at run time.
+ */
 export function findOperation(name: string): Operation | undefined {
   return Object.hasOwn(OPERATIONS, name) ? OPERATIONS[name as OperationName] : undefined;
 }

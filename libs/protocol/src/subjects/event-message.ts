@@ -21,7 +21,10 @@ export const EVENT_HEADERS = {
   valueBytes: "Quorate-Value-Bytes",
 } as const;
 
-/** The maximum size of a value in an event message. A larger value is left out, because Quorate's transport would split the message, and a plain NATS subscriber couldn't reassemble the parts. */
+/**
+ * The maximum size of a value in an event message. A larger value is left out, because Quorate's transport
+ * would split the message, and a plain NATS subscriber couldn't reassemble the parts.
+ */
 export const EVENT_VALUE_BYTES_MAX = 512 * 1024;
 
 /** A change of a key, as a message for plain NATS subscribers of the event subjects. */

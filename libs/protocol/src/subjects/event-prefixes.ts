@@ -1,7 +1,11 @@
 import { binaryString, binaryStringToBytes, equalBytes, utf8 } from "@quorate/base";
 import type { PublicSubjects } from "./public-subjects";
 
-/** Matches a key prefix whose changes are published on NATS, in the form that an operator writes. The prefix must end with a slash, because a broker permission can only match whole subject tokens. The length limit keeps the prefix's subject short enough. */
+/**
+ * Matches a key prefix whose changes are published on NATS, in the form that an operator writes. The prefix
+ * must end with a slash, because a broker permission can only match whole subject tokens. The length limit
+ * keeps the prefix's subject short enough.
+ */
 export const EVENT_PREFIX = /(?:[^%,]|%[0-9a-fA-F]{2}){0,200}\//;
 
 /** Describes a valid event prefix. Error messages print this text after the word "needs". */
@@ -26,14 +30,20 @@ export function hasAnyPrefix(prefixes: readonly Uint8Array[], key: Uint8Array): 
   return prefixes.some((prefix) => equalBytes(prefix, key.subarray(0, prefix.length)));
 }
 
-/** Returns the NATS subject that matches puts and deletes of `key`, or `undefined` if the subject would be too long. */
+/**
+ * Returns the NATS subject that matches puts and deletes of `key`, or `undefined` if the subject would be too
+ * long.
+ */
 export function keyEventsSubject(subjects: PublicSubjects, key: Uint8Array): string | undefined {
   const subjectPrefix = subjects.anyEvent.slice(0, -1);
   const putSubject = subjects.event("put", key);
   return putSubject && `${subjectPrefix}*${putSubject.slice(`${subjectPrefix}put`.length)}`;
 }
 
-/** Returns the NATS subject that matches the changes of exactly those keys that begin with `prefix`. The prefix must end with a slash. */
+/**
+ * Returns the NATS subject that matches the changes of exactly those keys that begin with `prefix`. The
+ * prefix must end with a slash.
+ */
 export function prefixEventsSubject(subjects: PublicSubjects, prefix: Uint8Array): string | undefined {
   const parentSubject = keyEventsSubject(subjects, prefix.subarray(0, -1));
   return parentSubject && `${parentSubject}.>`;

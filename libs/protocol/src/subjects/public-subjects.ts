@@ -15,23 +15,35 @@ export const SERVICE_QUEUE = {
   backup: "backup-agent",
 } as const;
 
-/** The names under which the gateway, the watch fan-out and the backup agent register in the NATS service API. */
+/**
+ * The names under which the gateway, the watch fan-out and the backup agent register in the NATS service API.
+ */
 export const SERVICE_NAME = {
   gateway: "quorate-kv-gateway",
   fanout: "quorate-watch",
   backup: "quorate-backup",
 } as const;
 
-/** A login request sends this value in place of a token, to say that it accepts a limited token if there is no leader. The limited token is valid only for reading the members' health. */
+/**
+ * A login request sends this value in place of a token, to say that it accepts a limited token if there is no
+ * leader. The limited token is valid only for reading the members' health.
+ */
 export const HEALTH_IS_ENOUGH = "health";
 
 /** The default inbox prefix of clients without credentials. */
 export const ANONYMOUS_INBOX = "_INBOX";
 
-/** The NATS user for clients without credentials. Only a broker that isolates such clients from each other lets them use this user's inbox. So the cluster's other brokers never receive the messages sent to that inbox. */
+/**
+ * The NATS user for clients without credentials. Only a broker that isolates such clients from each other
+ * lets them use this user's inbox. So the cluster's other brokers never receive the messages sent to that
+ * inbox.
+ */
 export const ANONYMOUS_USER = "anonymous";
 
-/** A broker whose `server_name` ends with this suffix declares that its clients can't read each other's messages, or that all its clients are trusted. */
+/**
+ * A broker whose `server_name` ends with this suffix declares that its clients can't read each other's
+ * messages, or that all its clients are trusted.
+ */
 export const PRIVATE_BROKER_SUFFIX = "-private";
 
 /**
@@ -64,7 +76,10 @@ export class PublicSubjects {
     this.auditSearch = `${this.#subjectPrefix}.audit.search`;
   }
 
-  /** Returns the subject on which applications send control messages for their watch streams to the watch fan-out process with the id `fanoutId`. */
+  /**
+   * Returns the subject on which applications send control messages for their watch streams to the watch
+   * fan-out process with the id `fanoutId`.
+   */
   watchStream(fanoutId: bigint): string {
     return this.api("watch", `stream.${hexId(fanoutId)}`);
   }

@@ -6,21 +6,32 @@ import { ANONYMOUS_USER } from "./public-subjects";
 export const SERVICE_HEADER = "Quorate-Service";
 export const SERVICE_CHARACTERS_MAX = 64;
 
-/** Matches characters that a client's service name must not contain. They could corrupt a terminal, the web UI or a metric, or imitate one of Quorate's own labels, such as `(other)`. */
+/**
+ * Matches characters that a client's service name must not contain. They could corrupt a terminal, the web UI
+ * or a metric, or imitate one of Quorate's own labels, such as `(other)`.
+ */
 const UNSAFE_CHARACTERS = /[^\p{L}\p{M}\p{N} ._:/@+-]/gu;
 
-/** Truncates a client's service name and replaces its unsafe characters, for display. Returns `undefined` for an empty name. */
+/**
+ * Truncates a client's service name and replaces its unsafe characters, for display. Returns `undefined` for
+ * an empty name.
+ */
 function sanitizeServiceName(name: string): string | undefined {
   return name.trim().slice(0, SERVICE_CHARACTERS_MAX).replace(UNSAFE_CHARACTERS, "_").trimEnd() || undefined;
 }
 
-/** Returns the NATS headers that carry a client's service name. The name may be any text, and is sanitized. */
+/**
+ * Returns the NATS headers that carry a client's service name. The name may be any text, and is sanitized.
+ */
 export function serviceHeaders(name: string | undefined): Readonly<Record<string, string>> | undefined {
   const sanitizedName = sanitizeServiceName(typeof name === "string" ? name : "");
   return sanitizedName === undefined ? undefined : { [SERVICE_HEADER]: encodeURIComponent(sanitizedName) };
 }
 
-/** The last parsed service header. It is cached because most requests have the same header as the previous request. */
+/**
+ * The last parsed service header. It is cached because most requests have the same header as the previous
+ * request.
+ */
 let lastParsedHeader: { readonly header: string; readonly name: string | undefined } | undefined;
 
 /** Returns the name in a value of {@link SERVICE_HEADER}. */
@@ -42,7 +53,10 @@ function percentDecoded(text: string): string {
   }
 }
 
-/** Identifies a flow, a group of requests that gets one share of a fair queue. The key has two levels: the client, and the service or connection within that client. */
+/**
+ * Identifies a flow, a group of requests that gets one share of a fair queue. The key has two levels: the
+ * client, and the service or connection within that client.
+ */
 export type FlowKey = readonly [client: string, part: string];
 
 /** What is known about the sender of a request. */
@@ -56,10 +70,17 @@ export interface Sender {
 }
 
 const USER_PREFIX = "user ";
-/** Matches the inbox prefix of a NATS client that has logged in to the broker as a user: see {@link callerFromReplySubject}. The inboxes of other clients end with a random name. */
+/**
+ * Matches the inbox prefix of a NATS client that has logged in to the broker as a user: see
+ * {@link callerFromReplySubject}. The inboxes of other clients end with a random name.
+ */
 const USER_INBOX_PATTERN = /^quorate\.[^.]+\.inbox\.[^.]+$/;
 
-/** Returns the key by which the fair queues group a sender's requests. A client is identified by its user, else by the name in its certificate, else by its host, so that opening more connections gains nothing. A service name is unauthenticated, so it only separates requests within a client, like a connection. */
+/**
+ * Returns the key by which the fair queues group a sender's requests. A client is identified by its user,
+ * else by the name in its certificate, else by its host, so that opening more connections gains nothing. A
+ * service name is unauthenticated, so it only separates requests within a client, like a connection.
+ */
 export function flowOfSender({ caller, certifiedName, address = "", service }: Sender): FlowKey {
   const user = caller?.user || certifiedName;
   if (user !== undefined) return [USER_PREFIX + user, address];
@@ -71,7 +92,10 @@ export function isUser(client: string): boolean {
   return client.startsWith(USER_PREFIX);
 }
 
-/** Returns the host part of a sender's address. The broker doesn't report a NATS client's host, so such a client is identified by its broker user instead. All NATS clients without a user count as one host, "nats". */
+/**
+ * Returns the host part of a sender's address. The broker doesn't report a NATS client's host, so such a
+ * client is identified by its broker user instead. All NATS clients without a user count as one host, "nats".
+ */
 export function hostOf(address: string): string {
   const portSeparatorIndex = address.lastIndexOf(":");
   if (portSeparatorIndex >= 0) return address.slice(0, portSeparatorIndex);
@@ -84,7 +108,12 @@ export function hostOf(address: string): string {
  */
 const SHOWN_INBOX_CHARACTERS = 8;
 
-/** Derives an identifier for a NATS caller from its reply subject. The identifier is the same for all requests of a connection: it has the caller's broker user, or else the last characters of the random inbox name. Logs and reports must not show the whole random name, because anyone who knows it can read the caller's responses. */
+/**
+ * Derives an identifier for a NATS caller from its reply subject. The identifier is the same for all requests
+ * of a connection: it has the caller's broker user, or else the last characters of the random inbox name.
+ * Logs and reports must not show the whole random name, because anyone who knows it can read the caller's
+ * responses.
+ */
 export function callerFromReplySubject(reply: string): string {
   const [firstToken = "", secondToken = "", group, user, name = ""] = reply.split(".", 5);
   if (firstToken !== "quorate" || group !== "inbox" || name === "")

@@ -1,6 +1,9 @@
 import { toSafeCounter, type WireInt64 } from "../encoding/int64";
 
-/** The auth version of a watch message: the newest version of the users and roles that was in force when any of the message's events was written. */
+/**
+ * The auth version of a watch message: the newest version of the users and roles that was in force when any
+ * of the message's events was written.
+ */
 export interface AuthStamp {
   /** The version of the users and roles. See `authVersionOf`. */
   readonly authVersion: number;

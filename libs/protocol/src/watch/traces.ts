@@ -1,4 +1,5 @@
-// The trace context of a sampled write travels with the write's log entry to every member, and with the write's revision to the watchers.
+// The trace context of a sampled write travels with the write's log entry to every member, and with the
+// write's revision to the watchers.
 import { concatBytes } from "@quorate/base";
 import { Reader } from "protobufjs/minimal";
 import { tryDecode } from "../encoding/errors";
@@ -14,7 +15,10 @@ export interface CommandTrace {
 /** W3C trace contexts of writes, keyed by the revision that each write created. */
 export type RevisionTraces = ReadonlyMap<number, string>;
 
-/** Returns the payload of a log entry: the trace contexts, followed by the encoded command batch. The traces come first, so that the first byte shows whether there are any. */
+/**
+ * Returns the payload of a log entry: the trace contexts, followed by the encoded command batch. The traces
+ * come first, so that the first byte shows whether there are any.
+ */
 export function withTraces(batch: Uint8Array, traces: readonly CommandTrace[]): Uint8Array {
   return concatBytes([quorate.internal.v1.EntryTraces.encode({ traces: [...traces] }).finish(), batch]);
 }

@@ -5,10 +5,17 @@ import { encodeWatchControl, encodeWatchDelivery, type WatchDeliveryMessage } fr
 export const WATCH_CONTROLS = new ParcelKind(encodeWatchControl);
 export const WATCH_DELIVERIES = new ParcelKind(encodeWatchDelivery);
 
-/** The maximum unrelated memory that an unencoded watch delivery may keep alive. A small encoded delivery keeps just as much of Node's buffer pool alive. */
+/**
+ * The maximum unrelated memory that an unencoded watch delivery may keep alive. A small encoded delivery
+ * keeps just as much of Node's buffer pool alive.
+ */
 const RETAINED_BYTES_MAX = 64 * 1024;
 
-/** Packs a watch delivery for sending. Its events are views into the buffers of larger event batches, and would keep those buffers in memory until the client reads the delivery. So a delivery with a few events from large buffers is encoded at once, which copies the events. */
+/**
+ * Packs a watch delivery for sending. Its events are views into the buffers of larger event batches, and
+ * would keep those buffers in memory until the client reads the delivery. So a delivery with a few events
+ * from large buffers is encoded at once, which copies the events.
+ */
 export function packDelivery(message: WatchDeliveryMessage): Payload {
   return message.kind === "delivery" && extraRetainedBytes(message.delivery.items) > RETAINED_BYTES_MAX
     ? encodeWatchDelivery(message)

@@ -32,13 +32,22 @@ export interface WatchOpen {
   /** The flow-control window: the maximum number of bytes that may be unacknowledged. */
   readonly windowBytes: number;
   readonly commands: readonly WatchCommand[];
-  /** True if the subscriber accepts the events of a large revision split over several deliveries. Client libraries of the first release don't accept that. */
+  /**
+   * True if the subscriber accepts the events of a large revision split over several deliveries. Client
+   * libraries of the first release don't accept that.
+   */
   readonly parts: boolean;
-  /** The client and the connection that the watch stream belongs to. The fan-out's fair queue uses them to share its capacity between clients. Set by a gateway. */
+  /**
+   * The client and the connection that the watch stream belongs to. The fan-out's fair queue uses them to
+   * share its capacity between clients. Set by a gateway.
+   */
   readonly share?: readonly [client: string, connection: string] | undefined;
 }
 
-/** A control message (acknowledgement, commands or close) from a subscriber to the fan-out that serves its watch stream. */
+/**
+ * A control message (acknowledgement, commands or close) from a subscriber to the fan-out that serves its
+ * watch stream.
+ */
 export interface WatchControl {
   readonly stream: StreamId;
   readonly ack: number;
@@ -52,9 +61,15 @@ export interface WatchOrigin extends AuthStamp {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly term: number;
-  /** A nonce that is part of the cluster's identity (its lineage). It distinguishes clusters that have the same cluster id. */
+  /**
+   * A nonce that is part of the cluster's identity (its lineage). It distinguishes clusters that have the
+   * same cluster id.
+   */
   readonly lineageMark?: number | undefined;
-  /** True if the fan-out has had no contact with a leader for some seconds. The cluster may then have newer events than the fan-out. */
+  /**
+   * True if the fan-out has had no contact with a leader for some seconds. The cluster may then have newer
+   * events than the fan-out.
+   */
   readonly isCutOff?: boolean | undefined;
 }
 
@@ -64,7 +79,10 @@ export type WatchDeliveryMessage =
       readonly source: SourceId;
       readonly origin: WatchOrigin;
       readonly delivery: WatchDelivery;
-      /** The trace contexts for applications. Set if some of the events come from writes that were sampled for tracing. */
+      /**
+       * The trace contexts for applications. Set if some of the events come from writes that were sampled for
+       * tracing.
+       */
       readonly traces?: RevisionTraces | undefined;
     }
   /** The fan-out doesn't serve this stream (any more). */

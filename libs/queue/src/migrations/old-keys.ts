@@ -1,15 +1,24 @@
-// Reads the keys of jobs that earlier releases added. Those releases wrote no key in `names`, no job id into `ids`, and no due time into `taken`. So one key of such a job doesn't point to its other keys. They are found by the revision that they have in common.
+// Reads the keys of jobs that earlier releases added. Those releases wrote no key in `names`, no job id into
+// `ids`, and no due time into `taken`. So one key of such a job doesn't point to its other keys. They are
+// found by the revision that they have in common.
 //
-// A queue is never explicitly opened, so there is no moment at which old keys could be migrated. They stay as they are until their jobs end.
+// A queue is never explicitly opened, so there is no moment at which old keys could be migrated. They stay as
+// they are until their jobs end.
 import type { QueueLayout } from "../queue-layout";
 import type { QueueStore, StoredKey } from "../queue-store";
 
-/** True if a key has the empty value that earlier releases wrote. Applies to a key in `ids`, or to a delayed job's key in `taken`. */
+/**
+ * True if a key has the empty value that earlier releases wrote. Applies to a key in `ids`, or to a delayed
+ * job's key in `taken`.
+ */
 export function isWithoutValue({ text }: StoredKey): boolean {
   return text === "";
 }
 
-/** True if no key in `names` points to the newest job with a caller-chosen id, because an earlier release added that job. The arguments are the id's keys in `ids` and `names`. */
+/**
+ * True if no key in `names` points to the newest job with a caller-chosen id, because an earlier release
+ * added that job. The arguments are the id's keys in `ids` and `names`.
+ */
 export function isOfUnnamedJob(idKey: StoredKey | undefined, name: StoredKey | undefined): boolean {
   return idKey !== undefined && isWithoutValue(idKey) && idKey.createRevision > (name?.modRevision ?? 0);
 }

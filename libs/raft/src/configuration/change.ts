@@ -1,7 +1,11 @@
 import { pickWitnessKeys, type ByRole } from "@quorate/quorum";
 import type { Configuration, MemberId } from "../types";
 
-/** A membership change. Most kinds change one member, so every old majority overlaps with every new majority (Raft thesis §4.1). "replace" and "switch" exchange voters through a joint configuration (§4.3), which "leave-joint" ends. */
+/**
+ * A membership change. Most kinds change one member, so every old majority overlaps with every new majority
+ * (Raft thesis §4.1). "replace" and "switch" exchange voters through a joint configuration (§4.3), which
+ * "leave-joint" ends.
+ */
 export type ConfigurationChange =
   | { readonly kind: "add-learner"; readonly member: MemberId }
   /** Adds `member`, which is not in the cluster yet, as a voter. */
@@ -13,7 +17,10 @@ export type ConfigurationChange =
   | { readonly kind: "replace"; readonly member: MemberId; readonly by: MemberId }
   /** These voters or learners become the only voters. */
   | { readonly kind: "switch"; readonly voters: readonly MemberId[] }
-  /** Ends the joint configuration. An outgoing voter becomes a learner if it is listed in `staying`, and is removed otherwise. */
+  /**
+   * Ends the joint configuration. An outgoing voter becomes a learner if it is listed in `staying`, and is
+   * removed otherwise.
+   */
   | { readonly kind: "leave-joint"; readonly staying?: readonly MemberId[] };
 
 /** The kind of change that adds a new member, by role. */
@@ -28,7 +35,10 @@ export type ConfigurationError =
   | "member-exists"
   | "member-not-found"
   | "not-a-learner"
-  /** The current voter set already uses this witness object. The new voter set needs a fresh object, so that it does not inherit a claim that half of the old voters made. */
+  /**
+   * The current voter set already uses this witness object. The new voter set needs a fresh object, so that
+   * it does not inherit a claim that half of the old voters made.
+   */
   | "object-in-use"
   /** Without a voter, the cluster could never commit anything again. */
   | "no-voters-left";
@@ -63,7 +73,9 @@ export function changeConfiguration(
   const newWitnessKey = nextConfiguration.incoming.length % 2 === 0 ? witnessKey : undefined;
   if (oldWitnessKey === undefined && newWitnessKey === undefined) return result;
   if (oldWitnessKey === newWitnessKey) return failure("object-in-use");
-  // With a witness, half of the voters can be a quorum. Such a half need not overlap with the quorums of another voter set, even if the sets differ by one voter or by none. So the change goes through a joint configuration.
+  // With a witness, half of the voters can be a quorum. Such a half need not overlap with the quorums of
+  // another voter set, even if the sets differ by one voter or by none. So the change goes through a joint
+  // configuration.
   return withWitnessKeys({ ...nextConfiguration, outgoing: incoming }, newWitnessKey, oldWitnessKey);
 }
 
@@ -121,7 +133,11 @@ function switchVoters({ incoming, learners }: Configuration, voters: readonly Me
   );
 }
 
-/** True if every quorum under `from` shares a member with every quorum under `to`. This holds if both configurations have a voter set in common, with the same witness object. Without a witness, it also holds if they differ by one voter. */
+/**
+ * True if every quorum under `from` shares a member with every quorum under `to`. This holds if both
+ * configurations have a voter set in common, with the same witness object. Without a witness, it also holds
+ * if they differ by one voter.
+ */
 export function isSafeStep(from: Configuration, to: Configuration): boolean {
   if (!isJoint(from) && isJoint(to))
     return countDifferences(from.incoming, to.outgoing) === 0 && from.incomingObject === to.outgoingObject;

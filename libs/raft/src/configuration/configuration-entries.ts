@@ -1,9 +1,13 @@
 import type { Entry, LogIndex } from "../types";
 
 /**
- * Tracks the indexes of the configuration entries in the log that are not applied yet. A configuration takes effect when its entry is applied. So a member does not campaign while a *committed* configuration entry is unapplied, since it might ask the wrong voters. And a leader proposes no second configuration entry before the first is applied.
+ * Tracks the indexes of the configuration entries in the log that are not applied yet. A configuration takes
+ * effect when its entry is applied. So a member does not campaign while a *committed* configuration entry is
+ * unapplied, since it might ask the wrong voters. And a leader proposes no second configuration entry before
+ * the first is applied.
  *
- * After a restart, the type of older entries on disk is not known. Each such entry counts as a configuration entry until it is applied.
+ * After a restart, the type of older entries on disk is not known. Each such entry counts as a configuration
+ * entry until it is applied.
  */
 export class ConfigurationEntries {
   /** Entries up to this index were not loaded at startup, so their types are unknown. */
@@ -27,7 +31,9 @@ export class ConfigurationEntries {
   /** True if a configuration entry up to `index` is not applied yet. */
   isUnappliedUpTo(index: LogIndex): boolean {
     if (Math.min(index, this.#typesUnknownUpTo) > this.#appliedIndex) return true;
-    return this.#unappliedIndexes.some((entryIndex) => entryIndex > this.#appliedIndex && entryIndex <= index);
+    return this.#unappliedIndexes.some(
+      (entryIndex) => entryIndex > this.#appliedIndex && entryIndex <= index,
+    );
   }
 
   /**
@@ -40,7 +46,8 @@ export class ConfigurationEntries {
   }
 
   appended(entry: Entry): void {
-    if (entry.type === "configuration" && entry.index > this.#ignoredUpTo) this.#unappliedIndexes.push(entry.index);
+    if (entry.type === "configuration" && entry.index > this.#ignoredUpTo)
+      this.#unappliedIndexes.push(entry.index);
   }
 
   truncatedFrom(index: LogIndex): void {

@@ -26,7 +26,10 @@ import type { RaftLog } from "./raft-log";
  * acknowledged writes.
  */
 export class DivergedError extends InvariantError {
-  /** @param fromIndex The index of the first entry that differs from the leader's. `undefined` if a conflict was found but its start is unknown. */
+  /**
+   * @param fromIndex The index of the first entry that differs from the leader's. `undefined` if a conflict
+   *   was found but its start is unknown.
+   */
   constructor(
     readonly fromIndex: LogIndex | undefined,
     details: Readonly<Record<string, unknown>>,
@@ -57,9 +60,12 @@ export function logLacksEntry(log: Pick<RaftLog, "compacted" | "contains">, entr
 }
 
 /**
- * Delays a candidate whose log lacks an entry that a voter knows to be committed. Under Raft's rules such a candidate could not win anyway. But after disks were restored to an older state, the candidate may have the latest term. If it won, all voters would have to retire their data (set it aside as diverged).
+ * Delays a candidate whose log lacks an entry that a voter knows to be committed. Under Raft's rules such a
+ * candidate could not win anyway. But after disks were restored to an older state, the candidate may have the
+ * latest term. If it won, all voters would have to retire their data (set it aside as diverged).
  *
- * The delay is limited. If no other leader appears, the members with the entry are not a majority. Retiring then tells the operator what is wrong, while an endless campaign would not.
+ * The delay is limited. If no other leader appears, the members with the entry are not a majority. Retiring
+ * then tells the operator what is wrong, while an endless campaign would not.
  */
 export class StaleCandidateGuard {
   /** The ticks since a voter first reported a committed entry that this member's log lacks. */
@@ -67,7 +73,10 @@ export class StaleCandidateGuard {
 
   constructor(private readonly delayTicksMax: number) {}
 
-  /** Whether this candidate may count a pre-vote. `committed` is an entry that the voter knows to be committed. */
+  /**
+   * Whether this candidate may count a pre-vote. `committed` is an entry that the voter knows to be
+   * committed.
+   */
   permits(log: RaftLog, committed: EntryId | undefined): boolean {
     if (committed === undefined || !logLacksEntry(log, committed)) return true;
     this.#ticksSinceConflict ??= 0;
@@ -75,6 +84,7 @@ export class StaleCandidateGuard {
   }
 
   tick(hasLeader: boolean): void {
-    this.#ticksSinceConflict = hasLeader || this.#ticksSinceConflict === undefined ? undefined : this.#ticksSinceConflict + 1;
+    this.#ticksSinceConflict =
+      hasLeader || this.#ticksSinceConflict === undefined ? undefined : this.#ticksSinceConflict + 1;
   }
 }

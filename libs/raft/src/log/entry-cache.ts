@@ -31,7 +31,9 @@ export class EntryCache {
   }
 
   at(index: LogIndex): Entry | undefined {
-    return index < this.#firstIndex ? undefined : this.#entries[this.#evictedCount + index - this.#firstIndex];
+    return index < this.#firstIndex
+      ? undefined
+      : this.#entries[this.#evictedCount + index - this.#firstIndex];
   }
 
   /** The chain hash at `index`, known for cached entries and for `first - 1`. */

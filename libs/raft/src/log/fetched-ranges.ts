@@ -2,7 +2,11 @@ import type { RaftEffect } from "../effect";
 import type { Entry, LogIndex, Term } from "../types";
 import { countEntriesThatFit } from "./entry-size";
 
-/** The maximum number of fetched ranges that are cached. A reader (a follower's replication, or the applier) uses a range when it arrives, and needs at most one older range. So twice the number of readers is enough. A dropped range only costs a second fetch. */
+/**
+ * The maximum number of fetched ranges that are cached. A reader (a follower's replication, or the applier)
+ * uses a range when it arrives, and needs at most one older range. So twice the number of readers is enough.
+ * A dropped range only costs a second fetch.
+ */
 const RANGES_MAX = 16;
 
 /**
@@ -16,7 +20,10 @@ export class FetchedRanges {
   /** Requested ranges (first to last index) that the next `takeFetchEffects` turns into fetches. */
   readonly #requestedRanges = new Map<LogIndex, LogIndex>();
   readonly #fetchesInFlight = new Set<LogIndex>();
-  /** The first indexes of fetches that returned no entries. These fetches are retried only after a tick: otherwise a broken log store would cause a busy loop. */
+  /**
+   * The first indexes of fetches that returned no entries. These fetches are retried only after a tick:
+   * otherwise a broken log store would cause a busy loop.
+   */
   readonly #failedFetches = new Set<LogIndex>();
 
   constructor(bytesMax: number) {
@@ -36,7 +43,8 @@ export class FetchedRanges {
   }
 
   request(from: LogIndex, to: LogIndex): void {
-    if (!this.#fetchesInFlight.has(from) && !this.#failedFetches.has(from)) this.#requestedRanges.set(from, to);
+    if (!this.#fetchesInFlight.has(from) && !this.#failedFetches.has(from))
+      this.#requestedRanges.set(from, to);
   }
 
   /** Returns the `fetch` effects of this turn. */
@@ -51,7 +59,11 @@ export class FetchedRanges {
     return effects;
   }
 
-  /** Stores the entries that a fetch has returned. If the log was truncated during the read, some may be outdated. So the first entry whose term differs from `termAt` is dropped, with all entries after it. (Entries with equal index and term are identical.) */
+  /**
+   * Stores the entries that a fetch has returned. If the log was truncated during the read, some may be
+   * outdated. So the first entry whose term differs from `termAt` is dropped, with all entries after it.
+   * (Entries with equal index and term are identical.)
+   */
   receive(from: LogIndex, entries: readonly Entry[], termAt: (index: LogIndex) => Term | undefined): void {
     if (!this.#fetchesInFlight.delete(from)) return;
     const firstInvalid = entries.findIndex(

@@ -61,7 +61,10 @@ export class RaftLog {
       });
     }
     const commit = Math.max(start.hardState.commit, start.compacted.index) as LogIndex;
-    // A log that lost its newest writes is back at an older version, and so is its stored commit index. The applied state is newer. If a lost write had overwritten entries, the old entries are back, at indexes where the state machine has applied different entries. So `applied` does not prove that the log's entries are committed.
+    // A log that lost its newest writes is back at an older version, and so is its stored commit index. The
+    // applied state is newer. If a lost write had overwritten entries, the old entries are back, at indexes
+    // where the state machine has applied different entries. So `applied` does not prove that the log's
+    // entries are committed.
     const hasLostEntries = start.repairUntil !== undefined;
     this.#commitIndex = (
       hasLostEntries ? Math.min(commit, this.lastIndex) : Math.max(commit, start.applied)
@@ -100,12 +103,20 @@ export class RaftLog {
     return this.#commitIndex;
   }
 
-  /** The commit index that is reported to other members and used for applying. It stays below a configuration entry until that entry's commit is durable. The reason: once a member acts on a membership change, the voters that decided on the change may be gone. A member that forgot the commit in a crash would still need their votes. Ordinary entries need no such care, because they remove no member. */
+  /**
+   * The commit index that is reported to other members and used for applying. It stays below a configuration
+   * entry until that entry's commit is durable. The reason: once a member acts on a membership change, the
+   * voters that decided on the change may be gone. A member that forgot the commit in a crash would still
+   * need their votes. Ordinary entries need no such care, because they remove no member.
+   */
   get settledCommit(): LogIndex {
     const firstUnsettledIndex = this.#persistence.firstUnsettled;
     if (firstUnsettledIndex === undefined) return this.#commitIndex;
     // Meanwhile the log may have been reset to a snapshot that contains the configuration change.
-    return Math.max(this.#lastCompactedEntry.index, Math.min(this.#commitIndex, firstUnsettledIndex - 1)) as LogIndex;
+    return Math.max(
+      this.#lastCompactedEntry.index,
+      Math.min(this.#commitIndex, firstUnsettledIndex - 1),
+    ) as LogIndex;
   }
 
   get settledCommitId(): EntryId {
@@ -148,7 +159,10 @@ export class RaftLog {
 
   /** Returns the last entry at or before `index` whose term is at most `term`. */
   lastWithTermAtMost(index: LogIndex, term: Term): EntryId {
-    const clampedIndex = Math.max(Math.min(index, this.lastIndex), this.#lastCompactedEntry.index) as LogIndex;
+    const clampedIndex = Math.max(
+      Math.min(index, this.lastIndex),
+      this.#lastCompactedEntry.index,
+    ) as LogIndex;
     return this.#termRuns.lastWithTermAtMost(clampedIndex, term);
   }
 
@@ -181,7 +195,10 @@ export class RaftLog {
    * @param chainBefore The chain hash at `index - 1`.
    */
   truncateFrom(index: LogIndex, chainBefore: number): void {
-    invariant(index > this.#commitIndex, "a committed entry is never truncated", { index, commit: this.#commitIndex });
+    invariant(index > this.#commitIndex, "a committed entry is never truncated", {
+      index,
+      commit: this.#commitIndex,
+    });
     this.#cache.truncateFrom(index, chainBefore);
     this.#termRuns.truncateFrom(index);
     this.#sizes.truncateFrom(index);
@@ -192,8 +209,11 @@ export class RaftLog {
 
   /** Records that the log store has removed everything up to `lastRemoved`. */
   compactTo(lastRemoved: EntryId, chain: number): void {
-    if (lastRemoved.index <= this.#lastCompactedEntry.index) return; // a newer snapshot has already replaced it
-    invariant(lastRemoved.index <= this.#commitIndex, "only committed entries are removed", { ...lastRemoved });
+    // A newer snapshot has already replaced it.
+    if (lastRemoved.index <= this.#lastCompactedEntry.index) return;
+    invariant(lastRemoved.index <= this.#commitIndex, "only committed entries are removed", {
+      ...lastRemoved,
+    });
     invariant(this.termAt(lastRemoved.index) === lastRemoved.term, "removed entries are those in the log", {
       ...lastRemoved,
     });
@@ -204,9 +224,14 @@ export class RaftLog {
     this.#compactedChainHash = chain;
   }
 
-  /** Resets the log to start after a snapshot. All entries are dropped: the snapshot contains them, or they conflict with it. */
+  /**
+   * Resets the log to start after a snapshot. All entries are dropped: the snapshot contains them, or they
+   * conflict with it.
+   */
   restart({ term, index, chain }: SnapshotHead): void {
-    invariant(index > this.#commitIndex, "a snapshot restarts the log only beyond the commit index", { index });
+    invariant(index > this.#commitIndex, "a snapshot restarts the log only beyond the commit index", {
+      index,
+    });
     this.#lastCompactedEntry = { term, index };
     this.#compactedChainHash = chain;
     this.#termRuns = new TermRuns(this.#lastCompactedEntry, []);
@@ -217,13 +242,19 @@ export class RaftLog {
     this.#commitIndex = index;
   }
 
-  /** Returns the first index of the longest log suffix that has at most `bytesMax` bytes, as far as sizes are known. */
+  /**
+   * Returns the first index of the longest log suffix that has at most `bytesMax` bytes, as far as sizes are
+   * known.
+   */
   firstWithin(bytesMax: number): LogIndex {
     return this.#sizes.firstWithin(bytesMax);
   }
 
   commitTo(index: LogIndex): void {
-    invariant(index >= this.#commitIndex, "the commit index never moves back", { from: this.#commitIndex, to: index });
+    invariant(index >= this.#commitIndex, "the commit index never moves back", {
+      from: this.#commitIndex,
+      to: index,
+    });
     invariant(index <= this.lastIndex, "only entries in the log are committed", {
       to: index,
       last: this.lastIndex,
@@ -251,7 +282,9 @@ export class RaftLog {
 
   fetched(from: LogIndex, entries: readonly Entry[]): void {
     this.#fetchedRanges.receive(from, entries, (index) =>
-      index >= this.#lastCompactedEntry.index && index <= this.lastIndex ? this.#termRuns.termAt(index) : undefined,
+      index >= this.#lastCompactedEntry.index && index <= this.lastIndex
+        ? this.#termRuns.termAt(index)
+        : undefined,
     );
   }
 
@@ -269,7 +302,10 @@ export class RaftLog {
     this.#fetchedRanges.clear();
   }
 
-  /** Returns the total size of the cached entries between `after` (exclusive) and `to` (inclusive). Uncommitted entries are always cached, unless they were not loaded at startup. */
+  /**
+   * Returns the total size of the cached entries between `after` (exclusive) and `to` (inclusive).
+   * Uncommitted entries are always cached, unless they were not loaded at startup.
+   */
   bytesBetween(after: LogIndex, to: LogIndex): number {
     let bytes = 0;
     for (let index = Math.max(after + 1, this.#cache.first); index <= to; index += 1)
@@ -277,11 +313,17 @@ export class RaftLog {
     return bytes;
   }
 
-  /** Evicts the oldest cached entries that are durable and applied. If the applier lags far behind, committed but unapplied entries are evicted too, and the applier must fetch them from the log store. */
+  /**
+   * Evicts the oldest cached entries that are durable and applied. If the applier lags far behind, committed
+   * but unapplied entries are evicted too, and the applier must fetch them from the log store.
+   */
   evict(applied: LogIndex): void {
     const { cacheBytesMax, unappliedBytesMax = Infinity } = this.#options;
     this.#cache.evict(Math.min(applied, this.durable) as LogIndex, cacheBytesMax);
-    this.#cache.evict(Math.min(this.#commitIndex, this.durable) as LogIndex, cacheBytesMax + unappliedBytesMax);
+    this.#cache.evict(
+      Math.min(this.#commitIndex, this.durable) as LogIndex,
+      cacheBytesMax + unappliedBytesMax,
+    );
   }
 }
 

@@ -6,7 +6,10 @@ import type { EntryId, LogIndex, Term } from "../types";
  * many runs as it had leaders. So all terms fit into memory although most entries are only on disk.
  */
 export class TermRuns {
-  /** The first entry of each term, in ascending order. The first element is the last compacted entry, whose term is still known. */
+  /**
+   * The first entry of each term, in ascending order. The first element is the last compacted entry, whose
+   * term is still known.
+   */
   #runs: EntryId[];
 
   constructor(compacted: EntryId, runs: readonly EntryId[]) {
@@ -41,7 +44,11 @@ export class TermRuns {
     return this.#runs[this.#findRun(index)]!.term;
   }
 
-  /** Returns the last entry at or before `index` whose term is at most `term`. This is the last entry at which the log could match another log that has `term` at `index`. All entries of a greater term are skipped at once. */
+  /**
+   * Returns the last entry at or before `index` whose term is at most `term`. This is the last entry at which
+   * the log could match another log that has `term` at `index`. All entries of a greater term are skipped at
+   * once.
+   */
   lastWithTermAtMost(index: LogIndex, term: Term): EntryId {
     let runIndex = this.#findRun(index);
     let candidate = index;

@@ -1,13 +1,19 @@
 import { type Prng, randomInteger } from "@quorate/base";
 import type { RaftOptions } from "../options";
 
-/** Counts the ticks since the last message from a leader. After the randomised election timeout, the member campaigns. After the minimum election timeout, it may vote for other candidates. */
+/**
+ * Counts the ticks since the last message from a leader. After the randomised election timeout, the member
+ * campaigns. After the minimum election timeout, it may vote for other candidates.
+ */
 export class ElectionTimer {
   readonly #minimumTicks: number;
   readonly #prng: Prng;
   #elapsedTicks = 0;
   #timeoutTicks: number;
-  /** Whether a leader is assumed to exist. It starts as true, because a member may have heard from a leader just before its restart. */
+  /**
+   * Whether a leader is assumed to exist. It starts as true, because a member may have heard from a leader
+   * just before its restart.
+   */
   #hasLeaderContact = true;
   #ticksSinceLeaderContact: number;
 

@@ -33,7 +33,10 @@ export class RaftMember {
   readonly witness: Witness;
   /** False while the applied state is corrupt or being replaced. The member then doesn't campaign. */
   isStateIntact: boolean;
-  /** Set while applying is paused: how far the shell has read ahead in the log, and how many voter changes it found there. See the input `apply-paused`. */
+  /**
+   * Set while applying is paused: how far the shell has read ahead in the log, and how many voter changes it
+   * found there. See the input `apply-paused`.
+   */
   readAhead: { readonly readUpTo: LogIndex; readonly changes: number } | undefined;
   /** The ticks since this member last knew a leader, or since its start. */
   leaderlessTicks = 0;
@@ -104,15 +107,23 @@ export class RaftMember {
     return isVoter(this.configuration, this.id);
   }
 
-  /** True if this member may ask for votes. It must be a voter. Its state must be intact, since a leader must apply what it commits. Its log must have lost nothing. And its applied configuration must be recent enough. */
+  /**
+   * True if this member may ask for votes. It must be a voter. Its state must be intact, since a leader must
+   * apply what it commits. Its log must have lost nothing. And its applied configuration must be recent
+   * enough.
+   */
   get mayCampaign(): boolean {
     return this.mayLead && this.#hasRecentConfiguration;
   }
 
   /**
-   * Whether this member's applied configuration is recent enough for a campaign. Every membership change in the log may be in effect elsewhere, whether or not this member knows that it is committed. Majorities before and after one change overlap, but a voter set that is two changes old could elect a second leader.
+   * Whether this member's applied configuration is recent enough for a campaign. Every membership change in
+   * the log may be in effect elsewhere, whether or not this member knows that it is committed. Majorities
+   * before and after one change overlap, but a voter set that is two changes old could elect a second leader.
    *
-   * A log has at most one uncommitted change, so a member normally applies the committed changes first. A member that can't apply entries (see `readAhead`) counts the committed and the uncommitted changes together.
+   * A log has at most one uncommitted change, so a member normally applies the committed changes first. A
+   * member that can't apply entries (see `readAhead`) counts the committed and the uncommitted changes
+   * together.
    */
   get #hasRecentConfiguration(): boolean {
     const { log, readAhead } = this;
@@ -143,12 +154,19 @@ export class RaftMember {
     return this.#persistence.hardStateId <= this.#persistence.persistedId;
   }
 
-  /** True if the log lacks an entry that another member has reported as committed. This member's disk may then have been restored to an older state. The other half of the voters would refuse to vote for this member, so it must not become leader by claiming the witness either. */
+  /**
+   * True if the log lacks an entry that another member has reported as committed. This member's disk may then
+   * have been restored to an older state. The other half of the voters would refuse to vote for this member,
+   * so it must not become leader by claiming the witness either.
+   */
   get lacksCommittedEntry(): boolean {
     return this.#missingCommittedEntry !== undefined && logLacksEntry(this.log, this.#missingCommittedEntry);
   }
 
-  /** Whether this member may claim the witness for its half of the voters. The member must be able to serve at once as the leader. Otherwise its claim would only lock out the other half. */
+  /**
+   * Whether this member may claim the witness for its half of the voters. The member must be able to serve at
+   * once as the leader. Otherwise its claim would only lock out the other half.
+   */
   get mayClaimWitness(): boolean {
     return (
       this.mayCampaign &&
@@ -177,7 +195,9 @@ export class RaftMember {
     this.#persistence.hardStateChanged();
   }
 
-  /** The index up to which this member's log is known to match the current leader's log. 0 after a restart. */
+  /**
+   * The index up to which this member's log is known to match the current leader's log. 0 after a restart.
+   */
   get leaderMatch(): LogIndex {
     return this.#leaderMatchIndex;
   }
@@ -206,7 +226,10 @@ export class RaftMember {
     this.#outbox.sendWhenDurable(to, this.#term, message, ackedIndex);
   }
 
-  /** Records that another member knows the entry `id` to be committed. If this member's log contains the entry, the commit index advances to it. */
+  /**
+   * Records that another member knows the entry `id` to be committed. If this member's log contains the
+   * entry, the commit index advances to it.
+   */
   learnCommitted(id: EntryId): void {
     if (id.index > this.log.commit && this.log.contains(id)) this.log.commitTo(id.index);
     if (id.index > (this.#missingCommittedEntry?.index ?? 0) && logLacksEntry(this.log, id))
@@ -218,7 +241,8 @@ export class RaftMember {
   }
 
   /**
-   * Resets the log to start after a snapshot. Log changes that are still pending are persisted by a separate, earlier write.
+   * Resets the log to start after a snapshot. Log changes that are still pending are persisted by a separate,
+   * earlier write.
    *
    * @returns The id of the write that makes the restart durable.
    */

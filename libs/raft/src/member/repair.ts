@@ -61,12 +61,18 @@ export class RepairMode {
     return true;
   }
 
-  /** True if a candidate whose log ends with `last` is at least as up-to-date as the lost entries, so that this member may vote for it. */
+  /**
+   * True if a candidate whose log ends with `last` is at least as up-to-date as the lost entries, so that
+   * this member may vote for it.
+   */
   permits(last: EntryId): boolean {
     return this.#newestLostEntry === undefined || isAtLeastAsUpToDate(last, this.#newestLostEntry);
   }
 
-  /** True if a log that ends with `last` lacks some of the lost entries, but reaches the applied index. The entries that it lacks may never have been committed. */
+  /**
+   * True if a log that ends with `last` lacks some of the lost entries, but reaches the applied index. The
+   * entries that it lacks may never have been committed.
+   */
   isInDoubt(last: EntryId): boolean {
     return !this.permits(last) && last.index >= this.#appliedIndex;
   }

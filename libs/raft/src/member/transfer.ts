@@ -9,7 +9,11 @@ interface TransferInProgress {
   ticks: number;
 }
 
-/** A leadership transfer (thesis §3.10), as the old leader sees it. The transfer continues after the old leader has stepped down, because the outcome is known only when a new leader appears. A transfer always ends within two election timeouts. */
+/**
+ * A leadership transfer (thesis §3.10), as the old leader sees it. The transfer continues after the old
+ * leader has stepped down, because the outcome is known only when a new leader appears. A transfer always
+ * ends within two election timeouts.
+ */
 export class LeadershipTransfer {
   readonly #timeoutTicks: number;
   readonly #onEnded: (effect: RaftEffect) => void;

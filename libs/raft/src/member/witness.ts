@@ -21,9 +21,15 @@ import type { RaftEffect } from "../effect";
 import type { RaftOptions } from "../options";
 import type { Configuration, MemberId, WitnessObjectState } from "../types";
 
-/** The maximum head start, in election timeouts: how long other members wait so that the leader can claim the witness first. This value is also used until the witness store's latency is known. */
+/**
+ * The maximum head start, in election timeouts: how long other members wait so that the leader can claim the
+ * witness first. This value is also used until the witness store's latency is known.
+ */
 const HEAD_START_ELECTION_TIMEOUTS_MAX = 2;
-/** For how many election timeouts a member that has announced its shutdown counts as stopping. If the member still runs after that time, it counts as a normal voter again. */
+/**
+ * For how many election timeouts a member that has announced its shutdown counts as stopping. If the member
+ * still runs after that time, it counts as a normal voter again.
+ */
 export const STOPPING_ELECTION_TIMEOUTS = 10;
 /** The interval between a voter's reads of a witness object, in election timeouts. */
 const READ_INTERVAL_ELECTION_TIMEOUTS = 10;
@@ -32,7 +38,11 @@ const READ_INTERVAL_ELECTION_TIMEOUTS = 10;
  * several attempts.
  */
 const CLAIM_RETRY_ELECTION_TIMEOUTS = 0.2;
-/** How long a majority of the voters must keep up with the leader before a claimed witness object is replaced by a fresh one, in election timeouts. The wait doubles from `first` to `max` on a flapping link, because each new claim would pause the writes. */
+/**
+ * How long a majority of the voters must keep up with the leader before a claimed witness object is replaced
+ * by a fresh one, in election timeouts. The wait doubles from `first` to `max` on a flapping link, because
+ * each new claim would pause the writes.
+ */
 const RENEWAL_ELECTION_TIMEOUTS = { first: 5, max: 60 };
 
 /** What this member knows about a witness object of the applied configuration. Times are in ticks. */
@@ -49,18 +59,27 @@ export interface WitnessClaim {
   readonly half: readonly MemberId[];
 }
 
-/** Reads and claims the witness objects of the applied configuration. Claims that the witness store has confirmed are remembered in memory. */
+/**
+ * Reads and claims the witness objects of the applied configuration. Claims that the witness store has
+ * confirmed are remembered in memory.
+ */
 export class Witness {
   readonly #witnessObjects = new Map<string, TrackedWitnessObject>();
   readonly #confirmedClaims = new Map<string, readonly MemberId[]>();
   #currentTick = 0;
   #leaderSeenAt = 0;
   #stoppingUntil = 0;
-  /** Tracks flapping, for the backoff of renewals: the number of witness claims in quick succession, the key of the newest claimed object, and the last tick at which that claim was in use. */
+  /**
+   * Tracks flapping, for the backoff of renewals: the number of witness claims in quick succession, the key
+   * of the newest claimed object, and the last tick at which that claim was in use.
+   */
   #recentClaims = { count: 0, object: "", at: 0 };
   /** True if any configuration has had a witness object since this member started. */
   wasInUse = false;
-  /** For how many ticks other members wait so that the leader can claim the witness first. See the input `witness-answered`. */
+  /**
+   * For how many ticks other members wait so that the leader can claim the witness first. See the input
+   * `witness-answered`.
+   */
   headStartTicks = Infinity;
 
   constructor(
@@ -78,21 +97,31 @@ export class Witness {
     return this.#confirmedClaims;
   }
 
-  /** Whether this member has announced its shutdown. It must then not claim the witness: the claim would only lock out the other half of the voters, which may be the only half that comes back. */
+  /**
+   * Whether this member has announced its shutdown. It must then not claim the witness: the claim would only
+   * lock out the other half of the voters, which may be the only half that comes back.
+   */
   get isStopping(): boolean {
     return this.#currentTick < this.#stoppingUntil;
   }
 
-  /** True one tick before the leader's head start for claiming the witness ends. The member must then start a pre-vote, even if its randomised election timeout has not expired. */
+  /**
+   * True one tick before the leader's head start for claiming the witness ends. The member must then start a
+   * pre-vote, even if its randomised election timeout has not expired.
+   */
   get isClaimDue(): boolean {
     if (!this.isInUse) return false;
     const { incoming } = this.member.configuration;
-    // The pre-votes are staggered: if the remaining voters are a majority, simultaneous campaigns would split their votes.
+    // The pre-votes are staggered: if the remaining voters are a majority, simultaneous campaigns would split
+    // their votes.
     const staggerTicks = incoming.length > 2 ? incoming.indexOf(this.options.memberId) : 0;
     return this.#currentTick - this.#leaderSeenAt === this.#claimDelayTicks - 1 + Math.max(0, staggerTicks);
   }
 
-  /** For how many ticks a member must be without a leader before it claims the witness. A leader claims one tick after an election timeout without responses. The leader's head start is added to that. */
+  /**
+   * For how many ticks a member must be without a leader before it claims the witness. A leader claims one
+   * tick after an election timeout without responses. The leader's head start is added to that.
+   */
   get #claimDelayTicks(): number {
     const { electionTimeoutTicks: timeout } = this.options;
     return timeout + Math.min(1 + this.headStartTicks, HEAD_START_ELECTION_TIMEOUTS_MAX * timeout);
@@ -117,11 +146,19 @@ export class Witness {
     }
     for (const { object: witnessKey, voters } of voterSets)
       if (witnessKey !== undefined && !this.#witnessObjects.has(witnessKey))
-        this.#witnessObjects.set(witnessKey, { voters, state: "unknown", lastRequestAt: -Infinity, nextClaimAt: 0 });
+        this.#witnessObjects.set(witnessKey, {
+          voters,
+          state: "unknown",
+          lastRequestAt: -Infinity,
+          nextClaimAt: 0,
+        });
     this.wasInUse ||= this.isInUse;
   }
 
-  /** Records that there is a leader. This restarts the delay before this member may claim the witness as a candidate. */
+  /**
+   * Records that there is a leader. This restarts the delay before this member may claim the witness as a
+   * candidate.
+   */
   leaderSeen(): void {
     this.#leaderSeenAt = this.#currentTick;
   }
@@ -140,17 +177,21 @@ export class Witness {
     const { memberId, electionTimeoutTicks: timeout } = this.options;
     if (!this.isInUse || !isVoter(this.member.configuration, memberId)) return;
     this.#updateRecentClaims();
-    // Read the witness objects once when the leader is lost. Further reads are not needed, because the response to a claim also reports the object's state.
+    // Read the witness objects once when the leader is lost. Further reads are not needed, because the
+    // response to a claim also reports the object's state.
     if (this.#currentTick - this.#leaderSeenAt === timeout) this.readSoon();
     for (const [witnessKey, witnessObject] of this.#witnessObjects) {
-      if (this.#currentTick - witnessObject.lastRequestAt < READ_INTERVAL_ELECTION_TIMEOUTS * timeout) continue;
+      if (this.#currentTick - witnessObject.lastRequestAt < READ_INTERVAL_ELECTION_TIMEOUTS * timeout)
+        continue;
       witnessObject.lastRequestAt = this.#currentTick;
       this.member.emit({ kind: "ask-witness", object: witnessKey });
     }
   }
 
   /**
-   * Returns the next witness claim that the members selected by `isIncluded` need in order to be a quorum. In a joint configuration the outgoing voter set is claimed first, so that two racing halves can't win one set each.
+   * Returns the next witness claim that the members selected by `isIncluded` need in order to be a quorum. In
+   * a joint configuration the outgoing voter set is claimed first, so that two racing halves can't win one
+   * set each.
    *
    * @returns `undefined` if the members are a quorum already, or if no claims would make them a quorum.
    */
@@ -176,12 +217,16 @@ export class Witness {
     this.member.emit({ kind: "ask-witness", object: witnessKey, claim: half });
   }
 
-  /** Claims the witness for the members that have granted a pre-vote, but only after the leader has had time to claim it first. */
+  /**
+   * Claims the witness for the members that have granted a pre-vote, but only after the leader has had time
+   * to claim it first.
+   */
   claimAsCandidate(hasGranted: (member: MemberId) => boolean): void {
     const claim = this.neededClaim(hasGranted);
     if (claim === undefined) return;
     const { memberId, electionTimeoutTicks } = this.options;
-    // The claims are staggered: if two members of the same half had the claim confirmed at the same time, both would campaign and split the votes.
+    // The claims are staggered: if two members of the same half had the claim confirmed at the same time,
+    // both would campaign and split the votes.
     const stagger = Math.max(0, claim.half.indexOf(memberId)) / claim.half.length;
     if (this.#currentTick - this.#leaderSeenAt >= this.#claimDelayTicks + stagger * electionTimeoutTicks)
       this.claim(claim);
@@ -197,15 +242,19 @@ export class Witness {
     const witnessObject = this.#witnessObjects.get(witnessKey);
     if (witnessObject === undefined) return false;
     const confirmedHalf = this.#confirmedClaims.get(witnessKey);
-    // A claim that doesn't name half of this voter set belongs to some other set, so the object counts as missing.
-    witnessObject.state = state.kind === "claimed" && !isHalf(state.half, witnessObject.voters) ? "missing" : state.kind;
+    // A claim that doesn't name half of this voter set belongs to some other set, so the object counts as
+    // missing.
+    witnessObject.state =
+      state.kind === "claimed" && !isHalf(state.half, witnessObject.voters) ? "missing" : state.kind;
     if (state.kind === "unknown")
       witnessObject.nextClaimAt = Math.min(
         witnessObject.nextClaimAt,
         this.#currentTick + CLAIM_RETRY_ELECTION_TIMEOUTS * this.options.electionTimeoutTicks,
       );
-    // The object is reported as open although a claim was confirmed: the response is late, or the witness store was restored from a backup. Claim again, so that the other half does not find the object open.
-    if (state.kind === "open" && confirmedHalf !== undefined) this.claim({ object: witnessKey, half: confirmedHalf });
+    // The object is reported as open although a claim was confirmed: the response is late, or the witness
+    // store was restored from a backup. Claim again, so that the other half does not find the object open.
+    if (state.kind === "open" && confirmedHalf !== undefined)
+      this.claim({ object: witnessKey, half: confirmedHalf });
     if (state.kind !== "claimed" || witnessObject.state !== "claimed") return false;
     const isSameHalf = confirmedHalf?.every((id) => state.half.includes(id)) ?? true;
     invariant(isSameHalf, "the witness confirms only one half", { object: witnessKey });
@@ -217,7 +266,8 @@ export class Witness {
     const witnessKey = this.member.configuration.incomingObject;
     if (witnessKey === undefined || !this.#confirmedClaims.has(witnessKey)) return;
     const recent = this.#recentClaims;
-    const wasStable = this.#currentTick - recent.at > RENEWAL_ELECTION_TIMEOUTS.max * this.options.electionTimeoutTicks;
+    const wasStable =
+      this.#currentTick - recent.at > RENEWAL_ELECTION_TIMEOUTS.max * this.options.electionTimeoutTicks;
     this.#recentClaims = {
       count: wasStable ? 1 : recent.count + Number(witnessKey !== recent.object),
       object: witnessKey,

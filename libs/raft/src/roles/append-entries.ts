@@ -39,7 +39,8 @@ export function appendEntries(member: RaftMember, message: AppendMessage): Appen
     assertNoConflict(log, firstNewEntry, true);
     member.truncateFrom(firstNewEntry.index, entries[firstNewPosition - 1]?.chain ?? message.previousChain);
   }
-  for (let position = firstNewPosition; position < entries.length; position += 1) log.append(entries[position]!);
+  for (let position = firstNewPosition; position < entries.length; position += 1)
+    log.append(entries[position]!);
 
   // Only the entries covered by this message are known to match the leader's log. Later entries may still
   // conflict.
@@ -70,7 +71,11 @@ function hasValidChain(member: RaftMember, message: AppendMessage, start: number
   };
   for (let position = start; position < entries.length; position += 1) {
     const entry = entries[position]!;
-    if (entry.index !== previousEntry.index + 1 || entry.term < previousEntry.term || entry.term > message.term)
+    if (
+      entry.index !== previousEntry.index + 1 ||
+      entry.term < previousEntry.term ||
+      entry.term > message.term
+    )
       return false;
     if (member.chainHash(previousEntry.chain, entry) !== entry.chain) return false;
     previousEntry = entry;
@@ -84,7 +89,8 @@ function hasValidChain(member: RaftMember, message: AppendMessage, start: number
  */
 function assertChainMatches(member: RaftMember, index: LogIndex, chain: number): void {
   const localChainHash = member.log.chainAt(index);
-  // Two leaders in one term are possible if a member's disk was restored to an older state, so that the member voted twice.
+  // Two leaders in one term are possible if a member's disk was restored to an older state, so that the
+  // member voted twice.
   if (localChainHash !== undefined && localChainHash !== chain && index <= member.log.commit)
     throw new DivergedError(undefined, { index, own: localChainHash, received: chain });
   invariant(

@@ -21,7 +21,10 @@ export class CandidateRole implements RoleBehaviour {
   readonly logRetention = NO_RETENTION;
   readonly #member: RaftMember;
   readonly #transitions: Transitions;
-  /** True if this campaign is a leadership transfer. Members then grant votes even though they still hear from the old leader. */
+  /**
+   * True if this campaign is a leadership transfer. Members then grant votes even though they still hear from
+   * the old leader.
+   */
   readonly #isTransfer: boolean;
   readonly #votes = new Map<MemberId, VoteValue>();
 
@@ -53,7 +56,8 @@ export class CandidateRole implements RoleBehaviour {
           committed: log.settledCommitId,
         });
     }
-    // A pre-vote promises nothing, so it counts at once. A real vote, including the candidate's own, counts only when it is durable.
+    // A pre-vote promises nothing, so it counts at once. A real vote, including the candidate's own, counts
+    // only when it is durable.
     if (this.role === "pre-candidate") this.#recordVote(id, true);
   }
 
@@ -143,12 +147,19 @@ export class CandidateRole implements RoleBehaviour {
     this.#tallyVotes();
   }
 
-  /** Whether a pre-candidate keeps campaigning after refusals, because the cluster has a witness. The members that refuse may be unable to lead, and claiming the witness can replace their votes. */
+  /**
+   * Whether a pre-candidate keeps campaigning after refusals, because the cluster has a witness. The members
+   * that refuse may be unable to lead, and claiming the witness can replace their votes.
+   */
   get #mayNeedWitnessClaim(): boolean {
     return this.role === "pre-candidate" && this.#member.witness.isInUse;
   }
 
-  /** Whether a pre-candidate keeps campaigning because a voter with lost log entries has voted "unsure". That voter can't lead either. A slower voter may still send missing log entries with its response, and as a follower this member would drop them. */
+  /**
+   * Whether a pre-candidate keeps campaigning because a voter with lost log entries has voted "unsure". That
+   * voter can't lead either. A slower voter may still send missing log entries with its response, and as a
+   * follower this member would drop them.
+   */
   get #mayNeedLogTail(): boolean {
     return this.role === "pre-candidate" && [...this.#votes.values()].includes("unsure");
   }
@@ -158,7 +169,10 @@ export class CandidateRole implements RoleBehaviour {
       this.#member.witness.claimAsCandidate((voter) => this.#votes.get(voter) === true);
   }
 
-  /** Returns a voter's vote for the tally. An "unsure" vote (from a voter that has lost log entries) is pending as long as further responses could make it count. */
+  /**
+   * Returns a voter's vote for the tally. An "unsure" vote (from a voter that has lost log entries) is
+   * pending as long as further responses could make it count.
+   */
   #voteOf(voter: MemberId): boolean | undefined {
     const vote = this.#votes.get(voter);
     if (vote !== "unsure") return vote;

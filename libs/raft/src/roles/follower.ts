@@ -22,7 +22,10 @@ export class FollowerRole implements RoleBehaviour {
   readonly #incomingSnapshot: IncomingSnapshot;
   readonly #onCorruption: () => void;
   #leader: MemberId | undefined;
-  /** The remaining ticks during which a received `timeout-now` stays valid, while this member can't campaign yet. After that time, the leader has given up its transfer. */
+  /**
+   * The remaining ticks during which a received `timeout-now` stays valid, while this member can't campaign
+   * yet. After that time, the leader has given up its transfer.
+   */
   #timeoutNowTicksLeft = 0;
 
   constructor(
@@ -169,14 +172,19 @@ export class FollowerRole implements RoleBehaviour {
     const lost = { term, index: message.commit };
     if (lost.index > log.lastIndex && repair.recordLoss(lost))
       this.#member.emit({ kind: "loss-noticed", lost });
-    // After a restart, entries that this member had acknowledged may be gone, with older entries in their place. So commit only the entries that were matched against the leader's log since the restart.
+    // After a restart, entries that this member had acknowledged may be gone, with older entries in their
+    // place. So commit only the entries that were matched against the leader's log since the restart.
     const commit = Math.min(message.commit, leaderMatch) as LogIndex;
     if (commit > log.commit) log.commitTo(commit);
     const needsSnapshot = this.#incomingSnapshot.isNeeded;
     this.#member.send(from, { kind: "heartbeat-response", term, round: message.round, needsSnapshot });
   }
 
-  /** Handles `timeout-now` by campaigning. A leader that removes itself sends this message after it has applied the removal. If this member has not applied the removal yet, it campaigns as soon as it has. It does not wait for a snapshot, which would take too long. */
+  /**
+   * Handles `timeout-now` by campaigning. A leader that removes itself sends this message after it has
+   * applied the removal. If this member has not applied the removal yet, it campaigns as soon as it has. It
+   * does not wait for a snapshot, which would take too long.
+   */
   #onTimeoutNow(): void {
     if (this.#member.mayCampaign) return this.#transitions.campaign(true);
     this.#timeoutNowTicksLeft = this.#member.mayLead ? this.#member.options.electionTimeoutTicks : 0;

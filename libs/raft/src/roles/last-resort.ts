@@ -25,14 +25,20 @@ import type { AppendMessage } from "../message";
 import type { Configuration, EntryId, LogIndex, MemberId } from "../types";
 import { appendEntries } from "./append-entries";
 
-/** After how many election timeouts without a leader an election counts as stuck. By then, every voter that could win by Raft's normal rules has campaigned. */
+/**
+ * After how many election timeouts without a leader an election counts as stuck. By then, every voter that
+ * could win by Raft's normal rules has campaigned.
+ */
 const STUCK_ELECTION_TIMEOUTS = 3;
 
 function isElectionStuck({ leaderlessTicks, options }: RaftMember): boolean {
   return leaderlessTicks >= STUCK_ELECTION_TIMEOUTS * options.electionTimeoutTicks;
 }
 
-/** Returns the log entries that a candidate lacks, if the election is stuck and this member has a longer log but can't lead. `last` is the candidate's last entry. */
+/**
+ * Returns the log entries that a candidate lacks, if the election is stuck and this member has a longer log
+ * but can't lead. `last` is the candidate's last entry.
+ */
 export function logTailForCandidate(member: RaftMember, last: EntryId): AppendMessage | undefined {
   const { log, term, options } = member;
   if (!isElectionStuck(member) || member.mayCampaign || last.index >= log.durable || !log.contains(last))
@@ -40,23 +46,37 @@ export function logTailForCandidate(member: RaftMember, last: EntryId): AppendMe
   const previousChain = log.chainAt(last.index);
   // An entry that is not in memory is fetched from the log store, ready for the candidate's next attempt.
   if (previousChain === undefined) return void log.request(last.index);
-  // Send only durable entries. Only for these is it certain that the commit of the preceding membership change was stored too. The candidate needs that commit index to know the current voters.
+  // Send only durable entries. Only for these is it certain that the commit of the preceding membership
+  // change was stored too. The candidate needs that commit index to know the current voters.
   const entries = log.entries((last.index + 1) as LogIndex, log.durable, options.appendBytesMax);
   if (entries === undefined) return undefined;
   const commit = log.settledCommit;
   return { kind: "append", term, round: 0, previous: last, previousChain, entries, commit };
 }
 
-/** Appends the missing entries that a voter has sent to this candidate, if the candidate's log still ends right before them. */
+/**
+ * Appends the missing entries that a voter has sent to this candidate, if the candidate's log still ends
+ * right before them.
+ */
 export function appendLogTail(member: RaftMember, tail: AppendMessage): void {
   const { log, readAhead } = member;
   if (tail.previous.index !== log.lastIndex || tail.previousChain !== log.lastChain) return;
-  // A member whose applying is paused can't apply another membership change. With such an entry in its log, it might never be allowed to campaign again. So stop before the first configuration entry.
-  const firstConfigurationPosition = readAhead === undefined ? -1 : tail.entries.findIndex(({ type }) => type === "configuration");
-  appendEntries(member, firstConfigurationPosition < 0 ? tail : { ...tail, entries: tail.entries.slice(0, firstConfigurationPosition) });
+  // A member whose applying is paused can't apply another membership change. With such an entry in its log,
+  // it might never be allowed to campaign again. So stop before the first configuration entry.
+  const firstConfigurationPosition =
+    readAhead === undefined ? -1 : tail.entries.findIndex(({ type }) => type === "configuration");
+  appendEntries(
+    member,
+    firstConfigurationPosition < 0
+      ? tail
+      : { ...tail, entries: tail.entries.slice(0, firstConfigurationPosition) },
+  );
 }
 
-/** True if this member's only reason to refuse a candidate is that the candidate may lack entries which this member has lost. `last` is the candidate's last entry. */
+/**
+ * True if this member's only reason to refuse a candidate is that the candidate may lack entries which this
+ * member has lost. `last` is the candidate's last entry.
+ */
 export function isUnsureAbout(member: RaftMember, last: EntryId): boolean {
   const { log, repair } = member;
   return isElectionStuck(member) && log.isUpToDate(last) && repair.isInDoubt(last);

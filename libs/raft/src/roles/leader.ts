@@ -40,7 +40,10 @@ import { LeaderWitnessPolicy } from "./leader-witness-policy";
 import { replicate } from "./replicate";
 import type { ProposalType, RoleBehaviour, Transitions } from "./role-behaviour";
 
-/** After this many ticks without a commit, replication counts as stalled. The quorum may then depend on a lagging voter, so entries are resent to that voter at once. */
+/**
+ * After this many ticks without a commit, replication counts as stalled. The quorum may then depend on a
+ * lagging voter, so entries are resent to that voter at once.
+ */
 const STALLED_TICKS = 3;
 
 /** The behaviour of a member during one term in which it leads. */
@@ -118,7 +121,10 @@ export class LeaderRole implements RoleBehaviour {
     this.#currentTick += 1;
     this.#tracker.tick(this.#currentTick);
     if (this.#member.log.commit < this.#member.log.lastIndex) this.#ticksWithoutCommit += 1;
-    const hasQuorum = this.#heartbeatRounds.sentSince(this.#tracker.quorumActiveRound(), this.#quorumWindowStart);
+    const hasQuorum = this.#heartbeatRounds.sentSince(
+      this.#tracker.quorumActiveRound(),
+      this.#quorumWindowStart,
+    );
     this.witnessPolicy?.tick(hasQuorum);
     if (!hasQuorum && this.witnessPolicy?.awaitsClaim !== true) {
       return this.#transitions.follow(this.#member.term, undefined); // check-quorum (thesis §6.2)
@@ -179,7 +185,10 @@ export class LeaderRole implements RoleBehaviour {
    */
   reconfigured(previousConfiguration: Configuration): void {
     const { configuration, log, transfer, options } = this.#member;
-    invariant(isSafeStep(previousConfiguration, configuration), "majorities of successive configurations overlap");
+    invariant(
+      isSafeStep(previousConfiguration, configuration),
+      "majorities of successive configurations overlap",
+    );
     const nextIndex = (log.lastIndex + 1) as LogIndex;
     const dropRemovedPeersAt = this.#currentTick + options.electionTimeoutTicks;
     this.#tracker.reconfigure(configuration, nextIndex, this.#heartbeatRounds.current, dropRemovedPeersAt);
@@ -214,7 +223,10 @@ export class LeaderRole implements RoleBehaviour {
     this.#tracker.peer(member)?.restarted((this.#member.log.lastIndex + 1) as LogIndex);
   }
 
-  /** Sends the messages for all inputs of this turn: one heartbeat round, which also confirms all new reads, and one append per follower with all new entries. */
+  /**
+   * Sends the messages for all inputs of this turn: one heartbeat round, which also confirms all new reads,
+   * and one append per follower with all new entries.
+   */
   flush(): void {
     if (isJoint(this.#member.configuration) && this.#mayReconfigure) {
       this.#append("configuration", EMPTY_BYTES); // ends the joint configuration as soon as possible
@@ -231,7 +243,8 @@ export class LeaderRole implements RoleBehaviour {
       if (startsReadRound) this.#readIndexQueue.begin(round, this.#member.log.commit);
       this.#sendHeartbeats(round);
     }
-    for (const [to, peer] of this.#tracker.peers) replicate(this.#member, to, peer, this.#heartbeatRounds.current);
+    for (const [to, peer] of this.#tracker.peers)
+      replicate(this.#member, to, peer, this.#heartbeatRounds.current);
     this.#outgoingSnapshots.flush(this.#tracker.members, this.#heartbeatRounds.current);
     this.#askTargetToCampaign();
     this.#confirmReads(); // a leader that is the only voter needs no responses
@@ -288,10 +301,14 @@ export class LeaderRole implements RoleBehaviour {
     });
   }
 
-  /** Starts sending a snapshot to a follower that has asked for one. The follower's state is corrupt, so it needs the snapshot even if its log is complete. */
+  /**
+   * Starts sending a snapshot to a follower that has asked for one. The follower's state is corrupt, so it
+   * needs the snapshot even if its log is complete.
+   */
   #startSnapshot(from: MemberId): void {
     const { log } = this.#member;
-    // Every snapshot is at the compacted index or later. So with this `nextIndex`, the acknowledgement of any snapshot takes the peer out of the progress state "snapshot".
+    // Every snapshot is at the compacted index or later. So with this `nextIndex`, the acknowledgement of any
+    // snapshot takes the peer out of the progress state "snapshot".
     const nextIndex = Math.max(log.compacted.index, 1) as LogIndex;
     this.#tracker.peer(from)?.needSnapshot(this.#member.nextRequestId(), nextIndex);
   }
@@ -337,7 +354,8 @@ export class LeaderRole implements RoleBehaviour {
       if (!this.#established) return "not-established";
       if (!this.#mayReconfigure || isJoint(configuration)) return "configuration-pending";
     }
-    // This leader is being removed and is about to resign. If it appended more entries, the voter that it hands over to might lack them and lose the election.
+    // This leader is being removed and is about to resign. If it appended more entries, the voter that it
+    // hands over to might lack them and lose the election.
     if (!configuration.incoming.includes(this.#member.id)) return "transferring";
     // A command larger than the limit is accepted if nothing else is uncommitted. Otherwise it would never be
     // accepted.
@@ -354,7 +372,10 @@ export class LeaderRole implements RoleBehaviour {
     this.#timeoutNowDue = false;
   }
 
-  /** Steps down, and asks the voter with the longest matching log to campaign at once, without waiting for an election timeout. */
+  /**
+   * Steps down, and asks the voter with the longest matching log to campaign at once, without waiting for an
+   * election timeout.
+   */
   #resign(): void {
     const { term } = this.#member;
     const nextLeader = this.#tracker.mostCaughtUpVoter();
@@ -379,15 +400,25 @@ export class LeaderRole implements RoleBehaviour {
       // The terms of compacted entries are unknown, and those entries can't be sent. So the peer's hint is
       // taken as it is.
       const isCompacted = hint.index < log.compacted.index;
-      const lastPossibleMatch = isCompacted ? hint.index : log.lastWithTermAtMost(hint.index, hint.term).index;
-      const isNeededForCommit = this.#ticksWithoutCommit >= STALLED_TICKS && isVoter(this.#member.configuration, from);
-      peer.rejected(outcome.previous, lastPossibleMatch, isNeededForCommit || this.#member.transfer.to === from);
+      const lastPossibleMatch = isCompacted
+        ? hint.index
+        : log.lastWithTermAtMost(hint.index, hint.term).index;
+      const isNeededForCommit =
+        this.#ticksWithoutCommit >= STALLED_TICKS && isVoter(this.#member.configuration, from);
+      peer.rejected(
+        outcome.previous,
+        lastPossibleMatch,
+        isNeededForCommit || this.#member.transfer.to === from,
+      );
     }
     this.#onRoundResponse(from, message.round);
   }
 
   #onRoundResponse(from: MemberId, round: number): void {
-    invariant(round <= this.#heartbeatRounds.current, "only rounds that were sent are answered", { from, round });
+    invariant(round <= this.#heartbeatRounds.current, "only rounds that were sent are answered", {
+      from,
+      round,
+    });
     this.#tracker.peer(from)?.recordRoundAck(round);
     this.#confirmReads();
   }

@@ -4,9 +4,13 @@ import type { Peer } from "../tracker/peer";
 import type { Entry, LogIndex, MemberId } from "../types";
 import type { RaftMember } from "../member/member";
 
-/** Sends a peer whatever is due now: new entries as far as its flow-control window allows, a new commit index, or a probe. */
+/**
+ * Sends a peer whatever is due now: new entries as far as its flow-control window allows, a new commit index,
+ * or a probe.
+ */
 export function replicate(member: RaftMember, to: MemberId, peer: Peer, round: number): void {
-  // Only learners and lagging voters are limited by the congestion window. The voters that have reached the commit index are a quorum. They are exempt, so that a wrong bandwidth estimate doesn't slow writes.
+  // Only learners and lagging voters are limited by the congestion window. The voters that have reached the
+  // commit index are a quorum. They are exempt, so that a wrong bandwidth estimate doesn't slow writes.
   peer.isPaced = peer.match < member.log.commit || !isVoter(member.configuration, to);
   for (;;) {
     const hasEntries = peer.ready && peer.next <= member.log.lastIndex;

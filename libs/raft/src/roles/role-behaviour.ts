@@ -17,7 +17,10 @@ export interface RoleBehaviour {
   /** Decides when to claim or renew the witness object. Set only on a leader whose cluster has a witness. */
   readonly witnessPolicy?: LeaderWitnessPolicy | undefined;
 
-  /** Called once, after the member has taken on this role. From this call on, the role may trigger a transition to another role. */
+  /**
+   * Called once, after the member has taken on this role. From this call on, the role may trigger a
+   * transition to another role.
+   */
   enter(): void;
   tick(): void;
   /**

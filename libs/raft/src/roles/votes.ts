@@ -15,7 +15,10 @@ export function isLeaderSticky(member: RaftMember, role: RoleBehaviour): boolean
   return role.role === "leader" || member.timer.isLeaderSticky;
 }
 
-/** Responds to a pre-vote. The response doesn't depend on the role, and changes no state. Even a pre-vote with a lower term gets a refusal, so that a candidate that was partitioned learns the current term. */
+/**
+ * Responds to a pre-vote. The response doesn't depend on the role, and changes no state. Even a pre-vote with
+ * a lower term gets a refusal, so that a candidate that was partitioned learns the current term.
+ */
 export function respondToPreVote(
   member: RaftMember,
   role: RoleBehaviour,
@@ -37,7 +40,10 @@ export function respondToPreVote(
   });
 }
 
-/** Responds to a vote request of the current term. A granted or "unsure" vote (see `last-resort.ts`) is sent only once it is durable. */
+/**
+ * Responds to a vote request of the current term. A granted or "unsure" vote (see `last-resort.ts`) is sent
+ * only once it is durable.
+ */
 export function respondToVote(member: RaftMember, role: RoleBehaviour, from: MemberId, message: Vote): void {
   const isVoteAvailable = member.vote === from || (member.vote === undefined && role.leader === undefined);
   const mayVote = message.transfer || !isLeaderSticky(member, role);

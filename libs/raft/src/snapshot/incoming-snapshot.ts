@@ -46,7 +46,10 @@ export class IncomingSnapshot {
   readonly #member: RaftMember;
   readonly #applier: Applier;
   #pendingSnapshot: PendingSnapshot = NO_PENDING_SNAPSHOT;
-  /** True if the shell has asked for a snapshot because it can't apply further entries, although the state is intact. The state is kept until a snapshot replaces it, and the member may still lead. */
+  /**
+   * True if the shell has asked for a snapshot because it can't apply further entries, although the state is
+   * intact. The state is kept until a snapshot replaces it, and the member may still lead.
+   */
   #isRequested = false;
 
   constructor(dependencies: { readonly member: RaftMember; readonly applier: Applier }) {
@@ -65,7 +68,10 @@ export class IncomingSnapshot {
     this.#isRequested = true;
   }
 
-  /** Withdraws the request for a snapshot, because the state machine applies entries again. The state may advance beyond the requested snapshot, and installing the snapshot would then roll the state back. */
+  /**
+   * Withdraws the request for a snapshot, because the state machine applies entries again. The state may
+   * advance beyond the requested snapshot, and installing the snapshot would then roll the state back.
+   */
   withdrawRequest(): void {
     this.#isRequested = false;
   }
@@ -91,7 +97,8 @@ export class IncomingSnapshot {
     if (this.#isOwnStateUsable) {
       if (snapshot.index > log.commit && log.contains(snapshot)) log.commitTo(snapshot.index);
       if (snapshot.index <= log.commit) return log.commit;
-      // The log has lost entries that are already applied, and this snapshot is older than the state. Wait for a newer snapshot.
+      // The log has lost entries that are already applied, and this snapshot is older than the state. Wait
+      // for a newer snapshot.
       if (snapshot.index < this.#applier.applied) return undefined;
     } else if (snapshot.index < log.compacted.index) {
       return undefined; // the log starts later, so entries between the two would be missing
@@ -128,7 +135,8 @@ export class IncomingSnapshot {
   }
 
   failed(transfer: number): void {
-    if (this.#pendingSnapshot.kind === "fetching" && this.#pendingSnapshot.transfer === transfer) this.#pendingSnapshot = NO_PENDING_SNAPSHOT;
+    if (this.#pendingSnapshot.kind === "fetching" && this.#pendingSnapshot.transfer === transfer)
+      this.#pendingSnapshot = NO_PENDING_SNAPSHOT;
   }
 
   /** Starts the installation once the reset of the log to the snapshot is durable. */
@@ -173,7 +181,8 @@ export class IncomingSnapshot {
     const isSnapshotObsolete = this.#isOwnStateUsable
       ? snapshot.index <= log.commit || log.contains(snapshot)
       : snapshot.index < log.compacted.index;
-    // The snapshot may also be older than the state: since the offer, the member may have applied further entries and then requested another snapshot.
+    // The snapshot may also be older than the state: since the offer, the member may have applied further
+    // entries and then requested another snapshot.
     if (isSnapshotObsolete || snapshot.index < this.#applier.applied) {
       this.#pendingSnapshot = NO_PENDING_SNAPSHOT;
       this.#member.emit({ kind: "discard-snapshot", transfer });

@@ -6,7 +6,10 @@ import type { LogIndex } from "../types";
 export interface LogRetention {
   /** The lowest index after which a reachable member still needs entries. */
   readonly index: LogIndex;
-  /** True if a member is being sent a snapshot. If the entries after that snapshot were compacted, the member would at once need another snapshot. */
+  /**
+   * True if a member is being sent a snapshot. If the entries after that snapshot were compacted, the member
+   * would at once need another snapshot.
+   */
   readonly isForSnapshot: boolean;
 }
 
@@ -15,10 +18,18 @@ export const NO_RETENTION: LogRetention = { index: Infinity as LogIndex, isForSn
 
 /** While a snapshot is being sent, the log may grow to this many times its normal limit. */
 const SNAPSHOT_BYTES_FACTOR = 4;
-/** Entries that a reachable member needs are kept until their size reaches this fraction of the state's size. Sending a large snapshot takes minutes. With a fixed limit, the entries written meanwhile would be compacted, and the member would need one snapshot after another. */
+/**
+ * Entries that a reachable member needs are kept until their size reaches this fraction of the state's size.
+ * Sending a large snapshot takes minutes. With a fixed limit, the entries written meanwhile would be
+ * compacted, and the member would need one snapshot after another.
+ */
 const RETAINED_FRACTION_OF_STATE = 0.5;
 
-/** Decides how far the log may be compacted. Only durably applied entries are removed. Some entries before the match index of the slowest reachable member are kept too, so that a short outage needs no snapshot. The total size of the kept entries is limited. */
+/**
+ * Decides how far the log may be compacted. Only durably applied entries are removed. Some entries before the
+ * match index of the slowest reachable member are kept too, so that a short outage needs no snapshot. The
+ * total size of the kept entries is limited.
+ */
 export class LogCompaction {
   readonly #member: RaftMember;
   #durablyAppliedIndex = 0 as LogIndex;

@@ -2,10 +2,16 @@ import type { RaftMember } from "../member/member";
 import type { Peer } from "../tracker/peer";
 import type { LogIndex, MemberId } from "../types";
 
-/** Tracks the snapshots that a leader is sending to its followers. Each snapshot is a read view of the applied state. */
+/**
+ * Tracks the snapshots that a leader is sending to its followers. Each snapshot is a read view of the applied
+ * state.
+ */
 export class OutgoingSnapshots {
   readonly #member: RaftMember;
-  /** For each receiver, the transfer id of the snapshot that the shell was asked to open and has not closed yet. */
+  /**
+   * For each receiver, the transfer id of the snapshot that the shell was asked to open and has not closed
+   * yet.
+   */
   readonly #openTransfers = new Map<MemberId, number>();
 
   constructor(dependencies: { readonly member: RaftMember }) {
@@ -18,7 +24,8 @@ export class OutgoingSnapshots {
   }
 
   /**
-   * Opens a snapshot for each reachable member that needs one, offers the open snapshots to their receivers, and closes the snapshots that are no longer needed.
+   * Opens a snapshot for each reachable member that needs one, offers the open snapshots to their receivers,
+   * and closes the snapshots that are no longer needed.
    *
    * @param peers The other members, without removed ones.
    */
@@ -33,13 +40,15 @@ export class OutgoingSnapshots {
   }
 
   leave(): void {
-    for (const [to, transfer] of this.#openTransfers) this.#member.emit({ kind: "close-snapshot", to, transfer });
+    for (const [to, transfer] of this.#openTransfers)
+      this.#member.emit({ kind: "close-snapshot", to, transfer });
     this.#openTransfers.clear();
   }
 
   #openAndOffer(to: MemberId, peer: Peer, round: number): void {
     const { progress } = peer;
-    // A snapshot is opened only after the member has responded. Otherwise snapshots would be opened and closed again and again for an unreachable member.
+    // A snapshot is opened only after the member has responded. Otherwise snapshots would be opened and
+    // closed again and again for an unreachable member.
     if (progress.state !== "snapshot" || !progress.responded) return;
     const { transfer, at: view } = progress;
     if (!this.#openTransfers.has(to)) {

@@ -45,7 +45,8 @@ export class Inflights {
   get mayStillArrive(): boolean {
     const oldest = this.#sentAppends.peek();
     return (
-      oldest !== undefined && this.#currentTick - oldest.tick < this.congestionWindow.timeoutTicksFor(this.#bytesInFlight)
+      oldest !== undefined &&
+      this.#currentTick - oldest.tick < this.congestionWindow.timeoutTicksFor(this.#bytesInFlight)
     );
   }
 

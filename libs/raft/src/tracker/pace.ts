@@ -1,10 +1,17 @@
 /**
  * Estimates how many bytes may be in flight to a follower without delaying other messages.
  *
- * A fixed window that is large enough for a fast link would queue many seconds of data on a slow link. Heartbeats and the brokers' pings would wait behind that data, the brokers would drop their route, and everything would be sent again. A limit in bytes per second would have to be set by hand for each link. So each acknowledgement is used to measure the bandwidth: the bytes that were in flight took this many ticks. The chunks of a snapshot are paced in the same way.
+ * A fixed window that is large enough for a fast link would queue many seconds of data on a slow link.
+ * Heartbeats and the brokers' pings would wait behind that data, the brokers would drop their route, and
+ * everything would be sent again. A limit in bytes per second would have to be set by hand for each link. So
+ * each acknowledgement is used to measure the bandwidth: the bytes that were in flight took this many ticks.
+ * The chunks of a snapshot are paced in the same way.
  */
 
-/** The limit for the queueing delay that appends may add to a round trip, in ticks. The limit is far below an election timeout. */
+/**
+ * The limit for the queueing delay that appends may add to a round trip, in ticks. The limit is far below an
+ * election timeout.
+ */
 const QUEUEING_DELAY_TICKS_MAX = 3;
 /**
  * The longest wait for the response to an append. By then a connection that has delivered nothing counts as
@@ -36,15 +43,22 @@ export class CongestionWindow {
    * @param bytesInFlight The bytes in flight when the append was sent, including its own.
    */
   recordAck(bytesInFlight: number, ticks: number): void {
-    // So few bytes cause no queueing, so this sample is the base round-trip time. If the sample is long, the link has a high latency or the disk is slow, and a smaller window wouldn't help.
+    // So few bytes cause no queueing, so this sample is the base round-trip time. If the sample is long, the
+    // link has a high latency or the disk is slow, and a smaller window wouldn't help.
     if (bytesInFlight <= 2 * this.bytesMin || ticks < this.#baseRoundTripTicks)
       this.#baseRoundTripTicks = ticks;
     // Add one tick, because the response may have arrived just before the next tick.
     const estimatedBytes = (bytesInFlight * this.#targetRoundTripTicks) / (ticks + 1);
-    this.#windowBytes = Math.max(estimatedBytes, ticks < this.#targetRoundTripTicks ? this.#windowBytes : this.bytesMin);
+    this.#windowBytes = Math.max(
+      estimatedBytes,
+      ticks < this.#targetRoundTripTicks ? this.#windowBytes : this.bytesMin,
+    );
   }
 
-  /** Returns the timeout for an acknowledgement: twice the expected transfer time of `bytesInFlight`, with an upper limit. */
+  /**
+   * Returns the timeout for an acknowledgement: twice the expected transfer time of `bytesInFlight`, with an
+   * upper limit.
+   */
   timeoutTicksFor(bytesInFlight: number): number {
     return Math.min(
       Math.floor((2 * bytesInFlight * this.#targetRoundTripTicks) / this.#windowBytes),

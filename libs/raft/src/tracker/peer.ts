@@ -8,8 +8,8 @@ import { type InflightLimits, Inflights } from "./inflights";
  *
  * "probe": the leader looks for the last matching entry, with one message at a time. `paused` while a
  * response is outstanding. "replicate": the logs match, and appends are pipelined within a window.
- * "snapshot": the leader no longer has the entry at `next`. It offers the snapshot with the id `transfer` and sends
- * nothing else. `at` is the snapshot's position, once it is open.
+ * "snapshot": the leader no longer has the entry at `next`. It offers the snapshot with the id `transfer` and
+ * sends nothing else. `at` is the snapshot's position, once it is open.
  */
 export type Progress =
   | { readonly state: "probe"; match: LogIndex; next: LogIndex; paused: boolean }
@@ -24,7 +24,10 @@ export type Progress =
       responded: boolean;
     };
 
-/** The congestion window is split into this many appends, so that the link stays busy while an acknowledgement is in transit. */
+/**
+ * The congestion window is split into this many appends, so that the link stays busy while an acknowledgement
+ * is in transit.
+ */
 const APPENDS_PER_CONGESTION_WINDOW = 4;
 
 /**
@@ -37,12 +40,18 @@ export class Peer {
   #ackedRound = 0;
   #commitSent = 0 as LogIndex;
   #resendDue = false;
-  /** The match index at the last early resend, that is, a resend of entries that might still have been in transit. */
+  /**
+   * The match index at the last early resend, that is, a resend of entries that might still have been in
+   * transit.
+   */
   #matchAtLastEarlyResend: LogIndex | undefined;
   /** True if appends to this member are limited by the congestion window. See `pace.ts`. */
   isPaced = false;
 
-  /** The heartbeat round that was current when this member was added. Check-quorum treats that round as acknowledged, since the new member has had no time to respond. Read confirmations don't count it. */
+  /**
+   * The heartbeat round that was current when this member was added. Check-quorum treats that round as
+   * acknowledged, since the new member has had no time to respond. Read confirmations don't count it.
+   */
   readonly assumedRound: number;
 
   constructor(limits: InflightLimits, next: LogIndex, assumedRound: number) {
@@ -63,7 +72,10 @@ export class Peer {
     return this.#progress.next;
   }
 
-  /** The newest heartbeat round of this leader that the member has acknowledged. This proves that the member was not in a newer term when the round was sent. */
+  /**
+   * The newest heartbeat round of this leader that the member has acknowledged. This proves that the member
+   * was not in a newer term when the round was sent.
+   */
   get ackedRound(): number {
     return this.#ackedRound;
   }
@@ -74,8 +86,8 @@ export class Peer {
   }
 
   /**
-   * True if the member has the whole log up to `lastIndex` and needs no snapshot. A member with a corrupt state
-   * can't lead.
+   * True if the member has the whole log up to `lastIndex` and needs no snapshot. A member with a corrupt
+   * state can't lead.
    */
   isCaughtUp(lastIndex: LogIndex): boolean {
     return this.#progress.state !== "snapshot" && this.#progress.match === lastIndex;
@@ -168,21 +180,25 @@ export class Peer {
   }
 
   /**
-   * Handles the rejection of an append: the member has no entry that matches the leader's entry at index `previous`.
+   * Handles the rejection of an append: the member has no entry that matches the leader's entry at index
+   * `previous`.
    *
    * @param lastPossibleMatch The last index at which the two logs could match.
-   * @param isUrgent True if writes may be waiting for this member. The entries are then resent at once, but only once, so that a slow link is not flooded.
+   * @param isUrgent True if writes may be waiting for this member. The entries are then resent at once, but
+   *   only once, so that a slow link is not flooded.
    */
   rejected(previous: LogIndex, lastPossibleMatch: LogIndex, isUrgent = false): void {
     const progress = this.#progress;
     if (progress.state === "snapshot") return;
     if (progress.state === "replicate") {
-      // The rejection may be spurious, because a small append can overtake a large append on another connection. Ignoring it is safe: if entries are really lost, each heartbeat causes a new rejection.
+      // The rejection may be spurious, because a small append can overtake a large append on another
+      // connection. Ignoring it is safe: if entries are really lost, each heartbeat causes a new rejection.
       if (this.isPaced && progress.inflights.mayStillArrive) {
         if (!isUrgent || this.#matchAtLastEarlyResend === progress.match) return;
         if (previous > progress.match) this.#matchAtLastEarlyResend = progress.match;
       }
-      if (previous > progress.match) this.probe(); // otherwise the rejection is stale: the member has that entry by now
+      // Otherwise the rejection is stale: the member has that entry by now.
+      if (previous > progress.match) this.probe();
       return;
     }
     // Ignore the response to an older probe.
@@ -223,7 +239,10 @@ export class Peer {
     if (this.#progress.state === "snapshot") this.#progress.responded = false;
   }
 
-  /** Records that the snapshot was closed before the member had received all of it. A new snapshot is opened when the member responds again. */
+  /**
+   * Records that the snapshot was closed before the member had received all of it. A new snapshot is opened
+   * when the member responds again.
+   */
   snapshotClosed(nextTransfer: number): void {
     const progress = this.#progress;
     if (progress.state !== "snapshot") return;

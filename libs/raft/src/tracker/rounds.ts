@@ -1,6 +1,10 @@
 import { Deque, invariant } from "@quorate/base";
 
-/** Numbers the heartbeat rounds of one leader. A round is one heartbeat to all members, with a number and the tick at which it was sent. Check-quorum goes by when a round was *sent*, because a response that was delayed for a minute proves nothing about the present. */
+/**
+ * Numbers the heartbeat rounds of one leader. A round is one heartbeat to all members, with a number and the
+ * tick at which it was sent. Check-quorum goes by when a round was *sent*, because a response that was
+ * delayed for a minute proves nothing about the present.
+ */
 export class Rounds {
   #currentRound = 0;
   /** The first round of each tick, ascending. Rounds that are too old to count are dropped. */
@@ -27,7 +31,10 @@ export class Rounds {
     return this.#currentRound;
   }
 
-  /** True if `round` was sent at `tick` or later. `tick` must never decrease from one call to the next, because older rounds are discarded. O(1) amortised. */
+  /**
+   * True if `round` was sent at `tick` or later. `tick` must never decrease from one call to the next,
+   * because older rounds are discarded. O(1) amortised.
+   */
   sentSince(round: number, tick: number): boolean {
     let oldest = this.#firstRoundOfEachTick.peek();
     while (oldest !== undefined && oldest.tick < tick) {

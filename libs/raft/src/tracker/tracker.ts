@@ -3,7 +3,10 @@ import type { Configuration, LogIndex, MemberId } from "../types";
 import type { InflightLimits } from "./inflights";
 import { Peer } from "./peer";
 
-/** Tracks the progress of all members that a leader replicates to. Computes the match index and the heartbeat round that a quorum, including the leader, has reached. */
+/**
+ * Tracks the progress of all members that a leader replicates to. Computes the match index and the heartbeat
+ * round that a quorum, including the leader, has reached.
+ */
 export class Tracker {
   readonly #self: MemberId;
   readonly #limits: InflightLimits;
@@ -79,7 +82,10 @@ export class Tracker {
     return this.#valueReachedByQuorum(durable, (peer) => peer.match) as LogIndex;
   }
 
-  /** Returns the newest heartbeat round that a quorum has acknowledged. Infinity if the leader is the only voter. */
+  /**
+   * Returns the newest heartbeat round that a quorum has acknowledged. Infinity if the leader is the only
+   * voter.
+   */
   quorumRound(): number {
     return this.#valueReachedByQuorum(Infinity, (peer) => peer.ackedRound);
   }

@@ -12,7 +12,10 @@ import { hasOneReceiver, isAllowedReplySubject } from "@quorate/wire";
 
 const SECRET_BYTES = 24;
 
-/** The hosts on which a member listens for direct connections and which it advertises, if the member has peer URLs. A member without peer URLs uses the local address of its broker connection. */
+/**
+ * The hosts on which a member listens for direct connections and which it advertises, if the member has peer
+ * URLs. A member without peer URLs uses the local address of its broker connection.
+ */
 export interface DirectHosts {
   readonly listen: string;
   readonly advertised: readonly string[];

@@ -10,11 +10,17 @@ import { identityText, type ClusterScope } from "./cluster-link";
 export interface ClusterBindingOptions {
   /** The cluster to serve. By default it is chosen among the clusters that respond. */
   readonly clusterIdentity?: ClusterIdentity | undefined;
-  /** The id of the service's home member (the member whose id and status a gateway reports). That member's cluster is preferred. */
+  /**
+   * The id of the service's home member (the member whose id and status a gateway reports). That member's
+   * cluster is preferred.
+   */
   readonly homeMember?: bigint | undefined;
   /** The name of the service's home member. The name is used if no member has the id `homeMember`. */
   readonly homeName?: string | undefined;
-  /** Lets the service switch to an unrelated cluster of the same name once the current cluster is unresponsive. The service must then validate the new cluster's data itself. */
+  /**
+   * Lets the service switch to an unrelated cluster of the same name once the current cluster is
+   * unresponsive. The service must then validate the new cluster's data itself.
+   */
   readonly followsUnrelated?: boolean | undefined;
 }
 
@@ -28,7 +34,10 @@ export interface ClusterBindingDependencies {
   readonly replaced?: ((next: ClusterIdentity, isSuccessor: boolean) => void) | undefined;
 }
 
-/** The content of a member's last leader notice, the message in which a member announces its cluster and leader. */
+/**
+ * The content of a member's last leader notice, the message in which a member announces its cluster and
+ * leader.
+ */
 interface MemberNotice {
   readonly sender: bigint;
   readonly name: string;
@@ -57,9 +66,15 @@ export class ClusterBinding implements ClusterScope {
   /** The last notice of each member, keyed by cluster and member. */
   readonly #notices = new Map<string, MemberNotice>();
   #pollingRound = 0;
-  /** The last known lineage (identity and ancestor clusters) of the chosen cluster. It is kept in case that cluster becomes unresponsive. */
+  /**
+   * The last known lineage (identity and ancestor clusters) of the chosen cluster. It is kept in case that
+   * cluster becomes unresponsive.
+   */
   #lineage: Lineage | undefined;
-  /** The other clusters that were seen while the chosen cluster had a leader. These clusters can't have been created to replace the chosen cluster. */
+  /**
+   * The other clusters that were seen while the chosen cluster had a leader. These clusters can't have been
+   * created to replace the chosen cluster.
+   */
   readonly #concurrentClusters = new Set<string>();
   #hasHadLeader = false;
   #isReplaced = false;
@@ -91,7 +106,10 @@ export class ClusterBinding implements ClusterScope {
     this.#hasHadLeader = true;
   }
 
-  /** Keeps asking the members which cluster they belong to, until the result is disposed. Resolves at once if the cluster is already chosen, and otherwise after the first polling round. */
+  /**
+   * Keeps asking the members which cluster they belong to, until the result is disposed. Resolves at once if
+   * the cluster is already chosen, and otherwise after the first polling round.
+   */
   async watch(transport: Transport, subjects: Subjects): Promise<Disposable> {
     const { clock } = this.dependencies;
     // The responses go to an inbox, because `ClusterLink` filters the notices of other clusters out of the
@@ -104,10 +122,12 @@ export class ClusterBinding implements ClusterScope {
         if (!isChoosing) resolve();
         // A round counts only if the request was sent. Without a broker, missing responses say nothing about
         // the members.
-        if (transport.publish(subjects.leader, EMPTY_BYTES, { reply: inbox.subject })) this.#pollingRound += 1;
+        if (transport.publish(subjects.leader, EMPTY_BYTES, { reply: inbox.subject }))
+          this.#pollingRound += 1;
         const endRound = (): void => {
           this.#evaluateRound();
-          // While no cluster was chosen, all leader notices to the service were filtered out. So ask the members to send their notices again.
+          // While no cluster was chosen, all leader notices to the service were filtered out. So ask the
+          // members to send their notices again.
           if (isChoosing && !this.isChoosing) transport.publish(subjects.leader, EMPTY_BYTES);
           resolve();
           poll();
@@ -142,7 +162,10 @@ export class ClusterBinding implements ClusterScope {
     this.#notices.set(`${identityText(lineage)}/${sender}`, memberNotice);
   }
 
-  /** Ends a polling round. Chooses a cluster if none is chosen yet. Then switches to a cluster that has replaced the chosen cluster, or logs the conflict with other clusters of the same name. */
+  /**
+   * Ends a polling round. Chooses a cluster if none is chosen yet. Then switches to a cluster that has
+   * replaced the chosen cluster, or logs the conflict with other clusters of the same name.
+   */
   #evaluateRound(): void {
     for (const [key, { round }] of this.#notices)
       if (this.#pollingRound - round >= MISSED_ROUNDS_MAX) this.#notices.delete(key);
@@ -150,7 +173,10 @@ export class ClusterBinding implements ClusterScope {
     this.#clusterIdentity ??= commonCluster(this.#preferredNotices(notices));
     const clusterIdentity = this.#clusterIdentity;
     if (clusterIdentity === undefined)
-      return this.#reportOtherClusters(this.#preferredNotices(notices), "This process serves neither until one is left.");
+      return this.#reportOtherClusters(
+        this.#preferredNotices(notices),
+        "This process serves neither until one is left.",
+      );
     const ownNotices = notices.filter(({ lineage }) => isSameCluster(lineage, clusterIdentity));
     const ownLineage = reportedLineage(ownNotices) ?? this.#lineage ?? { ...clusterIdentity, ancestors: [] };
     this.#lineage = ownLineage;
@@ -162,11 +188,14 @@ export class ClusterBinding implements ClusterScope {
         (ownNotices.length === 0 || !supersedes(ownLineage, notice.lineage)),
     );
     this.#hasHadLeader ||= ownNotices.some(({ hasLeader }) => hasLeader);
-    // An older cluster may have kept running after the chosen cluster was created to replace it ("outlived" it). The older cluster wins only if no client has written to the chosen cluster. Otherwise this is a split brain, and the older cluster is about to be fenced.
+    // An older cluster may have kept running after the chosen cluster was created to replace it ("outlived"
+    // it). The older cluster wins only if no client has written to the chosen cluster. Otherwise this is a
+    // split brain, and the older cluster is about to be fenced.
     const hasClientWrites = ownNotices.some(({ isUnused }) => !isUnused);
     const replacementCluster = commonCluster(
       withoutSuperseded(otherClusterNotices).filter(
-        ({ lineage }) => supersedes(lineage, ownLineage) && !(hasClientWrites && hasOutlived(lineage, ownLineage)),
+        ({ lineage }) =>
+          supersedes(lineage, ownLineage) && !(hasClientWrites && hasOutlived(lineage, ownLineage)),
       ),
     );
     for (const other of notices)
@@ -175,7 +204,9 @@ export class ClusterBinding implements ClusterScope {
         ownNotices.some(({ hasLeader, round }) => hasLeader && round >= other.round)
       )
         this.#concurrentClusters.add(identityText(other.lineage));
-    // An unrelated cluster may be just a member that started on an empty disk. Such a cluster must not replace a cluster that has served clients, unless an operator has just created it by a restore or by `--force-new-cluster`.
+    // An unrelated cluster may be just a member that started on an empty disk. Such a cluster must not
+    // replace a cluster that has served clients, unless an operator has just created it by a restore or by
+    // `--force-new-cluster`.
     const isDeliberateReplacement = ({ lineage }: MemberNotice): boolean =>
       lineage.restoredIndex !== undefined &&
       !this.#concurrentClusters.has(identityText(lineage)) &&
@@ -186,7 +217,10 @@ export class ClusterBinding implements ClusterScope {
         this.options.followsUnrelated === true ||
         otherClusterNotices.every(isDeliberateReplacement));
     const nextCluster =
-      replacementCluster ?? (maySwitchCluster && this.#pollingRound >= MISSED_ROUNDS_MAX ? commonCluster(otherClusterNotices) : undefined);
+      replacementCluster ??
+      (maySwitchCluster && this.#pollingRound >= MISSED_ROUNDS_MAX
+        ? commonCluster(otherClusterNotices)
+        : undefined);
     const { replaced } = this.dependencies;
     if (this.#isReplaced) return;
     if (nextCluster !== undefined && replaced !== undefined) {
@@ -206,25 +240,39 @@ export class ClusterBinding implements ClusterScope {
     );
   }
 
-  /** Returns the leader notices from which the cluster is chosen. The service's home member is preferred, and then members that know a leader. A member without a leader is acceptable, because it still serves status requests and stale reads. */
+  /**
+   * Returns the leader notices from which the cluster is chosen. The service's home member is preferred, and
+   * then members that know a leader. A member without a leader is acceptable, because it still serves status
+   * requests and stale reads.
+   */
   #preferredNotices(notices: readonly MemberNotice[]): readonly MemberNotice[] {
     const notSuperseded = withoutSuperseded(notices);
     const { homeMember, homeName } = this.options;
     const noticesWithHomeId = notSuperseded.filter(({ sender }) => sender === homeMember);
-    const homeNotices = noticesWithHomeId.length > 0 ? noticesWithHomeId : notSuperseded.filter(({ name }) => name === homeName);
+    const homeNotices =
+      noticesWithHomeId.length > 0
+        ? noticesWithHomeId
+        : notSuperseded.filter(({ name }) => name === homeName);
     const candidates = homeNotices.length > 0 ? homeNotices : notSuperseded;
     const withLeader = candidates.filter(({ hasLeader }) => hasLeader);
     return withLeader.length > 0 ? withLeader : candidates;
   }
 
-  #reportOtherClusters(otherClusterNotices: readonly MemberNotice[], consequence: string, firstAdvice = ""): void {
+  #reportOtherClusters(
+    otherClusterNotices: readonly MemberNotice[],
+    consequence: string,
+    firstAdvice = "",
+  ): void {
     const { logger } = this.dependencies;
-    const names = otherClusterNotices.map(({ name, lineage }) => `${name} (cluster ${hexId(lineage.clusterId)})`).sort();
+    const names = otherClusterNotices
+      .map(({ name, lineage }) => `${name} (cluster ${hexId(lineage.clusterId)})`)
+      .sort();
     const remedy =
       names.length === 0
         ? undefined
         : `${firstAdvice}${remedyText({ kind: "choose-cluster" })} ${consequence}`;
-    this.#conflictDescription = remedy && `another cluster of the same name runs, with other data: ${names.join(", ")}`;
+    this.#conflictDescription =
+      remedy && `another cluster of the same name runs, with other data: ${names.join(", ")}`;
     if (remedy === this.#loggedRemedy) return;
     this.#loggedRemedy = remedy;
     if (remedy === undefined) logger.info("the other cluster is gone");
@@ -244,14 +292,21 @@ function withoutSuperseded(members: readonly MemberNotice[]): MemberNotice[] {
   return members.filter((_, index) => !lineages.some((other) => supersedes(other, lineages[index]!)));
 }
 
-/** Returns the lineage (identity and ancestors) that the members of one cluster report. If the cluster has outlived a cluster that was created to replace it, some members may not know that yet. So a lineage that records this fact is preferred. */
+/**
+ * Returns the lineage (identity and ancestors) that the members of one cluster report. If the cluster has
+ * outlived a cluster that was created to replace it, some members may not know that yet. So a lineage that
+ * records this fact is preferred.
+ */
 function reportedLineage(members: readonly MemberNotice[]): Lineage | undefined {
   return (members.find(({ lineage }) => lineage.outlived !== undefined) ?? members[0])?.lineage;
 }
 
 /** Returns the cluster of these members, or `undefined` if they belong to different clusters. */
 function commonCluster(members: readonly MemberNotice[]): ClusterIdentity | undefined {
-  // `mark` is a nonce that distinguishes clusters with the same id. A lineage without the nonce matches every nonce, so compare against a lineage that has it.
+  // `mark` is a nonce that distinguishes clusters with the same id. A lineage without the nonce matches every
+  // nonce, so compare against a lineage that has it.
   const referenceLineage = (members.find(({ lineage }) => lineage.mark !== undefined) ?? members[0])?.lineage;
-  return referenceLineage && members.every(({ lineage }) => isSameCluster(lineage, referenceLineage)) ? referenceLineage : undefined;
+  return referenceLineage && members.every(({ lineage }) => isSameCluster(lineage, referenceLineage))
+    ? referenceLineage
+    : undefined;
 }

@@ -25,7 +25,10 @@ export interface ClusterScope {
   onLeaderSeen?(): void;
 }
 
-/** The NATS header that names the sender's cluster: `<cluster id>[ <nonce>]`, in hexadecimal. The nonce is the lineage's `mark`. A sender that knows no cluster yet omits the header. */
+/**
+ * The NATS header that names the sender's cluster: `<cluster id>[ <nonce>]`, in hexadecimal. The nonce is the
+ * lineage's `mark`. A sender that knows no cluster yet omits the header.
+ */
 const CLUSTER_HEADER = "Quorate-History";
 const CLUSTER_HEADER_FORMAT = /^([0-9a-f]{1,16})(?: ([0-9a-f]{1,8}))?$/;
 /**
@@ -40,10 +43,10 @@ const LEADER_SUBJECT = /^q\.[^.]+\.leader$/;
  * Isolates a service from other clusters of the same name, which have the same subjects and may have the same
  * member ids.
  *
- * @param isNode True for a raft-node. A raft-node warns about other clusters, so it receives their leader notices, and may
- *   request their members' status.
- * @param directLink Messages over a direct link need no cluster header, because only a message with the header can open a
- *   direct connection. So a put costs nothing extra.
+ * @param isNode True for a raft-node. A raft-node warns about other clusters, so it receives their leader
+ *   notices, and may request their members' status.
+ * @param directLink Messages over a direct link need no cluster header, because only a message with the
+ *   header can open a direct connection. So a put costs nothing extra.
  */
 export function withinCluster(
   scope: ClusterScope,
@@ -129,12 +132,18 @@ class ClusterLink extends LinkLayer implements BrokerLink {
 
   #acceptsCluster(senderIdentity: ClusterIdentity | undefined): boolean {
     const { clusterIdentity } = this.scope;
-    return clusterIdentity === undefined || (senderIdentity !== undefined && isSameCluster(clusterIdentity, senderIdentity));
+    return (
+      clusterIdentity === undefined ||
+      (senderIdentity !== undefined && isSameCluster(clusterIdentity, senderIdentity))
+    );
   }
 }
 
 function parseIdentity(headerValue = ""): ClusterIdentity | undefined {
   const [, clusterId, nonceHex] = CLUSTER_HEADER_FORMAT.exec(headerValue) ?? [];
   if (clusterId === undefined) return undefined;
-  return { clusterId: BigInt(`0x${clusterId}`), mark: nonceHex === undefined ? undefined : parseInt(nonceHex, 16) };
+  return {
+    clusterId: BigInt(`0x${clusterId}`),
+    mark: nonceHex === undefined ? undefined : parseInt(nonceHex, 16),
+  };
 }

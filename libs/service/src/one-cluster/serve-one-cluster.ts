@@ -30,7 +30,10 @@ export async function serveOneCluster(
     runningService.catch((error: unknown) => failed(asError(error)));
   };
   const createBinding = (clusterIdentity?: ClusterIdentity): ClusterBinding =>
-    new ClusterBinding({ ...options, clusterIdentity }, { clock: systemClock, logger, replaced: onClusterReplaced });
+    new ClusterBinding(
+      { ...options, clusterIdentity },
+      { clock: systemClock, logger, replaced: onClusterReplaced },
+    );
   let runningService = start(createBinding(), false);
   const { clientUrls } = await runningService;
   return {

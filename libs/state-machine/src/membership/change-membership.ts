@@ -25,11 +25,20 @@ import {
 } from "./membership";
 import { afterOldFailover, CLUSTER_VERSION_MIN, rulesForVersion } from "../migrations/old-rules";
 
-/** How many ids of membership changes are remembered, to detect retries. Changes are rare, and a retry comes within seconds. */
+/**
+ * How many ids of membership changes are remembered, to detect retries. Changes are rare, and a retry comes
+ * within seconds.
+ */
 const REMEMBERED_CHANGES = 64;
-/** How many departures (records of members that left or were replaced) are remembered: more than the highest `--auto-heal-limit`. A replaced member whose record was dropped can't rejoin automatically. */
+/**
+ * How many departures (records of members that left or were replaced) are remembered: more than the highest
+ * `--auto-heal-limit`. A replaced member whose record was dropped can't rejoin automatically.
+ */
 const REMEMBERED_DEPARTURES = 512;
-/** How many keys of former witness objects are remembered, so that these objects can be deleted. That happens within seconds, unless a voter or the witness store is down. */
+/**
+ * How many keys of former witness objects are remembered, so that these objects can be deleted. That happens
+ * within seconds, unless a voter or the witness store is down.
+ */
 const REMEMBERED_WITNESS_KEYS = 4;
 
 export type MembershipResult =
@@ -85,7 +94,9 @@ function applyChange(membership: Membership, change: MembershipChange): Membersh
       return switchVoters(membership, change.voters);
     case "failover": {
       const membershipAfterFailover = afterOldFailover(membership, change, withOnlyVoter);
-      return membershipAfterFailover === undefined ? membershipFailure("member-not-found") : { ok: true, membership: membershipAfterFailover };
+      return membershipAfterFailover === undefined
+        ? membershipFailure("member-not-found")
+        : { ok: true, membership: membershipAfterFailover };
     }
     case "witness":
       return setWitness(membership, change);
@@ -144,7 +155,8 @@ function forceNewCluster(
   const survivor = findMember(membership, member.id) ?? member;
   const otherMemberIds = membership.members.filter(({ id }) => id !== survivor.id).map(({ id }) => id);
   const withoutWitnessKeys = retireWitnessKeys(membership);
-  // Data that is started at another peer URL may be a copy, for example for staging. A cluster made from a copy must not delete the witness objects, which the original cluster still needs.
+  // Data that is started at another peer URL may be a copy, for example for staging. A cluster made from a
+  // copy must not delete the witness objects, which the original cluster still needs.
   const mayBeCopy =
     survivor.peerUrls.length > 0 && !survivor.peerUrls.some((url) => member.peerUrls.includes(url));
   return {
@@ -183,8 +195,13 @@ function replaceMember(membership: Membership, id: MemberId, replacement: Cluste
   if (membership.removed.includes(replacement.id) || findMember(membership, id) === undefined)
     return membershipFailure("member-not-found");
   const existing = findMember(membership, replacement.id);
-  if (existing === undefined && urlsInUse(membership, replacement.peerUrls)) return membershipFailure("peer-urls-exist");
-  return reconfigure(withMember(membership, existing ?? replacement), { kind: "replace", member: id, by: replacement.id });
+  if (existing === undefined && urlsInUse(membership, replacement.peerUrls))
+    return membershipFailure("peer-urls-exist");
+  return reconfigure(withMember(membership, existing ?? replacement), {
+    kind: "replace",
+    member: id,
+    by: replacement.id,
+  });
 }
 
 function admitLearner(
@@ -202,7 +219,10 @@ function admitLearner(
   });
 }
 
-/** Replaces an unresponsive voter with a spare. If a joining learner was meant to replace the same voter, that learner becomes a spare. Otherwise its promotion would enlarge the cluster. */
+/**
+ * Replaces an unresponsive voter with a spare. If a joining learner was meant to replace the same voter, that
+ * learner becomes a spare. Otherwise its promotion would enlarge the cluster.
+ */
 function replaceVoterWithSpare(
   membership: Membership,
   { id, by, at }: Extract<HealingChange, { kind: "displace" }>,
@@ -216,12 +236,17 @@ function replaceVoterWithSpare(
   );
 }
 
-/** Makes `voters` the only voters. The former voters are marked as standbys now, so that the "leave-joint" entry keeps them as learners, whichever leader appends that entry. */
+/**
+ * Makes `voters` the only voters. The former voters are marked as standbys now, so that the "leave-joint"
+ * entry keeps them as learners, whichever leader appends that entry.
+ */
 function switchVoters(
   { interimVoter, ...membership }: Membership,
   voters: readonly MemberId[],
 ): MembershipResult {
-  // The interim voter is the source of a failover, which votes only until the intended voters have taken over. If this switch only demotes the interim voter, members that have not yet rejoined after the failover stay eligible to vote.
+  // The interim voter is the source of a failover, which votes only until the intended voters have taken
+  // over. If this switch only demotes the interim voter, members that have not yet rejoined after the
+  // failover stay eligible to vote.
   const onlyDemotesInterimVoter = membership.configuration.incoming.every(
     (id) => voters.includes(id) === (id !== interimVoter),
   );
@@ -248,7 +273,10 @@ function setWitness(
   return reconfigure(updatedMembership, { kind: "switch", voters: incoming }, object);
 }
 
-/** Marks all witness keys of a replaced cluster as former keys, so that the new cluster deletes their objects. Half of the former voters could otherwise claim such an object, and serve stale data. */
+/**
+ * Marks all witness keys of a replaced cluster as former keys, so that the new cluster deletes their objects.
+ * Half of the former voters could otherwise claim such an object, and serve stale data.
+ */
 function retireWitnessKeys(membership: Membership): Membership {
   const { witness, configuration } = membership;
   if (witness === undefined) return membership;
@@ -270,7 +298,12 @@ function retireOutgoingWitnessKey(membership: Membership): Membership {
   return { ...membership, witness: { ...witness, formerObjects } };
 }
 
-/** Returns the membership after a "recover" entry. A cluster with standbys keeps its member list, which says who will vote. Any other cluster lists only the source (the member that the recovery starts from), so that the operator can add new members at once. The former members don't count as removed, because they may rejoin with their ids and data. */
+/**
+ * Returns the membership after a "recover" entry. A cluster with standbys keeps its member list, which says
+ * who will vote. Any other cluster lists only the source (the member that the recovery starts from), so that
+ * the operator can add new members at once. The former members don't count as removed, because they may
+ * rejoin with their ids and data.
+ */
 function applyRecovery(
   // A pending revision jump is dropped, because the recovery raises the revision itself.
   { jumpAbove: _pendingJump, ...formerMembership }: Membership,
@@ -279,7 +312,9 @@ function applyRecovery(
   const listedSource = findMember(formerMembership, member.id) ?? member;
   const source = member.peerUrls.length > 0 ? { ...listedSource, peerUrls: member.peerUrls } : listedSource;
   const otherMembers =
-    sites.length + standbysOf(formerMembership).length > 0 ? formerMembership.members.filter((other) => other !== listedSource) : [];
+    sites.length + standbysOf(formerMembership).length > 0
+      ? formerMembership.members.filter((other) => other !== listedSource)
+      : [];
   const standbys = standbysOf(formerMembership);
   const votingSites: readonly (string | undefined)[] = sites.length > 0 ? sites : [source.site];
   const keepsVoters = sites.length === 0 && !standbys.includes(listedSource);
@@ -287,8 +322,13 @@ function applyRecovery(
     keepsVoters
       ? !standbys.includes(candidate) && candidate.id !== formerMembership.interimVoter
       : votingSites.includes(candidate.site);
-  const membership = withOnlyVoter({ ...formerMembership, members: [source, ...otherMembers] }, source, shallVote);
-  // Data that is started at another peer URL may be a copy, for example for staging. A cluster made from a copy must not delete the witness objects, which the original cluster still needs.
+  const membership = withOnlyVoter(
+    { ...formerMembership, members: [source, ...otherMembers] },
+    source,
+    shallVote,
+  );
+  // Data that is started at another peer URL may be a copy, for example for staging. A cluster made from a
+  // copy must not delete the witness objects, which the original cluster still needs.
   const mayBeCopy = !listedSource.peerUrls.some((url) => source.peerUrls.includes(url));
   return {
     ...membership,
@@ -302,13 +342,19 @@ function applyRecovery(
   };
 }
 
-/** Makes `source` the only voter, so that the recovery is committed on one disk. Auto-healing promotes the other members as they rejoin. Former voters that shall not vote stay listed as standbys, in case they return. */
+/**
+ * Makes `source` the only voter, so that the recovery is committed on one disk. Auto-healing promotes the
+ * other members as they rejoin. Former voters that shall not vote stay listed as standbys, in case they
+ * return.
+ */
 function withOnlyVoter(
   membership: Membership,
   source: ClusterMember,
   shallVote: (member: ClusterMember) => boolean,
 ): Membership {
-  const droppedMembers = membership.members.filter((member) => isDroppedByRecovery(member, source, membership));
+  const droppedMembers = membership.members.filter((member) =>
+    isDroppedByRecovery(member, source, membership),
+  );
   const learners = sortedById(membership.members)
     .filter((member) => member !== source && !droppedMembers.includes(member))
     .map((member): ClusterMember =>
@@ -324,7 +370,11 @@ function withOnlyVoter(
   };
 }
 
-/** True if a recovery drops this member because it was part of an unfinished replacement. In such a replacement, an old and a new member are both listed for one vote. The new member is kept, unless the recovery starts from the old member. */
+/**
+ * True if a recovery drops this member because it was part of an unfinished replacement. In such a
+ * replacement, an old and a new member are both listed for one vote. The new member is kept, unless the
+ * recovery starts from the old member.
+ */
 function isDroppedByRecovery(
   member: ClusterMember,
   source: ClusterMember,

@@ -48,7 +48,8 @@ interface MembershipRow {
 }
 
 /**
- * Loads the membership. A new store has no membership row, and the next leader then writes the initial members into the log.
+ * Loads the membership. A new store has no membership row, and the next leader then writes the initial
+ * members into the log.
  *
  * @throws {UnsupportedVersionError} The cluster is at a version above `clusterVersionMax`.
  */

@@ -14,7 +14,10 @@ export interface ClusterMember {
   readonly clusterVersionMax?: number;
   /** From `--site`, if published. */
   readonly site?: string;
-  /** What auto-healing plans for a learner, or for a voter that a switchover is demoting. A plain learner that an operator added has no such plan, and auto-healing leaves it alone. */
+  /**
+   * What auto-healing plans for a learner, or for a voter that a switchover is demoting. A plain learner that
+   * an operator added has no such plan, and auto-healing leaves it alone.
+   */
   readonly standing?: Standing;
   /**
    * The voter that this joining learner will replace. That member stays a voter until then. A spare with this
@@ -44,7 +47,10 @@ export interface Membership {
   /** False until the entry with the initial members is applied. */
   readonly isBootstrapped: boolean;
   readonly clusterId: bigint;
-  /** The cluster version, which decides by which rules entries are applied. The version never decreases. See `cluster-version.ts`. */
+  /**
+   * The cluster version, which decides by which rules entries are applied. The version never decreases. See
+   * `cluster-version.ts`.
+   */
   readonly clusterVersion: number;
   /** Ascending by id. */
   readonly members: readonly ClusterMember[];
@@ -56,15 +62,29 @@ export interface Membership {
   readonly configuration: Configuration;
   /** Ids of the newest changes, oldest first. A repeated change has no effect. */
   readonly changes: readonly bigint[];
-  /** The most recent records of members that left or were replaced, oldest first. These records limit how often auto-healing replaces a member, and decide which members may rejoin. */
+  /**
+   * The most recent records of members that left or were replaced, oldest first. These records limit how
+   * often auto-healing replaces a member, and decide which members may rejoin.
+   */
   readonly departures?: readonly Departure[];
   /** Missing until a witness is set, and after a restore. */
   readonly witness?: WitnessSetting;
-  /** Set by a recovery, and cleared by the first write of a client. While it is set, the recovery can be cancelled without losing data. */
+  /**
+   * Set by a recovery, and cleared by the first write of a client. While it is set, the recovery can be
+   * cancelled without losing data.
+   */
   readonly isUnused?: true | undefined;
-  /** The member that a failover started from, if its site is not meant to vote. This member votes only temporarily, and becomes a standby once the intended voters vote. */
+  /**
+   * The member that a failover started from, if its site is not meant to vote. This member votes only
+   * temporarily, and becomes a standby once the intended voters vote.
+   */
   readonly interimVoter?: MemberId | undefined;
-  /** Set while a revision jump is pending: the cluster must skip the revisions that lost writes may have used. A restore or `--force-new-cluster` sets this field, and the entry "jump" clears it. The new revision must be above this value and above the store's revision. Members that were restored minutes apart may have seen different backups. So the value may differ between members, and only the leader's value counts. */
+  /**
+   * Set while a revision jump is pending: the cluster must skip the revisions that lost writes may have used.
+   * A restore or `--force-new-cluster` sets this field, and the entry "jump" clears it. The new revision must
+   * be above this value and above the store's revision. Members that were restored minutes apart may have
+   * seen different backups. So the value may differ between members, and only the leader's value counts.
+   */
   readonly jumpAbove?: number | undefined;
 }
 
@@ -76,16 +96,26 @@ export function hasEverStarted({ clientUrls, clusterVersionMax }: ClusterMember)
   return clientUrls.length > 0 || clusterVersionMax !== undefined;
 }
 
-/** Whether the cluster must still skip ahead to a new revision after a restore or `--force-new-cluster`. Until then the state must not be served, because clients may know the next revisions from writes that were lost. */
+/**
+ * Whether the cluster must still skip ahead to a new revision after a restore or `--force-new-cluster`. Until
+ * then the state must not be served, because clients may know the next revisions from writes that were lost.
+ */
 export function hasPendingRevisionJump({ jumpAbove }: Membership): boolean {
   return jumpAbove !== undefined;
 }
 
 /** The membership's data about the witness, besides the witness keys in its configuration. */
 export interface WitnessSetting {
-  /** The address of the witness store, in which new witness objects are created. An empty string means that an operator has removed the witness, and `--witness` is then ignored. `undefined` is set by `--force-new-cluster` or a failover, and `--witness` then takes effect again. */
+  /**
+   * The address of the witness store, in which new witness objects are created. An empty string means that an
+   * operator has removed the witness, and `--witness` is then ignored. `undefined` is set by
+   * `--force-new-cluster` or a failover, and `--witness` then takes effect again.
+   */
   readonly address?: string | undefined;
-  /** The keys of the most recent witness objects that the voters no longer use, oldest first. The keys are replicated, because deleting the objects may fall to any later leader. */
+  /**
+   * The keys of the most recent witness objects that the voters no longer use, oldest first. The keys are
+   * replicated, because deleting the objects may fall to any later leader.
+   */
   readonly formerObjects: readonly string[];
 }
 
@@ -117,7 +147,10 @@ export type MembershipChange =
       readonly kind: "add";
       readonly member: ClusterMember;
       readonly role: MemberRole;
-      /** The request is refused if there are already this many learners. The proposer copies its own setting into the request, so that all members decide alike. */
+      /**
+       * The request is refused if there are already this many learners. The proposer copies its own setting
+       * into the request, so that all members decide alike.
+       */
       readonly learnersMax: number;
     }
   | { readonly kind: "promote"; readonly id: MemberId }
@@ -125,7 +158,10 @@ export type MembershipChange =
   /** `by`, a new member or a learner, replaces the voter `id`. Finished when "leave-joint" is applied. */
   | { readonly kind: "replace"; readonly id: MemberId; readonly by: ClusterMember }
   | { readonly kind: "update"; readonly id: MemberId; readonly peerUrls: readonly string[] }
-  /** Sets the attributes that a member publishes about itself. The member's `--standby` flag applies only if the member is a learner without a `standing`. */
+  /**
+   * Sets the attributes that a member publishes about itself. The member's `--standby` flag applies only if
+   * the member is a learner without a `standing`.
+   */
   | (StandbyFlag & {
       readonly kind: "publish";
       readonly id: MemberId;
@@ -152,7 +188,12 @@ export type MembershipChange =
    * everything before it is compacted. Without a pending jump the entry has no effect.
    */
   | { readonly kind: "jump"; readonly revision: number }
-  /** A recovery: the cluster continues as `clusterId` at `revision`, with `member` as its only voter at first. Like "refound" (`--force-new-cluster`), this change is written directly into that member's log, and never proposed. The members at `sites` become voters as they rejoin. If `sites` is empty, the former voters become voters again. */
+  /**
+   * A recovery: the cluster continues as `clusterId` at `revision`, with `member` as its only voter at first.
+   * Like "refound" (`--force-new-cluster`), this change is written directly into that member's log, and never
+   * proposed. The members at `sites` become voters as they rejoin. If `sites` is empty, the former voters
+   * become voters again.
+   */
   | {
       readonly kind: "recover";
       readonly clusterId: bigint;
@@ -167,7 +208,11 @@ export type MembershipChange =
    */
   | { readonly kind: "switch"; readonly voters: readonly MemberId[] }
   | OldFailover
-  /** Sets the address of the witness store, and makes `object` the key of the voters' witness object. No other change sets such a key, so a new voter set starts without a witness object. Finished when "leave-joint" is applied. */
+  /**
+   * Sets the address of the witness store, and makes `object` the key of the voters' witness object. No other
+   * change sets such a key, so a new voter set starts without a witness object. Finished when "leave-joint"
+   * is applied.
+   */
   | { readonly kind: "witness"; readonly address: string; readonly object?: string }
   /** Added by the leader, if every member can apply the version. */
   | { readonly kind: "raise-version"; readonly version: number }
@@ -176,7 +221,10 @@ export type MembershipChange =
 
 /** The membership changes of automatic healing. `at` is the time of the {@link Departure}. */
 export type HealingChange =
-  /** Adds `member` as a learner. `former` is the member that it replaces, which has lost its data. If `former` is a learner, it is removed at once. If it is a voter, it stays until the replacement is complete. */
+  /**
+   * Adds `member` as a learner. `former` is the member that it replaces, which has lost its data. If `former`
+   * is a learner, it is removed at once. If it is a voter, it stays until the replacement is complete.
+   */
   | {
       readonly kind: "admit";
       readonly member: ClusterMember;
@@ -203,7 +251,10 @@ export function isLearner(membership: Membership, id: MemberId): boolean {
   return membership.configuration.learners.includes(id);
 }
 
-/** Whether a member's `--standby` flag takes effect. The flag is ignored for a voter, and for a learner that auto-healing already plans to use. */
+/**
+ * Whether a member's `--standby` flag takes effect. The flag is ignored for a voter, and for a learner that
+ * auto-healing already plans to use.
+ */
 export function becomesStandby(
   membership: Membership,
   member: ClusterMember,
@@ -212,7 +263,10 @@ export function becomesStandby(
   return hasStandbyFlag === true && isLearner(membership, member.id) && member.standing === undefined;
 }
 
-/** Returns the members that become voters when the cluster switches over to `site`. Spares and plain learners are not included. */
+/**
+ * Returns the members that become voters when the cluster switches over to `site`. Spares and plain learners
+ * are not included.
+ */
 export function votersAt(membership: Membership, site: string): ClusterMember[] {
   return membership.members.filter((member) => member.site === site && votesWithItsSite(membership, member));
 }

@@ -13,7 +13,10 @@ import type { MemberId } from "@quorate/raft";
 /** Every cluster is bootstrapped under this version. */
 export const CLUSTER_VERSION_FIRST = 1;
 
-/** The lowest cluster version under which a leader accepts writes. Every member supports this version, so a leader raises the cluster to it without waiting for any member. */
+/**
+ * The lowest cluster version under which a leader accepts writes. Every member supports this version, so a
+ * leader raises the cluster to it without waiting for any member.
+ */
 export const CLUSTER_VERSION_MIN = 12;
 
 /**
@@ -21,26 +24,41 @@ export const CLUSTER_VERSION_MIN = 12;
  * true.
  */
 export interface ApplyRules {
-  /** If true, a CORRUPT alarm blocks writes only if no majority of healthy members is left. If false, every CORRUPT alarm blocks writes. */
+  /**
+   * If true, a CORRUPT alarm blocks writes only if no majority of healthy members is left. If false, every
+   * CORRUPT alarm blocks writes.
+   */
   readonly toleratesCorruptMinority: boolean;
-  /** If true, the stored membership includes the cluster version and the members' versions. This affects the effect hash, which covers the stored membership. */
+  /**
+   * If true, the stored membership includes the cluster version and the members' versions. This affects the
+   * effect hash, which covers the stored membership.
+   */
   readonly storesVersions: boolean;
   /** If true, a write is refused when its response would exceed the size that clients accept. */
   readonly limitsResponses: boolean;
-  /** If true, changes are refused once the highest possible revision is used. If false, several changes get that revision. */
+  /**
+   * If true, changes are refused once the highest possible revision is used. If false, several changes get
+   * that revision.
+   */
   readonly stopsAtLastRevision: boolean;
-  /** If true, the site and the `--standby` flag that a member publishes take effect. If false, they are dropped. */
+  /**
+   * If true, the site and the `--standby` flag that a member publishes take effect. If false, they are
+   * dropped.
+   */
   readonly storesSites: boolean;
 }
 
 /** The rules, indexed by cluster version. They are computed once, because every command needs them. */
-const RULES_BY_VERSION: readonly ApplyRules[] = Array.from({ length: CLUSTER_VERSION_MIN + 1 }, (_, version) => ({
-  toleratesCorruptMinority: version >= 2,
-  storesVersions: version >= 2,
-  limitsResponses: version >= 3,
-  stopsAtLastRevision: version >= 3,
-  storesSites: version >= 10,
-}));
+const RULES_BY_VERSION: readonly ApplyRules[] = Array.from(
+  { length: CLUSTER_VERSION_MIN + 1 },
+  (_, version) => ({
+    toleratesCorruptMinority: version >= 2,
+    storesVersions: version >= 2,
+    limitsResponses: version >= 3,
+    stopsAtLastRevision: version >= 3,
+    storesSites: version >= 10,
+  }),
+);
 
 export function rulesForVersion(clusterVersion: number): ApplyRules {
   return RULES_BY_VERSION[Math.min(clusterVersion, CLUSTER_VERSION_MIN)]!;
@@ -50,7 +68,10 @@ export function isOldVersion(clusterVersion: number): boolean {
   return clusterVersion < CLUSTER_VERSION_MIN;
 }
 
-/** The log entry of a site failover under the cluster versions 10 and 11. Later versions use the entry "recover". */
+/**
+ * The log entry of a site failover under the cluster versions 10 and 11. Later versions use the entry
+ * "recover".
+ */
 export interface OldFailover {
   readonly kind: "failover";
   readonly clusterId: bigint;
@@ -60,7 +81,10 @@ export interface OldFailover {
   readonly at: number;
 }
 
-/** Returns the revision after an {@link OldFailover} entry. This is a frozen copy of the logic: `revisionAfterFailover` may change, but the result for old entries must not. */
+/**
+ * Returns the revision after an {@link OldFailover} entry. This is a frozen copy of the logic:
+ * `revisionAfterFailover` may change, but the result for old entries must not.
+ */
 export function revisionAfterOldFailover(revision: number, { at }: OldFailover): number {
   const lowestSafeRevision = revision + 1e9;
   const microseconds = (at - 1_767_225_600_000) * 1000;
@@ -72,7 +96,8 @@ export function revisionAfterOldFailover(revision: number, { at }: OldFailover):
 }
 
 /**
- * Returns the membership after an {@link OldFailover} entry, or `undefined` if the entry's member isn't listed.
+ * Returns the membership after an {@link OldFailover} entry, or `undefined` if the entry's member isn't
+ * listed.
  *
  * @param withOnlyVoter The step that this entry shares with "recover".
  */

@@ -1,11 +1,22 @@
 import type { Revision } from "@quorate/mvcc";
 
-/** The maximum number of buckets. Before another bucket is added, the two adjacent buckets with the smallest sum are merged. So a merged bucket holds at most an eighth of the history. */
+/**
+ * The maximum number of buckets. Before another bucket is added, the two adjacent buckets with the smallest
+ * sum are merged. So a merged bucket holds at most an eighth of the history.
+ */
 const BUCKETS_MAX = 16;
 
-/** A histogram, by revision, of the bytes that old key versions under a prefix occupy. It shows how much a compaction frees without reading a row, so the result doesn't depend on how far a member's physical compaction has got. A bucket counts in full until its last revision is compacted. */
+/**
+ * A histogram, by revision, of the bytes that old key versions under a prefix occupy. It shows how much a
+ * compaction frees without reading a row, so the result doesn't depend on how far a member's physical
+ * compaction has got. A bucket counts in full until its last revision is compacted.
+ */
 export class HistoryHistogram {
-  /** Two numbers for each bucket, oldest first. The first number is the bucket's last revision. The second is the bytes of the key versions that were superseded within the bucket's revisions. The array is flat for speed: with thousands of quotas, an object per bucket would cause CPU cache misses on every put. */
+  /**
+   * Two numbers for each bucket, oldest first. The first number is the bucket's last revision. The second is
+   * the bytes of the key versions that were superseded within the bucket's revisions. The array is flat for
+   * speed: with thousands of quotas, an object per bucket would cause CPU cache misses on every put.
+   */
   readonly flatBuckets: number[] = [];
 
   bytesAfter(compactRevision: Revision): number {
@@ -16,7 +27,10 @@ export class HistoryHistogram {
     return sum;
   }
 
-  /** Returns the lowest revision to compact at so that at most `bytesMax` bytes of history remain. Returns `undefined` if the history is that small already. */
+  /**
+   * Returns the lowest revision to compact at so that at most `bytesMax` bytes of history remain. Returns
+   * `undefined` if the history is that small already.
+   */
   compactRevisionToFit(bytesMax: number): Revision | undefined {
     const { flatBuckets } = this;
     let bytesLeft = 0;

@@ -17,7 +17,10 @@ interface MutablePrefixEntry<Value> extends PrefixEntry<Value> {
 /** Maps key prefixes to values, sorted by prefix. One binary search finds all stored prefixes of a key. */
 export class PrefixTable<Value> {
   readonly #entries: MutablePrefixEntry<Value>[] = [];
-  /** The cached result of the last `longestMatch`. Each put looks up its key twice: once to check the quota, and once to update the usage. */
+  /**
+   * The cached result of the last `longestMatch`. Each put looks up its key twice: once to check the quota,
+   * and once to update the usage.
+   */
   #lastMatch: { readonly name: string; readonly entry: MutablePrefixEntry<Value> | undefined } | undefined;
 
   get size(): number {
@@ -63,7 +66,10 @@ export class PrefixTable<Value> {
     this.#reparentChildren(index, binaryPrefix, entry, entry.parent);
   }
 
-  /** Yields the values of the prefix `first` and of all later prefixes. The table must not change during the iteration. */
+  /**
+   * Yields the values of the prefix `first` and of all later prefixes. The table must not change during the
+   * iteration.
+   */
   *from(first: Uint8Array): Generator<Value, void, undefined> {
     const binaryPrefix = binaryString(first);
     let index = this.#countUpTo(binaryPrefix);
@@ -71,15 +77,26 @@ export class PrefixTable<Value> {
     for (; index < this.#entries.length; index += 1) yield this.#entries[index]!.value;
   }
 
-  /** Finds the longest stored prefix of `name`. Take the last entry that sorts at or before `name`: every stored prefix of `name` is also a prefix of that entry. So only that entry and its parents are searched. */
+  /**
+   * Finds the longest stored prefix of `name`. Take the last entry that sorts at or before `name`: every
+   * stored prefix of `name` is also a prefix of that entry. So only that entry and its parents are searched.
+   */
   #longestMatch(name: string, countUpTo: number): MutablePrefixEntry<Value> | undefined {
     let entry = countUpTo === 0 ? undefined : this.#entries[countUpTo - 1];
     while (entry !== undefined && !name.startsWith(entry.name)) entry = entry.parent;
     return entry;
   }
 
-  /** Changes the parent from `oldParent` to `newParent` for the entries directly below the prefix `name`. These entries begin at `firstIndex`. */
-  #reparentChildren(firstIndex: number, name: string, oldParent: MutablePrefixEntry<Value> | undefined, newParent: MutablePrefixEntry<Value> | undefined): void {
+  /**
+   * Changes the parent from `oldParent` to `newParent` for the entries directly below the prefix `name`.
+   * These entries begin at `firstIndex`.
+   */
+  #reparentChildren(
+    firstIndex: number,
+    name: string,
+    oldParent: MutablePrefixEntry<Value> | undefined,
+    newParent: MutablePrefixEntry<Value> | undefined,
+  ): void {
     for (let index = firstIndex; this.#entries[index]?.name.startsWith(name) === true; index += 1)
       if (this.#entries[index]!.parent === oldParent) this.#entries[index]!.parent = newParent;
   }

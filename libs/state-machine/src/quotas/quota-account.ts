@@ -21,7 +21,10 @@ export interface UsageDelta {
 
 /** Opening an iterator takes about as long as reading this many rows. */
 const SEEK_ROWS = 10;
-/** In the work estimate of a scan, this many key bytes count as one more row. Values don't count, because large values are not read. */
+/**
+ * In the work estimate of a scan, this many key bytes count as one more row. Values don't count, because
+ * large values are not read.
+ */
 const KEY_BYTES_PER_ROW = 1024;
 
 /** The quota of one prefix or user, with its current usage. */
@@ -55,7 +58,13 @@ export class QuotaAccount {
   toQuota(compactRevision: Revision): Quota {
     const { bytes, keys, history, leases, firstUncountedKey } = this;
     const historyBytes = history.bytesAfter(compactRevision);
-    const use = { bytes, keys, historyBytes, leases: leases?.size ?? 0, counting: firstUncountedKey !== undefined };
+    const use = {
+      bytes,
+      keys,
+      historyBytes,
+      leases: leases?.size ?? 0,
+      counting: firstUncountedKey !== undefined,
+    };
     return { ...this.definition, use };
   }
 
@@ -81,7 +90,8 @@ export class QuotaAccount {
   }
 
   /**
-   * Counts the next keys of the prefix. The stopping point depends only on the keys, so all members stop at the same key.
+   * Counts the next keys of the prefix. The stopping point depends only on the keys, so all members stop at
+   * the same key.
    *
    * @returns The work in rows, at least 1.
    */
@@ -117,7 +127,9 @@ export class QuotaAccount {
     if (historyBytes === undefined) return undefined;
     const usedHistoryBytes = this.history.bytesAfter(compactRevision);
     if (usedHistoryBytes < historyBytes) return undefined;
-    // Above the history limit, writes that shrink the prefix are still allowed. But a loop that removes one byte at a time from a large value could fill the store with history. So, far above the limit, a write must free as many bytes as it puts.
+    // Above the history limit, writes that shrink the prefix are still allowed. But a loop that removes one
+    // byte at a time from a large value could fill the store with history. So, far above the limit, a write
+    // must free as many bytes as it puts.
     const isFarAboveLimit = usedHistoryBytes >= 2 * historyBytes + 4 * this.peakBytes;
     const shrinks = -growth.bytes >= (isFarAboveLimit ? growth.written : 1);
     const maySetDeletionTimestamp =

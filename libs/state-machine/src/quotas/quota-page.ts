@@ -8,7 +8,10 @@ import { isLiveQuota, type Quota, type QuotaPage, type QuotaQuery } from "./quot
 export const PAGE_QUOTAS_MAX = 1000;
 /** A page of quotas ends early once the total length of its prefixes and user names reaches this limit. */
 const PAGE_BYTES_MAX = 192 * 1024;
-/** The first byte of a page token (`from` and `next`), by kind of quota. The rest of the token is the prefix or the user name. */
+/**
+ * The first byte of a page token (`from` and `next`), by kind of quota. The rest of the token is the prefix
+ * or the user name.
+ */
 const PAGE_TOKEN_TAGS = { prefix: 1, user: 2 } as const;
 
 export interface Accounts {

@@ -44,7 +44,9 @@ export function ownerKey(id: LeaseId): Uint8Array {
 
 export function encodeAccount(account: QuotaAccount, memory: Allocator): Uint8Array {
   const { limits, history, firstUncountedKey } = account;
-  const row = memory.allocate(8 * (FIXED_FIELD_COUNT + history.flatBuckets.length) + (firstUncountedKey?.length ?? 0));
+  const row = memory.allocate(
+    8 * (FIXED_FIELD_COUNT + history.flatBuckets.length) + (firstUncountedKey?.length ?? 0),
+  );
   let offset = -8;
   for (const name of QUOTA_LIMIT_NAMES) writeUint64(row, (offset += 8), limits[name] ?? 0);
   writeUint64(row, (offset += 8), account.bytes);
@@ -57,7 +59,10 @@ export function encodeAccount(account: QuotaAccount, memory: Allocator): Uint8Ar
   return row;
 }
 
-/** Loads the quotas of one kind with their usage, sorted by name. The leases that count against them are not loaded here. */
+/**
+ * Loads the quotas of one kind with their usage, sorted by name. The leases that count against them are not
+ * loaded here.
+ */
 export function storedAccounts(view: StateView, kind: QuotaAccount["kind"]): QuotaAccount[] {
   const accounts: QuotaAccount[] = [];
   const rowPrefix = ACCOUNT_ROW_PREFIXES[kind];

@@ -1,18 +1,25 @@
 import { crc32, utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 
-// The numbers in this file decide whether commands succeed, so they must be equal on all members. Changing any of them needs a new cluster version.
+// The numbers in this file decide whether commands succeed, so they must be equal on all members. Changing
+// any of them needs a new cluster version.
 
 export const QUOTAS_MAX = 20_000;
 export const QUOTA_PREFIX_BYTES_MAX = 1024;
 export const QUOTA_LIMIT_MAX = 2 ** 50;
-/** The bytes that an old version of a key counts towards the history quota, in addition to its key and value. This is about the overhead of the version's rows in the store. */
+/**
+ * The bytes that an old version of a key counts towards the history quota, in addition to its key and value.
+ * This is about the overhead of the version's rows in the store.
+ */
 export const VERSION_OVERHEAD_BYTES = 64;
 /** The default history limit of a prefix, as a multiple of its byte limit. */
 const DEFAULT_HISTORY_LIMIT_FACTOR = 4;
 const HISTORY_BYTES_MIN = 16 * 1024;
 
-/** The kinds of quota limits, in their stored order. `label` is the name in the API. `of` says whether the limit applies to prefixes, to users or to both. */
+/**
+ * The kinds of quota limits, in their stored order. `label` is the name in the API. `of` says whether the
+ * limit applies to prefixes, to users or to both.
+ */
 const LIMIT_KINDS = {
   bytes: { label: "bytes", of: "prefix" },
   keys: { label: "keys", of: "prefix" },
@@ -113,7 +120,8 @@ export function validateQuotaCommand(command: QuotaCommand): string | undefined 
 }
 
 function validateLimits(limits: QuotaLimits, subject: "prefix" | "user"): string | undefined {
-  const appliesToSubject = (name: QuotaLimitName): boolean => ["both", subject].includes(LIMIT_KINDS[name].of);
+  const appliesToSubject = (name: QuotaLimitName): boolean =>
+    ["both", subject].includes(LIMIT_KINDS[name].of);
   const applicableLabels = QUOTA_LIMIT_NAMES.filter(appliesToSubject).map((name) => LIMIT_KINDS[name].label);
   const setLimitNames = QUOTA_LIMIT_NAMES.filter((name) => limits[name] !== undefined);
   if (setLimitNames.length === 0)
@@ -130,12 +138,18 @@ function validateLimits(limits: QuotaLimits, subject: "prefix" | "user"): string
   return undefined;
 }
 
-/** True if the quota limits a rate or the number of watchers. The state machine can't enforce such *live* limits, so the services that receive the requests enforce them. */
+/**
+ * True if the quota limits a rate or the number of watchers. The state machine can't enforce such *live*
+ * limits, so the services that receive the requests enforce them.
+ */
 export function isLiveQuota({ writeRate, requestRate, watchers }: QuotaLimits): boolean {
   return (writeRate ?? requestRate ?? watchers) !== undefined;
 }
 
-/** Returns a digest of a live quota (one that limits a rate or watchers), and 0 for other quotas. Comparing the sums of these digests shows whether two sets of live quotas are equal. */
+/**
+ * Returns a digest of a live quota (one that limits a rate or watchers), and 0 for other quotas. Comparing
+ * the sums of these digests shows whether two sets of live quotas are equal.
+ */
 export function liveQuotaDigest({ prefix, user, limits }: QuotaDefinition): number {
   if (!isLiveQuota(limits)) return 0;
   return 1 + crc32(prefix, crc32(utf8([user, ...QUOTA_LIMIT_NAMES.map((name) => limits[name])].join())));

@@ -31,13 +31,19 @@ export const ROWS_PER_COUNT_COMMAND = 4000;
 const KEY_SCRATCH = new ScratchMemory();
 const ROW_SCRATCH = new ScratchMemory();
 
-/** All quotas with their current usage. Quotas are replicated state, and all are kept in memory. See docs/internals/quotas.md. */
+/**
+ * All quotas with their current usage. Quotas are replicated state, and all are kept in memory. See
+ * docs/internals/quotas.md.
+ */
 export class Quotas implements KeySizeListener {
   readonly prefixes = new PrefixTable<QuotaAccount>();
   readonly users = new PrefixTable<QuotaAccount>();
   /** A digest of all quotas that limit rates or watchers: the sum of `liveQuotaDigest`. */
   liveDigest = 0;
-  /** A compaction hint: compacting up to this revision would free history in the prefixes that are close to their history limit. The hint is only advisory, and may differ between members. */
+  /**
+   * A compaction hint: compacting up to this revision would free history in the prefixes that are close to
+   * their history limit. The hint is only advisory, and may differ between members.
+   */
   reliefRevision = 0 as Revision;
   readonly #accountByLease = new Map<LeaseId, QuotaAccount>();
   readonly #accountsBeingCounted = new Set<QuotaAccount>();
@@ -62,7 +68,10 @@ export class Quotas implements KeySizeListener {
     for (const [id, user] of storedOwners(view)) this.#assignLease(id, this.users.get(user)!);
   }
 
-  /** True while the initial count of some prefix's keys is unfinished, so that more "count" commands are needed. */
+  /**
+   * True while the initial count of some prefix's keys is unfinished, so that more "count" commands are
+   * needed.
+   */
   get isCounting(): boolean {
     return this.#accountsBeingCounted.size > 0;
   }
@@ -99,7 +108,11 @@ export class Quotas implements KeySizeListener {
   }
 
   onResize(key: Uint8Array, bytesBefore: number, bytesAfter: number, revisions: StoreRevisions): void {
-    for (let prefixEntry = this.prefixes.longestMatch(key); prefixEntry !== undefined; prefixEntry = prefixEntry.parent) {
+    for (
+      let prefixEntry = this.prefixes.longestMatch(key);
+      prefixEntry !== undefined;
+      prefixEntry = prefixEntry.parent
+    ) {
       const account = prefixEntry.value;
       account.recordResize(key, bytesBefore, bytesAfter);
       if (bytesBefore > 0)
@@ -108,7 +121,8 @@ export class Quotas implements KeySizeListener {
           bytesBefore + VERSION_OVERHEAD_BYTES,
           revisions.compactRevision,
         );
-      // Only the changed counters are hashed, because hashing the whole quota row would cost as much as the put.
+      // Only the changed counters are hashed, because hashing the whole quota row would cost as much as the
+      // put.
       const { bytes, keys, overdraft, history } = account;
       let hash = mixHash(this.#entryHash, bytes);
       hash = mixHash(hash, keys);
@@ -134,7 +148,10 @@ export class Quotas implements KeySizeListener {
     this.#leasesWithChangedOwner.add(id);
   }
 
-  /** Mixes the quota changes of the current log entry into that entry's effect hash. Must be called after each entry. */
+  /**
+   * Mixes the quota changes of the current log entry into that entry's effect hash. Must be called after each
+   * entry.
+   */
   chainChanges(effectHash: number): number {
     const hash = (effectHash ^ this.#entryHash) >>> 0;
     this.#entryHash = 0;
@@ -156,7 +173,8 @@ export class Quotas implements KeySizeListener {
       if (owner === undefined) batch.del("meta", ownerKey(id));
       else batch.put("meta", ownerKey(id), owner.name);
     }
-    for (const changes of [this.#removedAccounts, this.#changedAccounts, this.#leasesWithChangedOwner]) changes.clear();
+    for (const changes of [this.#removedAccounts, this.#changedAccounts, this.#leasesWithChangedOwner])
+      changes.clear();
   }
 
   #tableOf({ kind }: QuotaAccount): PrefixTable<QuotaAccount> {
@@ -196,7 +214,10 @@ export class Quotas implements KeySizeListener {
     this.#removedAccounts.add(account);
   }
 
-  /** Counts more keys of the prefixes whose initial count is unfinished. Iterates over the sorted table, because the order of `#accountsBeingCounted` differs after a restart, and all members must count alike. */
+  /**
+   * Counts more keys of the prefixes whose initial count is unfinished. Iterates over the sorted table,
+   * because the order of `#accountsBeingCounted` differs after a restart, and all members must count alike.
+   */
   #countMoreKeys(view: ReadView): void {
     let rowsLeft = this.countedRows;
     for (const account of this.prefixes.from(EMPTY_BYTES)) {

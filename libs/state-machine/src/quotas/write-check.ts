@@ -35,7 +35,11 @@ export function checkPutQuota(
   if (prefixEntry === undefined) return undefined;
   const bytesBefore = liveKeyValueBytes(key, store.view.get("latest", key));
   const bytesWritten = ignoreValue ? bytesBefore : key.length + value.length;
-  const growth = { bytes: bytesWritten - bytesBefore, keys: bytesBefore === 0 ? 1 : 0, written: bytesWritten };
+  const growth = {
+    bytes: bytesWritten - bytesBefore,
+    keys: bytesBefore === 0 ? 1 : 0,
+    written: bytesWritten,
+  };
   for (; prefixEntry !== undefined; prefixEntry = prefixEntry.parent) {
     const refusal = prefixEntry.value.checkLimits(growth, store.compactRevision);
     if (refusal !== undefined) return refusal;
@@ -123,7 +127,11 @@ function computeUsageDeltas(
   const growths = new Map<QuotaAccount, UsageDelta>();
   for (const { key, before: storedBytes, after, written } of puts.values()) {
     const bytesBefore = deletions.some((range) => rangeContains(range, key)) ? 0 : storedBytes;
-    for (let prefixEntry = prefixes.longestMatch(key); prefixEntry !== undefined; prefixEntry = prefixEntry.parent) {
+    for (
+      let prefixEntry = prefixes.longestMatch(key);
+      prefixEntry !== undefined;
+      prefixEntry = prefixEntry.parent
+    ) {
       const growth = growths.get(prefixEntry.value) ?? { bytes: 0, keys: 0, written: 0 };
       growth.bytes += after - bytesBefore;
       growth.keys += Math.sign(after) - Math.sign(bytesBefore);
@@ -134,7 +142,10 @@ function computeUsageDeltas(
   return { growths, deletions };
 }
 
-/** Yields the size of each stored key-value that is under `prefix` and within one of the ranges. The ranges may overlap. */
+/**
+ * Yields the size of each stored key-value that is under `prefix` and within one of the ranges. The ranges
+ * may overlap.
+ */
 function* deletedSizes(view: ReadView, prefix: Uint8Array, ranges: readonly KeyRange[]): Generator<number> {
   const end = afterPrefix(prefix);
   let scannedUpTo = prefix;

@@ -12,7 +12,10 @@ import type { AppliedPosition, CommittedEntry } from "../types";
 import { hashOfVersion, type LoadingHash } from "./loading-hash";
 import type { RestoringStore } from "./restoring-store";
 
-/** A row that must be equal on all members after a migration from etcd, but that the members can't each derive identically from their own etcd data. */
+/**
+ * A row that must be equal on all members after a migration from etcd, but that the members can't each derive
+ * identically from their own etcd data.
+ */
 export interface SharedRow {
   readonly column: "meta" | "lease";
   readonly key: Uint8Array;
@@ -64,7 +67,10 @@ export class LoadedState {
     batch.write({ sync: false });
   }
 
-  /** Returns a hash over the applied index, all readable key versions, and the ids of the leases. Must be called before `seal` or `adopt`. */
+  /**
+   * Returns a hash over the applied index, all readable key versions, and the ids of the leases. Must be
+   * called before `seal` or `adopt`.
+   */
   hash(): number {
     const { index, revision, compactRevision } = this.position;
     const versionsHash = this.#hash.hashFrom(this.#store, compactRevision);
@@ -87,7 +93,10 @@ export class LoadedState {
     return this.#sharedRows();
   }
 
-  /** Replaces this member's shared rows with those of the member that called `seal`, and makes the state durable. Both members must have the same `hash()`. */
+  /**
+   * Replaces this member's shared rows with those of the member that called `seal`, and makes the state
+   * durable. Both members must have the same `hash()`.
+   */
   adopt(rows: readonly SharedRow[]): void {
     const batch = this.#store.batch();
     for (const { column, key } of this.#sharedRows()) batch.del(column, key);

@@ -13,10 +13,12 @@ import type { KeyValue } from "@quorate/mvcc";
 import type { StateBatch, StateView } from "../columns";
 
 /**
- * While a store is loaded from etcd, each batch that supersedes key versions writes one temporary row into `meta`:
+ * While a store is loaded from etcd, each batch that supersedes key versions writes one temporary row into
+ * `meta`:
  *
  * - key: "loading-ended", the batch's last revision (8 bytes)
- * - value, for each revision: the revision (8 bytes), and the sum of the hashes of the versions that were superseded before it (4 bytes)
+ * - value, for each revision: the revision (8 bytes), and the sum of the hashes of the versions that were
+ *   superseded before it (4 bytes)
  */
 const HASH_ROW_PREFIX = utf8("loading-ended");
 const RECORD_BYTES = 12;
@@ -42,7 +44,11 @@ export interface LoadingSums {
   readonly ended: number;
 }
 
-/** A hash of all readable key versions, updated incrementally while a store is loaded from etcd. With it, members can compare their stores without reading them. The hash is made of sums, so it doesn't depend on which compacted versions a member has seen. */
+/**
+ * A hash of all readable key versions, updated incrementally while a store is loaded from etcd. With it,
+ * members can compare their stores without reading them. The hash is made of sums, so it doesn't depend on
+ * which compacted versions a member has seen.
+ */
 export class LoadingHash implements LoadingSums {
   current: number;
   ended: number;
@@ -54,11 +60,15 @@ export class LoadingHash implements LoadingSums {
     this.ended = ended;
   }
 
-  /** Records a change of a key at `revision`. `supersededHash` is missing if the key is new, and `newHash` is missing if the key is deleted. */
+  /**
+   * Records a change of a key at `revision`. `supersededHash` is missing if the key is new, and `newHash` is
+   * missing if the key is deleted.
+   */
   recordChange(revision: number, supersededHash: number | undefined, newHash: number | undefined): void {
     this.current = (this.current + (newHash ?? 0) - (supersededHash ?? 0)) >>> 0;
     if (supersededHash === undefined) return;
-    if (this.#pendingRecords.at(-1)?.main !== revision) this.#pendingRecords.push({ main: revision, endedBefore: this.ended });
+    if (this.#pendingRecords.at(-1)?.main !== revision)
+      this.#pendingRecords.push({ main: revision, endedBefore: this.ended });
     this.ended = (this.ended + supersededHash + (revision >>> 0)) >>> 0;
   }
 
@@ -80,7 +90,10 @@ export class LoadingHash implements LoadingSums {
     this.#pendingRecords = [];
   }
 
-  /** Returns the hash of all key versions that stay readable after a compaction at `compactRevision`. All changes must be flushed first. */
+  /**
+   * Returns the hash of all key versions that stay readable after a compaction at `compactRevision`. All
+   * changes must be flushed first.
+   */
   hashFrom(view: StateView, compactRevision: number): number {
     using rows = view.scan("meta", rowKey(compactRevision + 1), afterPrefix(HASH_ROW_PREFIX));
     const row = rows.next()?.value;

@@ -9,7 +9,11 @@ const BUFFERED_LEASES_MAX = 100_000;
 
 type Rows = Map<string, { readonly key: Uint8Array; readonly value: Uint8Array }>;
 
-/** Buffers the rows of `meta` and `lease` from incremental backups. These rows have no history, so only the last backup's rows matter. Without the buffer, restoring a day of continuous backup (one segment per second) would write and delete the rows 86,400 times. */
+/**
+ * Buffers the rows of `meta` and `lease` from incremental backups. These rows have no history, so only the
+ * last backup's rows matter. Without the buffer, restoring a day of continuous backup (one segment per
+ * second) would write and delete the rows 86,400 times.
+ */
 export class ReplacedRows {
   #metaRows: Rows = new Map();
   /** The buffered lease rows. A lease that has ended has an empty value, and `flush` deletes its row. */

@@ -1,7 +1,10 @@
 import type { MemberId } from "@quorate/raft";
 import type { ClusterMember, Membership } from "../membership/membership";
 
-/** Describes the new cluster that is bootstrapped from a restored state. All members of the new cluster must use the same description. */
+/**
+ * Describes the new cluster that is bootstrapped from a restored state. All members of the new cluster must
+ * use the same description.
+ */
 export interface RestoreBootstrap {
   readonly clusterId: bigint;
   readonly members: readonly ClusterMember[];
@@ -12,7 +15,10 @@ export interface RestoreBootstrap {
   readonly seed: number;
   /** Added to the revision. Everything before the new revision is compacted. 0: no change. */
   readonly bumpRevision: number;
-  /** If set, the first leader skips ahead to a revision that is derived from the clock and is above this value. See `Membership`. */
+  /**
+   * If set, the first leader skips ahead to a revision that is derived from the clock and is above this
+   * value. See `Membership`.
+   */
   readonly jumpAbove?: number | undefined;
 }
 
@@ -26,7 +32,10 @@ export function bootstrapMembership(
 ): Membership {
   const sortedMembers = members.toSorted((a, b) => (a.id < b.id ? -1 : 1));
   const ids = new Set(members.map(({ id }) => id));
-  const formerIds = new Set<MemberId>([...formerMembership.removed, ...formerMembership.members.map(({ id }) => id)]);
+  const formerIds = new Set<MemberId>([
+    ...formerMembership.removed,
+    ...formerMembership.members.map(({ id }) => id),
+  ]);
   return {
     isBootstrapped: true,
     clusterId,

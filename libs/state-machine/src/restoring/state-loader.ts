@@ -57,19 +57,29 @@ export interface StateLoaderOptions {
   readonly layout?: ValueLayout;
 }
 
-/** The storage format version of a store that was loaded from etcd, until its first entry is applied. All members that take over from an etcd cluster must use the same format. Data that was prepared for a takeover earlier is continued in its existing layout. So changing this format needs a new `FORMATS.prepared`. */
+/**
+ * The storage format version of a store that was loaded from etcd, until its first entry is applied. All
+ * members that take over from an etcd cluster must use the same format. Data that was prepared for a takeover
+ * earlier is continued in its existing layout. So changing this format needs a new `FORMATS.prepared`.
+ */
 const LOADED_FORMAT = 3;
 const LOADED_LAYOUT: ValueLayout = { inlineBytesMax: 1024, updatedInlineBytesMax: 1024, linksValues: false };
 
 export interface LoadOptions<Progress> {
   /** The highest compact revision that etcd has had so far. */
   readonly compactRevision: Revision;
-  /** True if etcd may have compacted away changes of keys that are already loaded, so that the history has gaps. */
+  /**
+   * True if etcd may have compacted away changes of keys that are already loaded, so that the history has
+   * gaps.
+   */
   readonly hasGaps: boolean;
   readonly progress: Progress;
 }
 
-/** The key of the JSON row in `meta` that holds the loader's state. This key is also the prefix of all other rows that exist only during the loading. */
+/**
+ * The key of the JSON row in `meta` that holds the loader's state. This key is also the prefix of all other
+ * rows that exist only during the loading.
+ */
 const LOADING_ROW_KEY = utf8("loading");
 
 interface LoadingRow<Progress> extends LoadingSums {
@@ -148,7 +158,10 @@ export class StateLoader<Progress> {
     this.#writeWithLoadingRow(batch);
   }
 
-  /** Removes keys that etcd has deleted, but whose delete events were compacted before they could be loaded. `keys` must have no duplicates. */
+  /**
+   * Removes keys that etcd has deleted, but whose delete events were compacted before they could be loaded.
+   * `keys` must have no duplicates.
+   */
   removeKeys(keys: readonly Uint8Array[]): void {
     if (keys.length === 0) return;
     const batch = this.#store.batch();
@@ -174,7 +187,13 @@ export class StateLoader<Progress> {
     if (previousProgress.done >= compactRevision) return false;
     const batch = this.#store.batch();
     const limits = { budget, inlineBytesMax: this.#layout.updatedInlineBytesMax };
-    const { progress, freedBytes } = compactEvents(this.#store, batch, previousProgress, compactRevision, limits);
+    const { progress, freedBytes } = compactEvents(
+      this.#store,
+      batch,
+      previousProgress,
+      compactRevision,
+      limits,
+    );
     this.#storedBytes -= freedBytes;
     storeCompaction(batch, progress);
     if (progress.done > previousProgress.done) LoadingHash.compact(this.#store, batch, progress.done);
@@ -207,7 +226,10 @@ export class StateLoader<Progress> {
     return storedLeaseKeys(this.#store, id);
   }
 
-  /** Ends the loading. If the process crashes between this call and `LoadedState.seal` or `adopt`, the store must be deleted. */
+  /**
+   * Ends the loading. If the process crashes between this call and `LoadedState.seal` or `adopt`, the store
+   * must be deleted.
+   */
   finish({ position, membership, leases, alarms, auth, quotas = [] }: LoadedPosition): LoadedState {
     const batch = this.#store.batch();
     batch.del("meta", LOADING_ROW_KEY);
@@ -232,7 +254,9 @@ export class StateLoader<Progress> {
   }
 
   /**
-   * Handles gaps that a compaction has left in etcd's history. If a put doesn't directly follow the known version of its key, that version was superseded within a gap. The stale version must not stay readable up to the put, so it is removed, as it was in etcd.
+   * Handles gaps that a compaction has left in etcd's history. If a put doesn't directly follow the known
+   * version of its key, that version was superseded within a gap. The stale version must not stay readable up
+   * to the put, so it is removed, as it was in etcd.
    *
    * @returns The changes, without those that precede a gap in the history of their key.
    */
@@ -242,7 +266,9 @@ export class StateLoader<Progress> {
     const gapIndexByKey = new Map<string, number>();
     for (const [index, { kind, kv }] of changes.entries()) {
       const binaryKey = binaryString(kv.key);
-      const previousVersion = lastVersions.has(binaryKey) ? lastVersions.get(binaryKey) : storedVersions[index];
+      const previousVersion = lastVersions.has(binaryKey)
+        ? lastVersions.get(binaryKey)
+        : storedVersions[index];
       lastVersions.set(binaryKey, kind === "put" ? kv : undefined);
       if (kind === "delete" || previousVersion === undefined) continue;
       if (kv.createRevision !== previousVersion.createRevision || kv.version !== previousVersion.version + 1)

@@ -89,7 +89,10 @@ export class StateRestorer {
   #pendingChangeBytes = 0;
   /** The revision of the store, without `#pendingChanges`. */
   #storedRevision = 0 as Revision;
-  /** The running size in bytes of {@link INCREMENTALLY_COUNTED_COLUMNS}, or `undefined` if it is unknown. Keeping this count saves a pass over all rows at the end. */
+  /**
+   * The running size in bytes of {@link INCREMENTALLY_COUNTED_COLUMNS}, or `undefined` if it is unknown.
+   * Keeping this count saves a pass over all rows at the end.
+   */
   #countedBytes: number | undefined = 0;
 
   /** @param store Must be empty. */
@@ -116,13 +119,15 @@ export class StateRestorer {
    * Adds rows of the current backup.
    *
    * @throws {RestoreError} This build doesn't know such rows.
-   * @throws {ReplayMismatchError} A change doesn't follow from the earlier changes. This may show only in a later call, up to `finish`.
+   * @throws {ReplayMismatchError} A change doesn't follow from the earlier changes. This may show only in a
+   *   later call, up to `finish`.
    * @throws {UnsupportedVersionError} A newer build wrote the rows.
    */
   rows(rows: RestoredRows): void {
     const { column, keys, values } = rows;
     invariant(this.#currentBackupKind !== undefined, "rows belong to a backup");
-    if (column === CHANGED_LEASES && this.#currentBackupKind === "incremental") return this.#bufferedRows.add(rows);
+    if (column === CHANGED_LEASES && this.#currentBackupKind === "incremental")
+      return this.#bufferedRows.add(rows);
     if (!isStateColumn(column))
       throw new RestoreError(`The backup has rows of the column "${column}", which this build doesn't know`);
     const { inIncrementalBackups } = COLUMN_USES[column];
@@ -198,7 +203,8 @@ export class StateRestorer {
       storeFormat(batch, STATE_FORMAT);
       storePosition(batch, position);
       if (bootstrap !== undefined) storeMembership(batch, bootstrapMembership(membership, bootstrap));
-      // Delete the stored size, which is counted again below, and the alarms, which belong to the former members.
+      // Delete the stored size, which is counted again below, and the alarms, which belong to the former
+      // members.
       batch.del("meta", utf8("size"));
       for (const key of this.#alarmKeys()) batch.del("meta", key);
     });
@@ -221,11 +227,15 @@ export class StateRestorer {
    */
   hashKv(compactRevision?: number): IncrementalHash {
     this.flush();
-    const effectiveCompactRevision = (compactRevision ?? loadPosition(this.#store).compactRevision) as Revision;
+    const effectiveCompactRevision = (compactRevision ??
+      loadPosition(this.#store).compactRevision) as Revision;
     return new KeyValueHash(this.#store, this.#revision, effectiveCompactRevision);
   }
 
-  /** Writes all buffered changes. The store then holds the full history of the backups, until `finish` compacts the older part. */
+  /**
+   * Writes all buffered changes. The store then holds the full history of the backups, until `finish`
+   * compacts the older part.
+   */
   flush(): void {
     this.#replay();
     this.#bufferedRows.flush();
@@ -265,7 +275,8 @@ export class StateRestorer {
     for (const event of decodeEventRow(key, copyBytes(row))) {
       if (event.main <= this.#backupStartRevision || event.main > this.#targetRevision) continue;
       const isBufferFull =
-        this.#pendingChanges.length >= REPLAY_LIMITS.changes || this.#pendingChangeBytes >= REPLAY_LIMITS.bytes;
+        this.#pendingChanges.length >= REPLAY_LIMITS.changes ||
+        this.#pendingChangeBytes >= REPLAY_LIMITS.bytes;
       if (event.sub === 0 && isBufferFull) this.#replay();
       this.#pendingChanges.push(event);
       this.#revision = event.main;
@@ -273,7 +284,10 @@ export class StateRestorer {
     if (this.#pendingChanges.length > 0) this.#pendingChangeBytes += row.length;
   }
 
-  /** Replays the buffered changes together, because one lookup of many keys costs far less than a lookup per key. */
+  /**
+   * Replays the buffered changes together, because one lookup of many keys costs far less than a lookup per
+   * key.
+   */
   #replay(): void {
     const changes = this.#pendingChanges;
     if (changes.length === 0) return;

@@ -45,7 +45,11 @@ export function cacheError(cause: unknown): Error {
   );
 }
 
-/** Returns the directory of the binding's npm package in the cache, and downloads the package first if necessary. The download is needed where the package's prebuilt file doesn't run: there its install script fails, and npm omits the package because it is optional. */
+/**
+ * Returns the directory of the binding's npm package in the cache, and downloads the package first if
+ * necessary. The download is needed where the package's prebuilt file doesn't run: there its install script
+ * fails, and npm omits the package because it is optional.
+ */
 export function fetchBinding(): string {
   const directory = join(cacheDirectory("sources"), "package");
   if (existsSync(directory)) return directory;
@@ -54,7 +58,10 @@ export function fetchBinding(): string {
   const workDirectory = mkdtempSync(`${directory}-`);
   const run = (program: string, ...args: string[]): void => {
     // npm runs in the current directory, so that a registry in the .npmrc of the user's project is used.
-    const { status, error } = spawnSync(program, args, { stdio: ["ignore", "ignore", 2], timeout: FETCH_TIMEOUT_MS });
+    const { status, error } = spawnSync(program, args, {
+      stdio: ["ignore", "ignore", 2],
+      timeout: FETCH_TIMEOUT_MS,
+    });
     if (status !== 0)
       throw new Error(`${packageSpec} can't be fetched: ${error?.message ?? `${program} failed`}`);
   };

@@ -21,7 +21,8 @@ export interface CrossTools {
 }
 
 /**
- * Returns the path of the portable engine (RocksDB built without AVX2) in the user's cache. If the file is missing, compiles it and reports that on standard error.
+ * Returns the path of the portable engine (RocksDB built without AVX2) in the user's cache. If the file is
+ * missing, compiles it and reports that on standard error.
  *
  * @throws {Error} The compilation failed.
  */
@@ -38,7 +39,11 @@ export function compiledEngine(architecture: Architecture, crossTools?: CrossToo
   }
   const runSuccessfully = (program: string, ...args: string[]): boolean =>
     spawnSync(program, args, { cwd: directory, stdio: ["ignore", 2, 2] }).status === 0;
-  const makeCommand = ["make", "--silent", ...(crossTools === undefined ? [] : [`CXX=${crossTools.compiler}`])];
+  const makeCommand = [
+    "make",
+    "--silent",
+    ...(crossTools === undefined ? [] : [`CXX=${crossTools.compiler}`]),
+  ];
   if (!runSuccessfully(...EXIT_WITH_PARENT, ...makeCommand, "tools"))
     throw new Error(`RocksDB must be compiled for this processor. ${REQUIRED_TOOLS_TEXT}`);
   const jobs = Math.max(
@@ -50,7 +55,8 @@ export function compiledEngine(architecture: Architecture, crossTools?: CrossToo
       `All parts take about ${Math.ceil(COMPILE_MINUTES / jobs)} min on a server, and several times as long on a small board. ` +
       "If you stop it, the next start goes on from there.\n",
   );
-  // Several members may start at the same time. A file lock lets one of them compile, while the others wait and then use the result.
+  // Several members may start at the same time. A file lock lets one of them compile, while the others wait
+  // and then use the result.
   if (!runSuccessfully("flock", "--nonblock", "lock", "true"))
     process.stderr.write("Waiting for another process that compiles it.\n");
   if (!runSuccessfully(...EXIT_WITH_PARENT, "flock", "--no-fork", "lock", ...makeCommand, `--jobs=${jobs}`))

@@ -1,11 +1,14 @@
-// The Makefile that compiles the portable engine (RocksDB built without AVX2). The binding's own build script works only on its authors' machines: it passes flags for AMD's Zen to every compiler, and expects seven libraries at fixed paths. This Makefile compiles the same files, unchanged, and needs only zstd.
+// The Makefile that compiles the portable engine (RocksDB built without AVX2). The binding's own build script
+// works only on its authors' machines: it passes flags for AMD's Zen to every compiler, and expects seven
+// libraries at fixed paths. This Makefile compiles the same files, unchanged, and needs only zstd.
 import { hash } from "node:crypto";
 
 export type Architecture = "x64" | "arm64";
 
 const PROCESSOR_FLAGS: Record<Architecture, string> = {
   x64: "-march=x86-64-v2",
-  // RocksDB checks at run time that the processor has the CRC and crypto extensions. The binding was written for platforms where `char` is signed.
+  // RocksDB checks at run time that the processor has the CRC and crypto extensions. The binding was written
+  // for platforms where `char` is signed.
   arm64: "-march=armv8-a+crc+crypto -fsigned-char",
 };
 const DEFINES = [
@@ -34,22 +37,35 @@ const INCLUDES = [
   "napi-macros",
   "node-api-headers/include",
 ];
-/** Matches the source files that are not compiled. The binding needs only one file from these directories: `snapshot_checker`. */
+/**
+ * Matches the source files that are not compiled. The binding needs only one file from these directories:
+ * `snapshot_checker`.
+ */
 const UNUSED_SOURCES =
   /\/(?:port\/win|test_util|utilities\/(?:backup|blob_db|checkpoint|persistent_cache|transactions|ttl))\/(?!snapshot_checker)/;
-/** How many source files are compiled as one translation unit (a unity build), because the compiler spends most of its time on headers. With ten files, the compiler needs up to 1.2 GiB. */
+/**
+ * How many source files are compiled as one translation unit (a unity build), because the compiler spends
+ * most of its time on headers. With ten files, the compiler needs up to 1.2 GiB.
+ */
 const FILES_PER_TRANSLATION_UNIT = 10;
 
-/** Returns the cache key of a build. The key changes with the build rules, and with the `system` whose libraries the compiled file needs. */
+/**
+ * Returns the cache key of a build. The key changes with the build rules, and with the `system` whose
+ * libraries the compiled file needs.
+ */
 export function recipeName(architecture: Architecture, system: string): string {
   const recipe = [makefile(architecture, ""), UNUSED_SOURCES, FILES_PER_TRANSLATION_UNIT, system].join();
   return `${architecture}-${hash("sha256", recipe).slice(0, 8)}`;
 }
 
 /**
- * Returns the Makefile that builds `engine.node`. The Makefile expects symbolic links to the npm packages in its directory, because `make` can't handle a space in a path. Each output file is renamed into place only when it is complete and synced, so an interrupted build can resume.
+ * Returns the Makefile that builds `engine.node`. The Makefile expects symbolic links to the npm packages in
+ * its directory, because `make` can't handle a space in a path. Each output file is renamed into place only
+ * when it is complete and synced, so an interrupted build can resume.
  *
- * Node exports the symbols of its own zstd version to every library. So zstd is linked statically, with hidden symbols. Debian compiles its static zstd for executables, which have their own `stderr` symbol, so this library defines such a symbol too.
+ * Node exports the symbols of its own zstd version to every library. So zstd is linked statically, with
+ * hidden symbols. Debian compiles its static zstd for executables, which have their own `stderr` symbol, so
+ * this library defines such a symbol too.
  *
  * @param gyp The text of the package's `rocksdb.gyp`, which lists RocksDB's files.
  */

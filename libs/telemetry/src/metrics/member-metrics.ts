@@ -3,11 +3,16 @@ import type { NodeStatus } from "@quorate/wire";
 import type { MetricRegistry, Sample } from "./metric-registry";
 
 /**
- * Registers the metrics that are derived from a member's status, under etcd's names where etcd has the same metric.
+ * Registers the metrics that are derived from a member's status, under etcd's names where etcd has the same
+ * metric.
  *
- * @param getStatus Returns the member's status, or `undefined` if the status is unknown. The metrics are then omitted.
+ * @param getStatus Returns the member's status, or `undefined` if the status is unknown. The metrics are then
+ *   omitted.
  */
-export function registerMemberMetrics(registry: MetricRegistry, getStatus: () => NodeStatus | undefined): void {
+export function registerMemberMetrics(
+  registry: MetricRegistry,
+  getStatus: () => NodeStatus | undefined,
+): void {
   type ReadMetric = (status: NodeStatus) => number | readonly Sample[];
   const createRegistrar =
     (type: "gauge" | "counter") =>

@@ -19,7 +19,10 @@ type MetricType = "counter" | "gauge" | "histogram";
 interface Family {
   readonly type: MetricType;
   readonly help: string;
-  /** One function for each metric of this family (the metrics with one name). Each function returns its metric's lines in Prometheus's text format. */
+  /**
+   * One function for each metric of this family (the metrics with one name). Each function returns its
+   * metric's lines in Prometheus's text format.
+   */
   readonly collectors: ((name: string) => Iterable<string>)[];
 }
 
@@ -55,7 +58,10 @@ export class MetricRegistry {
     this.#add("histogram", name, help, (metricName) => histogramLines(metricName, labels, histogram));
   }
 
-  /** Includes the metrics of another registry, given as a function that returns their text. The other registry must use different metric names. */
+  /**
+   * Includes the metrics of another registry, given as a function that returns their text. The other registry
+   * must use different metric names.
+   */
   include(getText: () => string): void {
     this.#includedRegistries.push(getText);
   }

@@ -2,11 +2,17 @@
 import { readdirSync, readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 
-/** For each kind of connection, the fraction of the reserved file descriptors that it must leave free. At least half of the reserve always remains for the store, and for starting a broker. */
+/**
+ * For each kind of connection, the fraction of the reserved file descriptors that it must leave free. At
+ * least half of the reserve always remains for the store, and for starting a broker.
+ */
 const RESERVE_FRACTION_TO_LEAVE_FREE = { client: 1, refusal: 0.85, monitoring: 0.7, member: 0.5 } as const;
 /** How many file descriptors are held in reserve: a fraction of the process's limit, but at least `min`. */
 const DESCRIPTOR_RESERVE = { fraction: 0.2, min: 40 };
-/** How long a count of the open files is cached. Counting is slow with many open files, and accuracy matters only near the descriptor limit. */
+/**
+ * How long a count of the open files is cached. Counting is slow with many open files, and accuracy matters
+ * only near the descriptor limit.
+ */
 const COUNT_CACHE_MS = { nearLimit: 250, otherwise: 10_000 };
 
 /**
@@ -15,7 +21,10 @@ const COUNT_CACHE_MS = { nearLimit: 250, otherwise: 10_000 };
  */
 export type ConnectionKind = keyof typeof RESERVE_FRACTION_TO_LEAVE_FREE;
 
-/** Returns how many files this process has open. Returns `undefined` if /proc is missing, or if no file descriptor is free for reading /proc. */
+/**
+ * Returns how many files this process has open. Returns `undefined` if /proc is missing, or if no file
+ * descriptor is free for reading /proc.
+ */
 export function openFileCount(): number | undefined {
   try {
     return readdirSync("/proc/self/fd").length;
@@ -24,7 +33,10 @@ export function openFileCount(): number | undefined {
   }
 }
 
-/** Returns how many files this process may open, or `undefined` if /proc is missing or there is no limit. Node raises the soft limit to the hard limit. */
+/**
+ * Returns how many files this process may open, or `undefined` if /proc is missing or there is no limit. Node
+ * raises the soft limit to the hard limit.
+ */
 export function openFilesMax(): number | undefined {
   try {
     const softLimit = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];
@@ -34,7 +46,10 @@ export function openFilesMax(): number | undefined {
   }
 }
 
-/** Keeps incoming connections, across all listening ports, from using up the last file descriptors. If the store can't open a file, the process exits. */
+/**
+ * Keeps incoming connections, across all listening ports, from using up the last file descriptors. If the
+ * store can't open a file, the process exits.
+ */
 export class FileDescriptorBudget {
   #openFilesMax: number | undefined;
   /** The number of file descriptors that accepted connections use. */
@@ -56,7 +71,10 @@ export class FileDescriptorBudget {
     this.#recountIfStale();
     const max = this.#openFilesMax ?? Infinity;
     const reserve = Math.max(DESCRIPTOR_RESERVE.min, (this.#openFilesMax ?? 0) * DESCRIPTOR_RESERVE.fraction);
-    if (this.#otherFileCount + this.#connectionFileCount + files > max - reserve * RESERVE_FRACTION_TO_LEAVE_FREE[kind])
+    if (
+      this.#otherFileCount + this.#connectionFileCount + files >
+      max - reserve * RESERVE_FRACTION_TO_LEAVE_FREE[kind]
+    )
       return false;
     this.#connectionFileCount += files;
     socket.once("close", () => (this.#connectionFileCount -= files));
@@ -65,14 +83,19 @@ export class FileDescriptorBudget {
 
   #recountIfStale(): void {
     const { max, count, now } = this.system;
-    const isNearLimit = 2 * (this.#otherFileCount + this.#connectionFileCount) > (this.#openFilesMax ?? Infinity);
+    const isNearLimit =
+      2 * (this.#otherFileCount + this.#connectionFileCount) > (this.#openFilesMax ?? Infinity);
     if (now() - this.#countedAt < (isNearLimit ? COUNT_CACHE_MS.nearLimit : COUNT_CACHE_MS.otherwise)) return;
     this.#countedAt = now();
-    this.#openFilesMax = max() ?? this.#openFilesMax; // an operator may change the limit while the process runs
+    // An operator may change the limit while the process runs.
+    this.#openFilesMax = max() ?? this.#openFilesMax;
     if (this.#openFilesMax !== undefined)
       this.#otherFileCount = Math.max(0, (count() ?? this.#openFilesMax) - this.#connectionFileCount);
   }
 }
 
-/** The file descriptor budget of this process. One budget is enough, because the main thread serves all listening ports. */
+/**
+ * The file descriptor budget of this process. One budget is enough, because the main thread serves all
+ * listening ports.
+ */
 export const FILE_DESCRIPTORS = new FileDescriptorBudget();

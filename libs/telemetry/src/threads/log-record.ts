@@ -19,7 +19,10 @@ const SEVERITIES: Readonly<Record<string, SeverityNumber>> = {
 
 type LogLine = Attributes & Readonly<Record<"level" | "time" | "message", string>>;
 
-/** Converts a JSON log line to an OpenTelemetry log record. The line's fields become attributes, and the field `traceparent` becomes the trace context. */
+/**
+ * Converts a JSON log line to an OpenTelemetry log record. The line's fields become attributes, and the field
+ * `traceparent` becomes the trace context.
+ */
 export function toLogRecord(line: string): LogRecord {
   const { level, time, message, traceparent, ...fields } = JSON.parse(line) as LogLine;
   return {

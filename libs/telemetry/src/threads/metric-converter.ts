@@ -18,7 +18,10 @@ interface SeriesReading {
   readonly startTime: number;
 }
 
-/** Converts Prometheus's text format to the OpenTelemetry SDK's metric data, with the same names and labels. The SDK's instruments can't be used, because the SDK has no asynchronous (observable) histogram. */
+/**
+ * Converts Prometheus's text format to the OpenTelemetry SDK's metric data, with the same names and labels.
+ * The SDK's instruments can't be used, because the SDK has no asynchronous (observable) histogram.
+ */
 export class MetricConverter {
   /** The readings of the last snapshot, by series. */
   #readings = new Map<string, SeriesReading>();
@@ -32,7 +35,8 @@ export class MetricConverter {
     for (const { series, type } of families)
       for (const [key, { value }] of series) {
         const previousReading = this.#readings.get(key);
-        // A gateway reports its member's counters, which reset when that member restarts. OTLP marks a counter reset with a new start time.
+        // A gateway reports its member's counters, which reset when that member restarts. OTLP marks a
+        // counter reset with a new start time.
         const isReset = type !== "gauge" && previousReading !== undefined && value < previousReading.value;
         readings.set(key, {
           value,
@@ -60,7 +64,11 @@ export class MetricConverter {
       aggregationTemporality: AggregationTemporality.CUMULATIVE,
     };
     if (type === "histogram")
-      return { ...commonFields, dataPointType: DataPointType.HISTOGRAM, dataPoints: toDataPoints(toHistogram) };
+      return {
+        ...commonFields,
+        dataPointType: DataPointType.HISTOGRAM,
+        dataPoints: toDataPoints(toHistogram),
+      };
     const dataPoints = toDataPoints(({ value }) => value);
     return type === "counter"
       ? { ...commonFields, dataPointType: DataPointType.SUM, isMonotonic: true, dataPoints }

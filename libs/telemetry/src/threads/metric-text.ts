@@ -12,11 +12,17 @@ export interface MetricFamily {
   readonly name: string;
   readonly type: string;
   readonly help: string;
-  /** The family's time series. The key consists of the metric name and the labels, so it is unique across all families. */
+  /**
+   * The family's time series. The key consists of the metric name and the labels, so it is unique across all
+   * families.
+   */
   readonly series: Map<string, Series>;
 }
 
-/** Parses the Prometheus text that `MetricRegistry.text` writes. The concatenated texts of several registries are accepted too. */
+/**
+ * Parses the Prometheus text that `MetricRegistry.text` writes. The concatenated texts of several registries
+ * are accepted too.
+ */
 export function parseMetricText(text: string): MetricFamily[] {
   const families = new Map<string, MetricFamily>();
   let family: MetricFamily | undefined;

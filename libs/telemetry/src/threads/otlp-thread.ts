@@ -72,11 +72,17 @@ function createLogSender({ collector, batching }: BatchedSignal): Sender<string>
     shutdown: () => otlpExporter.shutdown(),
   };
   const batchProcessor = new BatchLogRecordProcessor({ exporter, ...batching });
-  const logger = new LoggerProvider({ resource, processors: [batchProcessor] }).getLogger(INSTRUMENTATION_SCOPE.name, INSTRUMENTATION_SCOPE.version);
+  const logger = new LoggerProvider({ resource, processors: [batchProcessor] }).getLogger(
+    INSTRUMENTATION_SCOPE.name,
+    INSTRUMENTATION_SCOPE.version,
+  );
   return { send: (line) => logger.emit(toLogRecord(line)), flush: () => batchProcessor.forceFlush() };
 }
 
-/** Creates a sender that exports one metric snapshot at a time. Only the newest waiting snapshot is kept, because counters are cumulative and so it supersedes the older snapshots. */
+/**
+ * Creates a sender that exports one metric snapshot at a time. Only the newest waiting snapshot is kept,
+ * because counters are cumulative and so it supersedes the older snapshots.
+ */
 function createMetricSender(collector: Collector): Sender<MetricSnapshot> {
   const exporter = new CollectorExporter(
     (options) => new OTLPMetricExporter(options),

@@ -15,7 +15,10 @@ const ABSENT_KEY = "quorate/testcontainers/ready";
 
 type MemberState = "running" | "killed" | "paused" | "partitioned";
 
-/** For each state of a member, the error message for a call that isn't allowed in that state. The message names the method that ends the state. */
+/**
+ * For each state of a member, the error message for a call that isn't allowed in that state. The message
+ * names the method that ends the state.
+ */
 const STATE_MESSAGES = {
   running: "runs without a failure",
   killed: "is killed: call startMember first",
@@ -119,11 +122,15 @@ export class ClusterControls implements TestServices {
   }
 
   async stopService(kind: ServiceKind, member?: string): Promise<void> {
-    await Promise.all(this.#findProcessGroupsWithService(kind, member).map((group) => group.stopService(kind)));
+    await Promise.all(
+      this.#findProcessGroupsWithService(kind, member).map((group) => group.stopService(kind)),
+    );
   }
 
   async startService(kind: ServiceKind, member?: string): Promise<void> {
-    await Promise.all(this.#findProcessGroupsWithService(kind, member).map((group) => group.startService(kind)));
+    await Promise.all(
+      this.#findProcessGroupsWithService(kind, member).map((group) => group.startService(kind)),
+    );
     await this.#untilServing(this.fields.members);
   }
 
@@ -133,7 +140,10 @@ export class ClusterControls implements TestServices {
     await this.#untilServing(this.fields.members);
   }
 
-  /** Deletes all keys and leases. Retries, because the client may still be connected to a member that has failed. */
+  /**
+   * Deletes all keys and leases. Retries, because the client may still be connected to a member that has
+   * failed.
+   */
   async reset(): Promise<void> {
     await until("all keys and leases to be deleted", SERVING_TIMEOUT_MS, async () => {
       await this.client.deleteRange(everyKey());
@@ -178,7 +188,10 @@ export class ClusterControls implements TestServices {
     return member.name;
   }
 
-  /** Removes a fault from the named member, or from all members that have this fault, and waits until those members serve. */
+  /**
+   * Removes a fault from the named member, or from all members that have this fault, and waits until those
+   * members serve.
+   */
   async #healAndWait(state: Exclude<MemberState, "running">, name?: string): Promise<void> {
     if (name !== undefined) {
       this.#requireMember(name);
@@ -246,7 +259,10 @@ export class ClusterControls implements TestServices {
     return groups;
   }
 
-  /** Waits for a leader, and returns it. Only healthy members are asked, because a partitioned member may still believe that it is the leader. */
+  /**
+   * Waits for a leader, and returns it. Only healthy members are asked, because a partitioned member may
+   * still believe that it is the leader.
+   */
   #waitForLeader(): Promise<ControlledMember> {
     return until("a leader", SERVING_TIMEOUT_MS, async () => {
       const membersWithGateway = this.#membersWithHealthy("kv-gateway");
@@ -259,8 +275,11 @@ export class ClusterControls implements TestServices {
       const [highestTermStatus] = responses.flat().sort((a, b) => b.term - a.term);
       if (highestTermStatus?.member.services === undefined)
         return responses.flat().find(({ memberId }) => memberId === highestTermStatus?.leaderId)?.member;
-      // The leader is looked up in the member list, because the leader's own gateway may be stopped and so may not have responded.
-      const leaderName = (await namesOf(highestTermStatus.member.clientEndpoint)).get(highestTermStatus.leaderId);
+      // The leader is looked up in the member list, because the leader's own gateway may be stopped and so
+      // may not have responded.
+      const leaderName = (await namesOf(highestTermStatus.member.clientEndpoint)).get(
+        highestTermStatus.leaderId,
+      );
       return this.#membersWithHealthy("raft-node").find(({ name }) => name === leaderName);
     });
   }

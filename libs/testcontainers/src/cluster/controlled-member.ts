@@ -50,9 +50,14 @@ export class ProcessGroup implements ControlledMember {
     return this.find("member") === undefined ? this : undefined;
   }
 
-  /** The running services other than the broker. Empty if the broker is stopped, because the services are then disconnected. */
+  /**
+   * The running services other than the broker. Empty if the broker is stopped, because the services are then
+   * disconnected.
+   */
   get connected(): readonly ControlledProcess[] {
-    return this.#runningBroker === undefined ? [] : this.#runningProcesses.filter(({ kind }) => kind !== "broker");
+    return this.#runningBroker === undefined
+      ? []
+      : this.#runningProcesses.filter(({ kind }) => kind !== "broker");
   }
 
   find(kind: ControlledProcess["kind"]): ControlledProcess | undefined {
@@ -68,7 +73,9 @@ export class ProcessGroup implements ControlledMember {
 
   /** Starts the stopped service of this kind. If `kind` is omitted, starts all stopped services. */
   async startService(kind?: ServiceKind): Promise<void> {
-    for (const process of [...this.#stoppedProcesses].filter((candidate) => candidate.kind === (kind ?? candidate.kind))) {
+    for (const process of [...this.#stoppedProcesses].filter(
+      (candidate) => candidate.kind === (kind ?? candidate.kind),
+    )) {
       await process.start();
       this.#stoppedProcesses.delete(process);
     }

@@ -30,7 +30,9 @@ export async function statusOf(endpoint: string): Promise<MemberStatus> {
   return { memberId: header.member_id, leaderId: leader ?? "0", term: Number(raftTerm ?? 0) };
 }
 
-/** Returns the ids of the leases that a member knows. Only the leader is sure to know all acknowledged leases. */
+/**
+ * Returns the ids of the leases that a member knows. Only the leader is sure to know all acknowledged leases.
+ */
 export async function leasesOf(endpoint: string): Promise<bigint[]> {
   const { leases = [] } = (await postJson(endpoint, "lease/leases")) as {
     leases?: { readonly ID: string }[];

@@ -15,7 +15,10 @@ export interface MemberSettings {
   readonly advertisedClientUrl: string;
 }
 
-/** The election timeout of a test cluster. A new leader takes over after 0.5 to 1 s. A shorter timeout would cause spurious elections on busy machines. */
+/**
+ * The election timeout of a test cluster. A new leader takes over after 0.5 to 1 s. A shorter timeout would
+ * cause spurious elections on busy machines.
+ */
 const ELECTION_TIMEOUT_MS = 500;
 /** The election timeout of a single-member cluster, which need not wait for others. */
 const SINGLE_MEMBER_ELECTION_TIMEOUT_MS = 100;
@@ -49,10 +52,15 @@ export type QuorateService = Exclude<ServiceKind, "broker">;
 /** Returns the separate services of a member, without its broker. */
 export function servicesOf(member: string, { backupAgent }: SeparateServicesOptions): QuorateService[] {
   const standardServices = ["kv-gateway", "raft-node", "watch-fanout"] as const;
-  return backupAgent === true && member === "n1" ? [...standardServices, "backup-agent"] : [...standardServices];
+  return backupAgent === true && member === "n1"
+    ? [...standardServices, "backup-agent"]
+    : [...standardServices];
 }
 
-/** Returns the arguments of `quorate` for a separate service. Each service serves its health endpoints at `listenClientUrl`. */
+/**
+ * Returns the arguments of `quorate` for a separate service. Each service serves its health endpoints at
+ * `listenClientUrl`.
+ */
 export function serviceArguments(kind: QuorateService, settings: MemberSettings): string[] {
   const { name, cluster, listenClientUrl } = settings;
   const commonFlags = { name, cluster, "nats-url": settings.natsUrl, "broker-wait-ms": BROKER_WAIT_MS };
@@ -85,14 +93,19 @@ function commandLine(command: string, flags: Readonly<Record<string, string | nu
   return [command, ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)];
 }
 
-/** Returns the configuration of a member's NATS broker, with no restrictions on subjects. So the services under test can also use the broker to talk to each other. In contrast, the broker that a member starts by itself accepts only requests to the cluster. */
+/**
+ * Returns the configuration of a member's NATS broker, with no restrictions on subjects. So the services
+ * under test can also use the broker to talk to each other. In contrast, the broker that a member starts by
+ * itself accepts only requests to the cluster.
+ */
 export function openBrokerConfig(
   { name, cluster, peerUrls }: Pick<MemberSettings, "name" | "cluster" | "peerUrls">,
   listenUrl: string,
   peerUrl: string,
 ): string {
   const peers = [...peerUrls].flatMap(([member, url]) => (member === name ? [] : [url]));
-  // The brokers don't advertise their addresses, because clients outside the containers could not reach those addresses.
+  // The brokers don't advertise their addresses, because clients outside the containers could not reach those
+  // addresses.
   return brokerConfig({ name, listenUrl, routes: { cluster, peerUrl, peers, hidesBrokers: true } });
 }
 
@@ -101,7 +114,10 @@ export function memberNames(count: number): string[] {
   return Array.from({ length: count }, (_, index) => `n${index + 1}`);
 }
 
-/** The maximum number of members in a test cluster. More members don't make a cluster safer, and slow the test machine down. */
+/**
+ * The maximum number of members in a test cluster. More members don't make a cluster safer, and slow the test
+ * machine down.
+ */
 const MEMBERS_MAX = 7;
 
 /** @throws {TestClusterError} A cluster can't have this many members. */

@@ -1,9 +1,12 @@
 import type { QuorateClient } from "@quorate/client";
 
 /**
- * A cluster for tests, in containers or as processes of this machine. Its members are named n1, n2 and so on, and each has a broker of its own.
+ * A cluster for tests, in containers or as processes of this machine. Its members are named n1, n2 and so on,
+ * and each has a broker of its own.
  *
- * A call that injects a failure returns once the failure is in effect, and doesn't wait until the other members have a new leader. A call that ends failures returns once the affected members serve again, or at once if too few members run for a quorum.
+ * A call that injects a failure returns once the failure is in effect, and doesn't wait until the other
+ * members have a new leader. A call that ends failures returns once the affected members serve again, or at
+ * once if too few members run for a quorum.
  */
 export interface TestCluster extends AsyncDisposable {
   /** Returns a client that is connected to all members. The client is closed when the cluster stops. */
@@ -48,7 +51,9 @@ export interface TestCluster extends AsyncDisposable {
   unpause(name?: string): Promise<void>;
 
   /**
-   * Partitions a member from all others, by default the leader. etcd clients still reach the member, and learn that it can't serve them. NATS clients of the member's broker receive nothing until they connect to another broker.
+   * Partitions a member from all others, by default the leader. etcd clients still reach the member, and
+   * learn that it can't serve them. NATS clients of the member's broker receive nothing until they connect to
+   * another broker.
    *
    * @returns The name of the partitioned member.
    */
@@ -63,7 +68,8 @@ export interface TestCluster extends AsyncDisposable {
   /**
    * Deletes all keys and revokes all leases, for the next test. The cluster must have a leader.
    *
-   * The revision is not reset, and the history is kept. Open watches stay open and receive the deletions. Clients lose their locks and leases.
+   * The revision is not reset, and the history is kept. Open watches stay open and receive the deletions.
+   * Clients lose their locks and leases.
    */
   reset(): Promise<void>;
 
@@ -74,15 +80,28 @@ export interface TestCluster extends AsyncDisposable {
 export type ServiceKind = "broker" | "raft-node" | "kv-gateway" | "watch-fanout" | "backup-agent";
 
 export interface SeparateServicesOptions {
-  /** Also runs one backup agent, at member n1. Default: false. The backups are deleted when the cluster stops, unless `QUORATE_TARGET` is set. */
+  /**
+   * Also runs one backup agent, at member n1. Default: false. The backups are deleted when the cluster stops,
+   * unless `QUORATE_TARGET` is set.
+   */
   readonly backupAgent?: boolean | undefined;
 }
 
-/** A cluster of separate services. Each member represents a machine with a broker, a raft-node, a kv-gateway and a watch-fanout, and a failure of the member affects all four. Services connect only to the broker of their member. */
+/**
+ * A cluster of separate services. Each member represents a machine with a broker, a raft-node, a kv-gateway
+ * and a watch-fanout, and a failure of the member affects all four. Services connect only to the broker of
+ * their member.
+ */
 export interface TestServices extends TestCluster {
-  /** Stops a service with SIGTERM and waits until it exits. If `member` is omitted, stops all services of this kind. The services' data are kept. */
+  /**
+   * Stops a service with SIGTERM and waits until it exits. If `member` is omitted, stops all services of this
+   * kind. The services' data are kept.
+   */
   stopService(kind: ServiceKind, member?: string): Promise<void>;
 
-  /** Starts a stopped service. If `member` is omitted, starts all stopped services of this kind. {@link heal} also starts stopped services. */
+  /**
+   * Starts a stopped service. If `member` is omitted, starts all stopped services of this kind. {@link heal}
+   * also starts stopped services.
+   */
   startService(kind: ServiceKind, member?: string): Promise<void>;
 }

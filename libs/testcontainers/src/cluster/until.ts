@@ -26,5 +26,9 @@ export async function until<T>(
     await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
   } while (performance.now() < deadline);
   const lastFailureText = cause instanceof Error ? `. The last failure: ${cause.message}` : "";
-  throw new TestClusterError("timeout", `Waited ${timeoutMs / 1000} s in vain for ${description}${lastFailureText}`, { cause });
+  throw new TestClusterError(
+    "timeout",
+    `Waited ${timeoutMs / 1000} s in vain for ${description}${lastFailureText}`,
+    { cause },
+  );
 }

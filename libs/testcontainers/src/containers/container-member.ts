@@ -3,7 +3,10 @@ import type { ControlledMember } from "../cluster/controlled-member";
 import { TestClusterError } from "../cluster/errors";
 import { ContainerProcess } from "./container-process";
 
-/** Returns a shell script that sends a signal to the broker in the container. The script searches /proc, because the image has only a shell and no tool such as `pkill`. */
+/**
+ * Returns a shell script that sends a signal to the broker in the container. The script searches /proc,
+ * because the image has only a shell and no tool such as `pkill`.
+ */
 const signalBrokerScript = (signal: "STOP" | "CONT"): string =>
   'for file in /proc/[0-9]*/comm; do read -r name < "$file" || continue; ' +
   '[ "$name" = nats-server ] || continue; pid=${file#/proc/}; ' +

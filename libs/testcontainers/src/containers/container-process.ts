@@ -33,7 +33,8 @@ export class ContainerProcess implements ControlledProcess {
       await container.pause();
       this.#pausedBy = "docker";
     } catch (error) {
-      // On a busy machine with cgroup v1, Docker's pause can time out before all threads have stopped. SIGSTOP is the fallback.
+      // On a busy machine with cgroup v1, Docker's pause can time out before all threads have stopped.
+      // SIGSTOP is the fallback.
       if (!String(error).includes("unable to freeze")) throw error;
       await container.kill({ signal: "SIGSTOP" });
       this.#pausedBy = "signals";
@@ -50,7 +51,8 @@ export class ContainerProcess implements ControlledProcess {
     this.#pausedBy = undefined;
   }
 
-  // Subclasses use these hooks to signal child processes, because Docker's signals reach only the main process of a container.
+  // Subclasses use these hooks to signal child processes, because Docker's signals reach only the main
+  // process of a container.
   protected pauseChildren?(): Promise<void>;
   protected unpauseChildren?(): Promise<void>;
 

@@ -47,7 +47,10 @@ interface ContainerPlan {
   /** The host name of each member's broker in the Docker network, by member name. */
   readonly hosts: ReadonlyMap<string, string>;
   readonly network: string | undefined;
-  /** Ports on the host: the member's ports for etcd clients and for NATS, and (`pages`) the port for this container's health endpoints. */
+  /**
+   * Ports on the host: the member's ports for etcd clients and for NATS, and (`pages`) the port for this
+   * container's health endpoints.
+   */
   readonly ports: { readonly clients: number; readonly nats: number; readonly pages: number };
 }
 
@@ -62,7 +65,10 @@ export class QuorateContainer extends GenericContainer {
   private clusterName = DEFAULT_CLUSTER_NAME;
   private services: SeparateServicesOptions | undefined;
 
-  /** @param image The Docker image of Quorate. The default is the image with this package's version, under the name that `docker load` gives it. */
+  /**
+   * @param image The Docker image of Quorate. The default is the image with this package's version, under the
+   *   name that `docker load` gives it.
+   */
   constructor(image: string = DEFAULT_IMAGE) {
     super(image);
     this.withExposedPorts(CLIENT_PORT, NATS_PORT);
@@ -72,7 +78,10 @@ export class QuorateContainer extends GenericContainer {
     this.withWaitStrategy(Wait.forHttp("/readyz", CLIENT_PORT, { abortOnContainerExit: true }));
   }
 
-  /** Sets the number of members. Default: 1. Each member runs in a container of its own. A cluster of three survives the loss of one member. */
+  /**
+   * Sets the number of members. Default: 1. Each member runs in a container of its own. A cluster of three
+   * survives the loss of one member.
+   */
   withMembers(count: number): this {
     checkMemberCount(count);
     this.memberCount = count;
@@ -86,7 +95,11 @@ export class QuorateContainer extends GenericContainer {
     return this;
   }
 
-  /** Runs each member as a broker, a raft-node, a kv-gateway and a watch-fanout, each in a container that a test can stop. All containers get the variables of `withEnvironment`. If you set a network alias such as `store`, then `store` resolves to the gateways, and `store-nats` to the brokers. */
+  /**
+   * Runs each member as a broker, a raft-node, a kv-gateway and a watch-fanout, each in a container that a
+   * test can stop. All containers get the variables of `withEnvironment`. If you set a network alias such as
+   * `store`, then `store` resolves to the gateways, and `store-nats` to the brokers.
+   */
   withSeparateServices(options: SeparateServicesOptions = {}): this {
     this.services = options;
     return this;
@@ -97,7 +110,10 @@ export class QuorateContainer extends GenericContainer {
     throw new TestClusterError("usage", "Quorate's containers can't be reused. Call reset() between tests.");
   }
 
-  /** @throws {TestClusterError} Docker doesn't have the image, or several members would get the same host port. */
+  /**
+   * @throws {TestClusterError} Docker doesn't have the image, or several members would get the same host
+   *   port.
+   */
   override async start(): Promise<StartedQuorateContainer> {
     if (this.memberCount > 1 && (this.givenPort(CLIENT_PORT) ?? this.givenPort(NATS_PORT)) !== undefined)
       throw new TestClusterError(
@@ -122,7 +138,9 @@ export class QuorateContainer extends GenericContainer {
     const reservedPorts = new PortReservations();
     const plans = await this.planContainers(hosts, network, reservedPorts);
     const startResults = await Promise.allSettled(plans.map((plan) => this.startContainerOf(plan)));
-    const startedContainers = startResults.flatMap((start) => (start.status === "fulfilled" ? [start.value] : []));
+    const startedContainers = startResults.flatMap((start) =>
+      start.status === "fulfilled" ? [start.value] : [],
+    );
     try {
       const failure = startResults.find((start) => start.status === "rejected");
       if (failure !== undefined) throw failure.reason;
@@ -149,13 +167,17 @@ export class QuorateContainer extends GenericContainer {
     }
   }
 
-  /** Plans the containers and reserves their host ports. The first container of each member is the one that serves etcd clients. */
+  /**
+   * Plans the containers and reserves their host ports. The first container of each member is the one that
+   * serves etcd clients.
+   */
   private async planContainers(
     hosts: ContainerPlan["hosts"],
     network: string | undefined,
     reservedPorts: PortReservations,
   ): Promise<ContainerPlan[]> {
-    // Host ports are chosen here rather than by Docker. Docker would assign a different port after a restart, and the member must know its port in order to advertise it.
+    // Host ports are chosen here rather than by Docker. Docker would assign a different port after a restart,
+    // and the member must know its port in order to advertise it.
     const reserveFreePort = async (): Promise<number> => (await reservedPorts.reserve(1))[0]!;
     const plans: ContainerPlan[] = [];
     for (const name of hosts.keys()) {
@@ -165,7 +187,13 @@ export class QuorateContainer extends GenericContainer {
         this.services === undefined ? ["member"] : [...servicesOf(name, this.services), "broker"];
       for (const kind of kinds) {
         const healthPort = kind === kinds[0] ? clientPort : await reserveFreePort();
-        plans.push({ kind, name, hosts, network, ports: { clients: clientPort, nats: natsPort, pages: healthPort } });
+        plans.push({
+          kind,
+          name,
+          hosts,
+          network,
+          ports: { clients: clientPort, nats: natsPort, pages: healthPort },
+        });
       }
     }
     return plans;
@@ -178,7 +206,8 @@ export class QuorateContainer extends GenericContainer {
       hostConfig: { ...this.hostConfig },
     });
     if (kind !== "member") {
-      // Clear the copied ports and aliases: a fixed host port or a network alias must lead only to the service that listens there.
+      // Clear the copied ports and aliases: a fixed host port or a network alias must lead only to the
+      // service that listens there.
       copy.exposedPorts = [];
       copy.createOpts.ExposedPorts = {};
       copy.hostConfig.PortBindings = {};
@@ -213,7 +242,11 @@ export class QuorateContainer extends GenericContainer {
       copy.withEnvironment({ QUORATE_TARGET: "/data/backups" });
     if (kind !== "member" && kind !== "broker")
       return copy.withCommand(["quorate", ...serviceArguments(kind, settings)]).start();
-    const config = openBrokerConfig(brokerSettings, `nats://0.0.0.0:${NATS_PORT}`, `http://0.0.0.0:${PEER_PORT}`);
+    const config = openBrokerConfig(
+      brokerSettings,
+      `nats://0.0.0.0:${NATS_PORT}`,
+      `http://0.0.0.0:${PEER_PORT}`,
+    );
     copy.withCopyContentToContainer([{ content: config, target: BROKER_CONFIG_PATH, mode: 0o644 }]);
     if (kind === "broker")
       return copy
@@ -226,11 +259,16 @@ export class QuorateContainer extends GenericContainer {
 
   /** Returns the host port that `withExposedPorts` has mapped to this container port, if any. */
   private givenPort(port: number): number | undefined {
-    const mapping = this.exposedPorts.findLast((exposedPort) => typeof exposedPort === "object" && exposedPort.container === port);
+    const mapping = this.exposedPorts.findLast(
+      (exposedPort) => typeof exposedPort === "object" && exposedPort.container === port,
+    );
     return typeof mapping === "object" ? mapping.host : undefined;
   }
 
-  /** Checks that Docker has the default image locally. The image is in no registry, so Docker's error from a failed pull would be misleading. */
+  /**
+   * Checks that Docker has the default image locally. The image is in no registry, so Docker's error from a
+   * failed pull would be misleading.
+   */
   private async checkImage(): Promise<void> {
     if (this.imageName.string !== DEFAULT_IMAGE) return;
     const { image } = await getContainerRuntimeClient();

@@ -25,7 +25,10 @@ export class StartedQuorateContainer extends AbstractStartedContainer implements
     super(containers[0]);
   }
 
-  /** Returns the container of a member. With separate services, returns the container of the member's service of this kind. */
+  /**
+   * Returns the container of a member. With separate services, returns the container of the member's service
+   * of this kind.
+   */
   getMemberContainer(name: string, kind: ServiceKind = "raft-node"): StartedTestContainer | undefined {
     return this.containers[
       this.contents.findIndex((content) => content.name === name && [kind, "member"].includes(content.kind))

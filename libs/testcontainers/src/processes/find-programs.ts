@@ -3,13 +3,16 @@ import { findNatsServer, findProgram, pathDirectories } from "@quorate/programs"
 import { TestClusterError } from "../cluster/errors";
 
 /**
- * Returns the path of the program `quoratePath`. Looks in `node_modules/.bin` of `directory`, of this package and of their parent directories, and then in the PATH.
+ * Returns the path of the program `quoratePath`. Looks in `node_modules/.bin` of `directory`, of this package
+ * and of their parent directories, and then in the PATH.
  *
  * @throws {TestClusterError} The program isn't installed.
  */
 export function findQuorate(directory = process.cwd(), path = process.env["PATH"] ?? ""): string {
   // `__dirname` is undefined if this code is bundled as an ES module.
-  const projectDirectories = [directory, ...(typeof __dirname === "string" ? [__dirname] : [])].flatMap(withParentDirectories);
+  const projectDirectories = [directory, ...(typeof __dirname === "string" ? [__dirname] : [])].flatMap(
+    withParentDirectories,
+  );
   const directories = projectDirectories.map((project) => join(project, "node_modules/.bin"));
   const program = findProgram("quorate", [...directories, ...pathDirectories(path)]);
   if (program !== undefined) return program;
@@ -21,7 +24,8 @@ export function findQuorate(directory = process.cwd(), path = process.env["PATH"
 }
 
 /**
- * Returns the path of `nats-server`, which may be installed in the same directory as the program `quoratePath`.
+ * Returns the path of `nats-server`, which may be installed in the same directory as the program
+ * `quoratePath`.
  *
  * @throws {TestClusterError} `nats-server` isn't installed.
  */

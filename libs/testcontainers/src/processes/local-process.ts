@@ -14,7 +14,10 @@ export interface LocalProcessOptions {
 
 const LOG_LINES_SHOWN = 10;
 
-/** A process of a test cluster on this machine. When the test process exits, this process is killed and the cluster's directory is deleted. */
+/**
+ * A process of a test cluster on this machine. When the test process exits, this process is killed and the
+ * cluster's directory is deleted.
+ */
 export class LocalProcess implements ControlledProcess {
   readonly member: string;
   readonly #logFile: string;

@@ -22,13 +22,19 @@ import { findBroker, findQuorate } from "./find-programs";
 import { LocalProcess } from "./local-process";
 
 export interface TestClusterOptions {
-  /** The number of members. Default: 1. A cluster of three survives the loss of one member, and takes longer to start. */
+  /**
+   * The number of members. Default: 1. A cluster of three survives the loss of one member, and takes longer
+   * to start.
+   */
   readonly members?: number | undefined;
   /** The cluster's name, which NATS clients need. Default: "test". */
   readonly cluster?: string | undefined;
   /** Options of `quorate member`, or of all services: `{ QUORATE_EVENT_SUBJECTS: "on" }`. */
   readonly environment?: Readonly<Record<string, string | undefined>> | undefined;
-  /** The path of the program `quorate`. By default it is looked up in this project's dependencies, and then in the PATH. */
+  /**
+   * The path of the program `quorate`. By default it is looked up in this project's dependencies, and then in
+   * the PATH.
+   */
   readonly program?: string | undefined;
 }
 
@@ -39,7 +45,8 @@ const START_TIMEOUT_MS = 60_000;
 const HOST = "127.0.0.1";
 
 /**
- * Starts a cluster of processes on this machine, without Docker. The processes never outlive the calling process, even if it crashes.
+ * Starts a cluster of processes on this machine, without Docker. The processes never outlive the calling
+ * process, even if it crashes.
  *
  * @throws {TestClusterError} `quorate` or `nats-server` isn't installed, or a member doesn't start.
  */
@@ -121,11 +128,20 @@ async function planProcesses(plan: ClusterPlan, reservedPorts: PortReservations)
   for (const [name, peerUrl] of peerUrls) {
     const natsUrl = await reserveUrl("nats");
     const advertisedClientUrl = await reserveUrl();
-    const commonSettings = { name, cluster, peerUrls, natsUrl, advertisedClientUrl, dataDir: join(directory, name) };
+    const commonSettings = {
+      name,
+      cluster,
+      peerUrls,
+      natsUrl,
+      advertisedClientUrl,
+      dataDir: join(directory, name),
+    };
     const processOptions = { name, env, folder: directory };
     const brokerConfigPath = join(directory, `${name}-broker.conf`);
     writeFileSync(brokerConfigPath, openBrokerConfig(commonSettings, natsUrl, peerUrl));
-    processes.push(new LocalProcess("broker", natsUrl, [plan.natsServer, "-c", brokerConfigPath], processOptions));
+    processes.push(
+      new LocalProcess("broker", natsUrl, [plan.natsServer, "-c", brokerConfigPath], processOptions),
+    );
     for (const kind of services === undefined ? (["member"] as const) : servicesOf(name, services)) {
       const url = kind === "member" || kind === "kv-gateway" ? advertisedClientUrl : await reserveUrl();
       const settings = { ...commonSettings, listenClientUrl: url };
@@ -146,7 +162,8 @@ function withoutClusterVariables(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 
 async function untilStarted(processes: readonly LocalProcess[]): Promise<void> {
   for (const { kind, member, url } of processes) {
-    if (kind === "broker") continue; // no need to wait: the other services become ready only after their broker
+    // No need to wait: the other services become ready only after their broker.
+    if (kind === "broker") continue;
     await until(`the ${kind} of ${member} to serve`, START_TIMEOUT_MS, async () => {
       for (const localProcess of processes) localProcess.checkRunning();
       return (await isReady(url)) || undefined;

@@ -12,7 +12,10 @@ import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../
  * the parts with ordinary requests.
  */
 
-/** Matches the value of the fragment header that announces a deferred response (a large response that the requester fetches in parts): `held <bytes>`. */
+/**
+ * Matches the value of the fragment header that announces a deferred response (a large response that the
+ * requester fetches in parts): `held <bytes>`.
+ */
 const DEFERRED_ANNOUNCEMENT = /^held (\d{1,12})$/;
 
 const TRANSFER_WINDOW_OPTIONS = { windowMax: WINDOW_PARTS, timeoutMsMin: 5000 };
@@ -21,7 +24,10 @@ const ATTEMPTS_MAX = 4;
 /** The sender discards a deferred response if no part of it is requested for this long. */
 const FORGET_AFTER_MS = 30_000;
 
-/** If `headers` announce a deferred response (a large response that the requester fetches in parts), returns its size. Otherwise returns `undefined`. */
+/**
+ * If `headers` announce a deferred response (a large response that the requester fetches in parts), returns
+ * its size. Otherwise returns `undefined`.
+ */
 export function deferredResponseSize(headers: Headers | undefined): number | undefined {
   const match = DEFERRED_ANNOUNCEMENT.exec(headers?.[FRAGMENT_HEADER] ?? "");
   return match === null ? undefined : Number(match[1]);
@@ -47,7 +53,10 @@ export function splitIntoParts(payload: ByteSource, partBytes: number): Deferred
   };
 }
 
-/** The sender's side of a deferred response: serves each part of a large response when the requester asks for it. */
+/**
+ * The sender's side of a deferred response: serves each part of a large response when the requester asks for
+ * it.
+ */
 export class ResponsePartServer {
   #expiryTimer: Timer | undefined;
 
@@ -70,7 +79,9 @@ export class ResponsePartServer {
     const { parts, inbox } = this.options;
     if (reply === undefined || inboxOf(reply) !== inbox) return;
     this.#restartExpiryTimer();
-    parts.readPart(Number(decodeUtf8(encodedOffset)), (part) => this.link.send(reply, part, undefined, undefined));
+    parts.readPart(Number(decodeUtf8(encodedOffset)), (part) =>
+      this.link.send(reply, part, undefined, undefined),
+    );
   };
 
   close(): void {
@@ -92,7 +103,8 @@ type SendRequest = (
 ) => void;
 
 /**
- * The requester's side of a deferred response: fetches a large response of `bytes` bytes from its sender, part by part.
+ * The requester's side of a deferred response: fetches a large response of `bytes` bytes from its sender,
+ * part by part.
  *
  * @param onSettled Called once: with the whole response, or with `undefined` if it can't be fetched.
  */
@@ -115,7 +127,8 @@ export function fetchDeferredResponse(
   };
   const fillWindow = (): void => {
     // The sender chooses the size of the parts, so it is known only after the first one.
-    const windowEnd = partBytes === 0 ? 1 : Math.min(bytes, receivedBytes + transferWindow.window * partBytes);
+    const windowEnd =
+      partBytes === 0 ? 1 : Math.min(bytes, receivedBytes + transferWindow.window * partBytes);
     for (; requestedBytes < windowEnd; requestedBytes += partBytes || bytes) requestPart(requestedBytes, 1);
   };
   const requestPart = (offset: number, attempt: number): void =>

@@ -4,25 +4,42 @@ import type { Headers } from "../transport";
 /** The header of each part of a fragmented message: `<id> <part> <total> <bytes> <crc32>[ offer]`. */
 export const FRAGMENT_HEADER = "Quorate-Fragment";
 
-/** Headers that make every Quorate transport ignore a message. A request with them tests whether a subject has subscribers, because the broker still reports "no responders". */
+/**
+ * Headers that make every Quorate transport ignore a message. A request with them tests whether a subject has
+ * subscribers, because the broker still reports "no responders".
+ */
 export const IGNORED_HEADERS = { [FRAGMENT_HEADER]: "none" } as const;
 
 export const ECHO_ID = "echo-0";
 
-/** The headers of an echo request, which tests whether responses arrive. The request poses as the first part of a fragmented message that is far above the size limit. The receiver's transport answers by asking for the other parts, but allocates no memory and doesn't call the service's handler. */
+/**
+ * The headers of an echo request, which tests whether responses arrive. The request poses as the first part
+ * of a fragmented message that is far above the size limit. The receiver's transport answers by asking for
+ * the other parts, but allocates no memory and doesn't call the service's handler.
+ */
 export const ECHO_HEADERS = { [FRAGMENT_HEADER]: `${ECHO_ID} 0 2 999999999999 0 offer` } as const;
 
 export function isEcho(headers: Headers | undefined): boolean {
   return headers?.[FRAGMENT_HEADER] === ECHO_HEADERS[FRAGMENT_HEADER];
 }
 
-/** The header with which a receiver accepts the first part of a fragmented request, and asks for the other parts. The value is the fragmented message's id. The sender must send the other parts to the subject in `reply`. */
+/**
+ * The header with which a receiver accepts the first part of a fragmented request, and asks for the other
+ * parts. The value is the fragmented message's id. The sender must send the other parts to the subject in
+ * `reply`.
+ */
 export const ACCEPT_HEADER = "Quorate-Fragment-Accept";
 
-/** A header on the response to the first part of a fragmented request. It shows that the request came through a NATS service import, where the broker replaces the reply subject. */
+/**
+ * A header on the response to the first part of a fragmented request. It shows that the request came through
+ * a NATS service import, where the broker replaces the reply subject.
+ */
 export const IMPORTED_HEADER = "Quorate-Imported";
 
-/** Returns the headers with which a receiver accepts the first part of the fragmented request `id`. `reply` is the subject to which the acceptance is sent. */
+/**
+ * Returns the headers with which a receiver accepts the first part of the fragmented request `id`. `reply` is
+ * the subject to which the acceptance is sent.
+ */
 export function acceptHeaders(id: string, reply: string): Headers {
   return { [ACCEPT_HEADER]: id, ...(reply.startsWith("_R_.") && { [IMPORTED_HEADER]: "service" }) };
 }
@@ -37,7 +54,10 @@ export interface Fragment {
   readonly bytes: number;
   /** The checksum of the whole payload. */
   readonly crc32: number;
-  /** True on the first part of a fragmented request. The sender sends the other parts only after the receiver has asked for them. See the README. */
+  /**
+   * True on the first part of a fragmented request. The sender sends the other parts only after the receiver
+   * has asked for them. See the README.
+   */
   readonly offered: boolean;
 }
 
@@ -64,7 +84,10 @@ export class Fragmenter {
     return payload.length > this.options.fragmentBytes;
   }
 
-  /** @param offered If true, the first part is marked so that the receiver must ask for the other parts. See {@link Fragment.offered}. */
+  /**
+   * @param offered If true, the first part is marked so that the receiver must ask for the other parts. See
+   *   {@link Fragment.offered}.
+   */
   split(payload: Uint8Array, offered: boolean): FragmentPart[] {
     return [...this.parts(payload, offered)];
   }

@@ -1,9 +1,17 @@
 /**
- * Gives one instance of a service its own subjects ("instance subjects"), besides the subjects of its queue group. `InstanceChoice` is the client's side.
+ * Gives one instance of a service its own subjects ("instance subjects"), besides the subjects of its queue
+ * group. `InstanceChoice` is the client's side.
  *
- * A plain subject with the instance's id in it would need new permissions and imports in users' brokers. It would also bypass a broker rule that forbids a user one method. So an instance subject lies in the instance's inbox, where every application may already send the parts of a large request. Each instance subject stands for one subject of the queue group, and ends with a secret. The instance reveals the secret only in its response to a probe on that group subject. So the broker's permissions still decide who may call what.
+ * A plain subject with the instance's id in it would need new permissions and imports in users' brokers. It
+ * would also bypass a broker rule that forbids a user one method. So an instance subject lies in the
+ * instance's inbox, where every application may already send the parts of a large request. Each instance
+ * subject stands for one subject of the queue group, and ends with a secret. The instance reveals the secret
+ * only in its response to a probe on that group subject. So the broker's permissions still decide who may
+ * call what.
  *
- * Secrets expire, so that a revoked permission also ends access to the instance subject. Other users may be able to read a response, as with NATS's usual inbox `_INBOX`. So a probe carries a random mask, which only the service sees, and the response contains the secret XORed with that mask.
+ * Secrets expire, so that a revoked permission also ends access to the instance subject. Other users may be
+ * able to read a response, as with NATS's usual inbox `_INBOX`. So a probe carries a random mask, which only
+ * the service sees, and the response contains the secret XORed with that mask.
  */
 import { randomBytes } from "node:crypto";
 import { EMPTY_BYTES, type Clock, type Instant } from "@quorate/base";
@@ -11,23 +19,36 @@ import type { BrokerLink, LinkMessage, LinkReceiver } from "../broker-link";
 import type { Headers, InstanceOptions, InstanceState, Subscription } from "../transport";
 import { acceptHeaders, ECHO_HEADERS, ECHO_ID, isEcho } from "./fragment";
 
-/** The header with which a service instance responds to a client's probe. The value has the instance's state, its private subject and its connection number. The value is {@link GONE} if the private subject is no longer valid. */
+/**
+ * The header with which a service instance responds to a client's probe. The value has the instance's state,
+ * its private subject and its connection number. The value is {@link GONE} if the private subject is no
+ * longer valid.
+ */
 export const INSTANCE_HEADER = "Quorate-Instance";
-/** The value of the instance header if a service instance's private subject has expired, or the service has stopped. The request was not executed. */
+/**
+ * The value of the instance header if a service instance's private subject has expired, or the service has
+ * stopped. The request was not executed.
+ */
 export const GONE = "gone";
 
 const MASK_HEADER = "Quorate-Instance-Mask";
 const SECRET_BYTES = 12;
 /** A secret or a mask, in hexadecimal, at the end of a text. */
 const TRAILING_SECRET = /[0-9a-f]{24}$/;
-/** After this time, a service instance issues a new private subject to probing clients. Each subject stays valid for twice this time. */
+/**
+ * After this time, a service instance issues a new private subject to probing clients. Each subject stays
+ * valid for twice this time.
+ */
 const SUBJECT_RENEWAL_MS = 10_000;
 /**
  * How many reply subjects are remembered to detect duplicates. A duplicate follows its original within
  * milliseconds.
  */
 const REMEMBERED_REPLIES = 4096;
-/** Replaces the dots of a queue group's subject when that subject is embedded in an instance subject, because the broker's permissions allow only one token there. */
+/**
+ * Replaces the dots of a queue group's subject when that subject is embedded in an instance subject, because
+ * the broker's permissions allow only one token there.
+ */
 const DOT_SUBSTITUTE = "~";
 const INSTANCE_SUBJECT = /\.s\.([^.]+)~[0-9a-f]+$/;
 
@@ -49,7 +70,10 @@ export interface InstanceInfo {
 
 export interface Probe {
   readonly headers: Headers;
-  /** Parses the headers of the probe's response. Returns `undefined` if the responder is an older release without instance subjects. */
+  /**
+   * Parses the headers of the probe's response. Returns `undefined` if the responder is an older release
+   * without instance subjects.
+   */
   readonly read: (response: Headers | undefined) => InstanceInfo | undefined;
 }
 
@@ -66,7 +90,10 @@ export function newProbe(): Probe {
   };
 }
 
-/** If the message is a client's probe, returns the random mask with which the response must XOR the secret. Otherwise returns `undefined`. */
+/**
+ * If the message is a client's probe, returns the random mask with which the response must XOR the secret.
+ * Otherwise returns `undefined`.
+ */
 function readProbeMask({ headers }: LinkMessage): string | undefined {
   return isEcho(headers) ? TRAILING_SECRET.exec(headers?.[MASK_HEADER] ?? "")?.[0] : undefined;
 }
@@ -82,11 +109,17 @@ function toggleMask(subject: string, mask: string): string {
   );
 }
 
-/** A service's queue group subscription, for which this instance issues private subjects (instance subjects) to clients. */
+/**
+ * A service's queue group subscription, for which this instance issues private subjects (instance subjects)
+ * to clients.
+ */
 interface ServiceRegistration {
   readonly options: InstanceOptions;
   readonly receive: LinkReceiver;
-  /** For each subject of the queue group, the suffixes of its two most recently issued instance subjects, newest first. */
+  /**
+   * For each subject of the queue group, the suffixes of its two most recently issued instance subjects,
+   * newest first.
+   */
   readonly tokens: Map<string, readonly string[]>;
 }
 
@@ -98,11 +131,17 @@ interface IssuedSubject {
   readonly connection: number;
 }
 
-/** Issues and serves the instance subjects of one connection: private subjects with which clients address this instance of a service rather than its queue group. */
+/**
+ * Issues and serves the instance subjects of one connection: private subjects with which clients address this
+ * instance of a service rather than its queue group.
+ */
 export class InstanceSubjects {
   /** The valid instance subjects, keyed by the part that follows the inbox prefix. */
   readonly #issuedSubjects = new Map<string, IssuedSubject>();
-  /** The reply subjects of the latest requests, for detecting duplicates. Each request has a unique reply subject. */
+  /**
+   * The reply subjects of the latest requests, for detecting duplicates. Each request has a unique reply
+   * subject.
+   */
   #recentReplySubjects = new Set<string>();
   #olderReplySubjects = new Set<string>();
   #connectionNumber = 0;
@@ -116,8 +155,10 @@ export class InstanceSubjects {
   /**
    * Starts to issue instance subjects for a service's queue group subscription.
    *
-   * @param receive Receives the requests to instance subjects, as if they had arrived on the queue group's subject.
-   * @returns A subscription. The caller must pass each message of the queue group to its `receiveFromGroup` first, which returns true if the message was a probe and has been answered.
+   * @param receive Receives the requests to instance subjects, as if they had arrived on the queue group's
+   *   subject.
+   * @returns A subscription. The caller must pass each message of the queue group to its `receiveFromGroup`
+   *   first, which returns true if the message was a probe and has been answered.
    */
   serve(
     options: InstanceOptions,
@@ -137,14 +178,22 @@ export class InstanceSubjects {
     };
   }
 
-  /** Called when the connection to the broker breaks. Requests and responses may be lost with the connection, and their clients would wait until their timeouts. So the instance subjects issued so far report "unready" from now on, and clients treat subjects issued later as belonging to a different instance. */
+  /**
+   * Called when the connection to the broker breaks. Requests and responses may be lost with the connection,
+   * and their clients would wait until their timeouts. So the instance subjects issued so far report
+   * "unready" from now on, and clients treat subjects issued later as belonging to a different instance.
+   */
   disconnected(): void {
     this.#connectionNumber += 1;
   }
 
-  /** Handles a message to `<inbox>.<token>` that matches no other receiver, and so may be a request to an instance subject. */
+  /**
+   * Handles a message to `<inbox>.<token>` that matches no other receiver, and so may be a request to an
+   * instance subject.
+   */
   receive(token: string, message: LinkMessage): void {
-    // A duplicate is dropped even if its subject has expired. The response "gone" would make the client resend a request that was already executed.
+    // A duplicate is dropped even if its subject has expired. The response "gone" would make the client
+    // resend a request that was already executed.
     if (this.#isDuplicate(message)) return;
     const issuedSubject = this.#issuedSubjects.get(token);
     if (issuedSubject === undefined || this.clock.now() - issuedSubject.issuedAt >= 2 * SUBJECT_RENEWAL_MS) {
@@ -152,7 +201,14 @@ export class InstanceSubjects {
       return;
     }
     const { payload, headers, reply, isLasting } = message;
-    const request = { subject: issuedSubject.groupSubject, payload, headers, reply, isLasting, noResponders: false };
+    const request = {
+      subject: issuedSubject.groupSubject,
+      payload,
+      headers,
+      reply,
+      isLasting,
+      noResponders: false,
+    };
     const mask = readProbeMask(message);
     if (mask !== undefined) return this.#respondToProbe(request, mask, token);
     if (reply !== undefined) this.#rememberReplySubject(reply);
@@ -180,7 +236,8 @@ export class InstanceSubjects {
     const [newestToken, olderToken] = registration.tokens.get(groupSubject) ?? [];
     const issuedSubject = this.#issuedSubjects.get(newestToken ?? "");
     const connection = this.#connectionNumber;
-    if (issuedSubject?.connection === connection && now - issuedSubject.issuedAt < SUBJECT_RENEWAL_MS) return newestToken!;
+    if (issuedSubject?.connection === connection && now - issuedSubject.issuedAt < SUBJECT_RENEWAL_MS)
+      return newestToken!;
     const token = `s.${groupSubject.replaceAll(".", DOT_SUBSTITUTE)}${DOT_SUBSTITUTE}${newSecret()}`;
     if (olderToken !== undefined) this.#issuedSubjects.delete(olderToken);
     this.#issuedSubjects.set(token, { registration, groupSubject, issuedAt: now, connection });
@@ -192,7 +249,10 @@ export class InstanceSubjects {
     const { connection, registration } = this.#issuedSubjects.get(token)!;
     const state = connection === this.#connectionNumber ? registration.options.state() : "unready";
     const instanceHeaderValue = `${state} ${toggleMask(`${this.link.inbox}.${token}`, mask)} ${connection}`;
-    this.#respond(probe, { ...acceptHeaders(ECHO_ID, probe.reply ?? ""), [INSTANCE_HEADER]: instanceHeaderValue });
+    this.#respond(probe, {
+      ...acceptHeaders(ECHO_ID, probe.reply ?? ""),
+      [INSTANCE_HEADER]: instanceHeaderValue,
+    });
   }
 
   #respond({ reply, subject }: LinkMessage, headers: Headers): void {

@@ -8,7 +8,10 @@ export interface ReassemblerOptions {
   readonly timeoutMs: number;
   /** Larger messages are refused. The sender knows this limit too. */
   readonly messageBytesMax: number;
-  /** The memory limit for all incomplete messages together. When it is exceeded, the oldest message of the sender that uses the most memory is dropped. */
+  /**
+   * The memory limit for all incomplete messages together. When it is exceeded, the oldest message of the
+   * sender that uses the most memory is dropped.
+   */
   readonly bytesMax: number;
 }
 
@@ -22,7 +25,10 @@ export interface PartialRequest {
 
 /** The memory budget that fragmented requests share with the other incomplete requests of a process. */
 export interface RequestMemoryBudget {
-  /** Charges a request for `addedBytes` that have just arrived. `bytes` is the request's new total. If the budget is exceeded, this request or other requests may be dropped. */
+  /**
+   * Charges a request for `addedBytes` that have just arrived. `bytes` is the request's new total. If the
+   * budget is exceeded, this request or other requests may be dropped.
+   */
   hold(request: PartialRequest, bytes: number, addedBytes: number): void;
   release(request: PartialRequest): void;
 }
@@ -45,10 +51,16 @@ interface SenderState {
 /** A message with missing parts. */
 class IncompleteMessage implements PartialRequest {
   readonly host: string;
-  /** The memory that the message really uses: the parts that have arrived, plus overhead. The unwritten pages of `payload` take no physical memory. */
+  /**
+   * The memory that the message really uses: the parts that have arrived, plus overhead. The unwritten pages
+   * of `payload` take no physical memory.
+   */
   arrivedBytes = MESSAGE_OVERHEAD_BYTES;
   deadline: Instant = Infinity;
-  /** `subject`, `reply` and `headers` are copied from the first part, because the other parts don't contain them. */
+  /**
+   * `subject`, `reply` and `headers` are copied from the first part, because the other parts don't contain
+   * them.
+   */
   subject = "";
   reply: string | undefined = undefined;
   headers: Headers | undefined = undefined;
@@ -77,7 +89,10 @@ class IncompleteMessage implements PartialRequest {
     return fragment.total === total && fragment.bytes === bytes && fragment.crc32 === checksum;
   }
 
-  /** Copies a part into the payload. Parts may arrive in any order and more than once. All parts except the last have the same size, and the last part's offset follows from the total size. */
+  /**
+   * Copies a part into the payload. Parts may arrive in any order and more than once. All parts except the
+   * last have the same size, and the last part's offset follows from the total size.
+   */
   add({ part, total, bytes }: Fragment, payload: Uint8Array): void {
     if (this.#hasPart[part] === 1) return;
     const offset = part === total - 1 ? bytes - payload.length : part * payload.length;
@@ -111,7 +126,10 @@ export class Reassembler {
     return this.#allocatedBytes;
   }
 
-  /** The number of messages dropped since the start, because they timed out, were too large or corrupt, or were evicted for lack of memory. */
+  /**
+   * The number of messages dropped since the start, because they timed out, were too large or corrupt, or
+   * were evicted for lack of memory.
+   */
   get dropped(): number {
     return this.#droppedCount;
   }
@@ -121,7 +139,8 @@ export class Reassembler {
    *
    * @param scope Separates receivers that get the same parts, such as two subscriptions of one client.
    * @param budget The memory budget, if the message is a request.
-   * @returns The complete message if this was its last missing part. The caller may keep the message's payload.
+   * @returns The complete message if this was its last missing part. The caller may keep the message's
+   *   payload.
    */
   add(
     scope: string,
@@ -206,7 +225,8 @@ export class Reassembler {
       if (incomplete.deadline <= now) this.#drop(incomplete);
       else nextDeadline = Math.min(nextDeadline, incomplete.deadline);
     }
-    // The second argument is a minimum spacing between timer runs. It limits how often all messages are scanned during a flood of incomplete messages.
+    // The second argument is a minimum spacing between timer runs. It limits how often all messages are
+    // scanned during a flood of incomplete messages.
     this.#deadlines.fireBy(nextDeadline, this.options.timeoutMs / 32);
   }
 

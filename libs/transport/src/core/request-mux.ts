@@ -20,7 +20,10 @@ import {
 import { fetchDeferredResponse, deferredResponseSize } from "./deferred-response";
 import { withoutFragment, type Reassembler } from "./reassembler";
 
-/** A request's timeout may be reported up to this much late, so that requests with nearby deadlines share one timer. */
+/**
+ * A request's timeout may be reported up to this much late, so that requests with nearby deadlines share one
+ * timer.
+ */
 const DEADLINE_SPACING_MS = 10;
 const NO_PARTS: readonly FragmentPart[] = [];
 
@@ -44,7 +47,10 @@ interface PendingRequest {
   readonly token: string;
   readonly subject: string;
   readonly callback: (result: RequestResult) => void;
-  /** The parts of a fragmented request after the first part. They are sent to each receiver that accepts the first part. */
+  /**
+   * The parts of a fragmented request after the first part. They are sent to each receiver that accepts the
+   * first part.
+   */
   readonly remainingParts: readonly FragmentPart[];
   deadline: Instant;
 }
@@ -86,7 +92,8 @@ export class RequestMux {
       scheduler.post(() => callback({ kind: "not-sent" }));
       return;
     }
-    // The payload is copied, because all parts but the first are sent later, and the caller may reuse its buffer.
+    // The payload is copied, because all parts but the first are sent later, and the caller may reuse its
+    // buffer.
     const parts = isUnfragmented ? NO_PARTS : fragmenter.split(copyBytes(payload), true);
     const token = this.#nextReplyToken;
     this.#expectResponse(token, subject, options, callback, isUnfragmented ? parts : parts.slice(1));
@@ -135,7 +142,10 @@ export class RequestMux {
     this.#deadlines.fireBy(deadline, DEADLINE_SPACING_MS);
   }
 
-  /** Handles a response that arrives on `<inbox>.<token>`. Ignores the response if no pending request has this token. */
+  /**
+   * Handles a response that arrives on `<inbox>.<token>`. Ignores the response if no pending request has this
+   * token.
+   */
   receive(token: string, message: LinkMessage): void {
     const request = this.#pendingRequests.get(token);
     if (request === undefined) return;
@@ -144,7 +154,8 @@ export class RequestMux {
       return this.#finishWithResponse(request, message, undefined);
     if (message.payload.length === 0 && message.noResponders)
       return this.#finish(request, { kind: "no-responders" });
-    // An accept header asks for the remaining parts of a fragmented request. An echo request (`ECHO_HEADERS`) has no remaining parts, so there the accept message is the response itself.
+    // An accept header asks for the remaining parts of a fragmented request. An echo request (`ECHO_HEADERS`)
+    // has no remaining parts, so there the accept message is the response itself.
     if (headers?.[ACCEPT_HEADER] !== undefined && request.remainingParts.length > 0)
       return this.#sendRemainingParts(request, headers[ACCEPT_HEADER], message.reply);
     const fragmentHeader = headers?.[FRAGMENT_HEADER];
@@ -159,10 +170,14 @@ export class RequestMux {
 
   /** Fails all pending requests. New requests that the callbacks start meanwhile are not affected. */
   failAll(why: NoResponseReason): void {
-    for (const request of [...this.#pendingRequests.values()]) this.#finish(request, { kind: "no-answer", why });
+    for (const request of [...this.#pendingRequests.values()])
+      this.#finish(request, { kind: "no-answer", why });
   }
 
-  /** Fails the pending requests to these subjects, because the route to them has broken. Some of the requests may have taken another route, and may still be executed. */
+  /**
+   * Fails the pending requests to these subjects, because the route to them has broken. Some of the requests
+   * may have taken another route, and may still be executed.
+   */
   failRequestsTo(subjects: ReadonlySet<string>): void {
     for (const request of [...this.#pendingRequests.values()])
       if (subjects.has(request.subject)) this.#finish(request, { kind: "no-answer", why: "disconnected" });
@@ -187,7 +202,10 @@ export class RequestMux {
     this.#finish(request, { kind: "answer", payload, headers, isLasting, parcel });
   }
 
-  /** Fetches a deferred response (a large response that its sender has only announced) part by part. The request's timeout then no longer applies. Each part has a timeout of its own. */
+  /**
+   * Fetches a deferred response (a large response that its sender has only announced) part by part. The
+   * request's timeout then no longer applies. Each part has a timeout of its own.
+   */
   #fetchDeferred(request: PendingRequest, bytes: number, { reply, headers }: LinkMessage): void {
     if (reply === undefined) return;
     request.deadline = Infinity;
@@ -198,12 +216,17 @@ export class RequestMux {
     });
   }
 
-  /** Sends the remaining parts of a fragmented request to a receiver that has accepted the first part. Usually only one receiver does. */
+  /**
+   * Sends the remaining parts of a fragmented request to a receiver that has accepted the first part. Usually
+   * only one receiver does.
+   */
   #sendRemainingParts(request: PendingRequest, messageId: string, partsSubject: string | undefined): void {
     if (partsSubject === undefined) return;
     for (const { fragment, payload } of request.remainingParts) {
       if (fragment.id !== messageId) return;
-      this.dependencies.link.send(partsSubject, payload, undefined, { [FRAGMENT_HEADER]: encodeFragment(fragment) });
+      this.dependencies.link.send(partsSubject, payload, undefined, {
+        [FRAGMENT_HEADER]: encodeFragment(fragment),
+      });
     }
   }
 
@@ -212,7 +235,8 @@ export class RequestMux {
     for (const request of [...this.#pendingRequests.values()])
       if (request.deadline <= now) this.#finish(request, { kind: "no-answer", why: "timeout" });
     let nextDeadline = Infinity;
-    for (const { deadline } of this.#pendingRequests.values()) nextDeadline = Math.min(nextDeadline, deadline);
+    for (const { deadline } of this.#pendingRequests.values())
+      nextDeadline = Math.min(nextDeadline, deadline);
     this.#deadlines.fireBy(nextDeadline, DEADLINE_SPACING_MS);
   }
 

@@ -1,12 +1,18 @@
 import { JoinedBytes } from "@quorate/base";
 import type { AnswerStream } from "../transport";
 
-/** The maximum number of parts that a requester has in flight. The sender keeps this many parts after sending them, because the requester may ask for them again. */
+/**
+ * The maximum number of parts that a requester has in flight. The sender keeps this many parts after sending
+ * them, because the requester may ask for them again.
+ */
 export const WINDOW_PARTS = 8;
 
 type SendPart = (part: Uint8Array) => void;
 
-/** Supplies the parts of a deferred response (a large response that the requester fetches part by part) from a stream. Parts are read on demand, and only a sliding window of parts is kept in memory. */
+/**
+ * Supplies the parts of a deferred response (a large response that the requester fetches part by part) from a
+ * stream. Parts are read on demand, and only a sliding window of parts is kept in memory.
+ */
 export class StreamedParts {
   /** The parts that are in memory, by their index. */
   readonly #parts = new Map<number, { readonly bytes: Uint8Array; isSent: boolean }>();
@@ -28,8 +34,10 @@ export class StreamedParts {
 
   readPart(start: number, send: SendPart): void {
     const index = start / this.partBytes;
-    // A request far ahead of the window is ignored, because serving it would buffer all earlier parts in memory.
-    const isWithinReadAhead = index >= this.#readPartCount && index < this.#firstUnsentIndex + 2 * WINDOW_PARTS;
+    // A request far ahead of the window is ignored, because serving it would buffer all earlier parts in
+    // memory.
+    const isWithinReadAhead =
+      index >= this.#readPartCount && index < this.#firstUnsentIndex + 2 * WINDOW_PARTS;
     const isValidPartOffset = Number.isInteger(index) && start < this.stream.length;
     if (!isValidPartOffset || !(isWithinReadAhead || this.#parts.has(index))) return;
     this.#pendingRequestsByIndex.set(index, send);
@@ -41,7 +49,10 @@ export class StreamedParts {
     this.stream.close();
   }
 
-  /** Reads and sends parts until all requests are served or a read is pending. A reentrant call from a synchronous stream callback returns at once, and the running loop continues. */
+  /**
+   * Reads and sends parts until all requests are served or a read is pending. A reentrant call from a
+   * synchronous stream callback returns at once, and the running loop continues.
+   */
   #serveRequests(): void {
     if (this.#isServing) return;
     this.#isServing = true;
@@ -76,7 +87,8 @@ export class StreamedParts {
       this.#parts.set(this.#readPartCount, { bytes: buffered.subarray(0, length), isSent: false });
       this.#readPartCount += 1;
       this.#bufferedBytes -= length;
-      // Reading stops as soon as there are enough bytes for a part, so any leftover bytes are in the last chunk.
+      // Reading stops as soon as there are enough bytes for a part, so any leftover bytes are in the last
+      // chunk.
       const lastChunk = this.#bufferedChunks.at(-1)!;
       this.#bufferedChunks = [lastChunk.subarray(lastChunk.length - this.#bufferedBytes)];
       return;

@@ -5,7 +5,10 @@ import type { Reassembler, RequestMemoryBudget } from "./reassembler";
 import type { InboundMessage } from "../transport";
 
 export interface SubscriptionReceiverOptions {
-  /** Identifies the subscription within this client. Senders send the remaining parts of a fragmented request to `<inbox>.<scope>`. */
+  /**
+   * Identifies the subscription within this client. Senders send the remaining parts of a fragmented request
+   * to `<inbox>.<scope>`.
+   */
   readonly scope: string;
   readonly handler: (message: InboundMessage) => void;
   /** Whether a request on `subject` may use this reply subject. See `TransportCoreOptions`. */
@@ -42,7 +45,10 @@ export class SubscriptionReceiver {
     if (fragment !== undefined) this.#receivePart(fragment, message);
   };
 
-  /** Handles a later part of a fragmented request whose first part came through the subscription. Ignores all other messages. */
+  /**
+   * Handles a later part of a fragmented request whose first part came through the subscription. Ignores all
+   * other messages.
+   */
   readonly receiveFurtherPart = (message: LinkMessage): void => {
     const fragment = decodeFragment(message.headers?.[FRAGMENT_HEADER] ?? "");
     if (fragment === undefined || fragment.part === 0) return;

@@ -43,11 +43,18 @@ export interface TransportCoreOptions {
   readonly reassemblyTimeoutMs?: number;
   /** The maximum memory for incomplete messages together. Default: four messages of the maximum size. */
   readonly reassemblyBytesMax?: number;
-  /** The memory budget for fragmented requests that have only partly arrived. If a budget is set, a request that is dropped for lack of memory gets an error response. */
+  /**
+   * The memory budget for fragmented requests that have only partly arrived. If a budget is set, a request
+   * that is dropped for lack of memory gets an error response.
+   */
   readonly requestMemoryBudget?: RequestMemoryBudget | undefined;
   /** The maximum number of unanswered requests. Further ones end as "not-sent". Default 65,536. */
   readonly requestsMax?: number;
-  /** Whether this client may respond to a request on `subject` at the reply subject `reply`. Requests with any other reply subject are dropped, because their sender may be trying to make this client publish where the sender itself may not. Default: all reply subjects are accepted. */
+  /**
+   * Whether this client may respond to a request on `subject` at the reply subject `reply`. Requests with any
+   * other reply subject are dropped, because their sender may be trying to make this client publish where the
+   * sender itself may not. Default: all reply subjects are accepted.
+   */
   readonly acceptsReply?: (reply: string, subject: string) => boolean;
 }
 
@@ -62,13 +69,20 @@ export const DEFAULT_FRAGMENT_BYTES = 512 * 1024;
 /** By default, a broker disconnects a client with more unread data than this (`max_pending`). */
 export const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 
-/** How many finished response streams keep their last parts in memory. A requester doesn't say when it has all parts, and may request the last parts again. */
+/**
+ * How many finished response streams keep their last parts in memory. A requester doesn't say when it has all
+ * parts, and may request the last parts again.
+ */
 const ENDED_STREAMS_MAX = 2;
 
 /**
- * Implements {@link Transport} on any {@link BrokerLink}: requests, fragments and status are the same for all brokers.
+ * Implements {@link Transport} on any {@link BrokerLink}: requests, fragments and status are the same for all
+ * brokers.
  *
- * One private subscription, `<inbox>.*.*`, receives all messages that are addressed to this client alone. The subject's last two tokens are `r.<n>` for the response to a request, `i.<n>` for an opened inbox, and `s.<n>` for the later parts of a large message and for the private subjects of a service instance. The kinds have different tokens so that a broker can allow applications to publish only to `s.<n>`.
+ * One private subscription, `<inbox>.*.*`, receives all messages that are addressed to this client alone. The
+ * subject's last two tokens are `r.<n>` for the response to a request, `i.<n>` for an opened inbox, and
+ * `s.<n>` for the later parts of a large message and for the private subjects of a service instance. The
+ * kinds have different tokens so that a broker can allow applications to publish only to `s.<n>`.
  */
 export class TransportCore implements Transport {
   readonly #link: BrokerLink;
@@ -132,7 +146,8 @@ export class TransportCore implements Transport {
   }
 
   onStatus(listener: (status: TransportStatus) => void): Subscription {
-    // Each registration gets its own wrapper function, so that the same listener can be added to the set twice.
+    // Each registration gets its own wrapper function, so that the same listener can be added to the set
+    // twice.
     const wrapper = (status: TransportStatus): void => listener(status);
     this.#statusListeners.add(wrapper);
     return { unsubscribe: () => void this.#statusListeners.delete(wrapper) };
@@ -200,17 +215,26 @@ export class TransportCore implements Transport {
     const parts = new StreamedParts(stream, this.#fragmenter.options.fragmentBytes, () => {
       stream.close();
       this.#endedStreamScopes.push(scope);
-      if (this.#endedStreamScopes.length > ENDED_STREAMS_MAX) this.#removeReceiver(this.#endedStreamScopes.shift()!);
+      if (this.#endedStreamScopes.length > ENDED_STREAMS_MAX)
+        this.#removeReceiver(this.#endedStreamScopes.shift()!);
     });
     return this.#announceDeferredResponse(subject, { scope, parts, bytes: stream.length }, options);
   }
 
   #publishDeferred(subject: string, payload: ByteSource, options: PublishOptions | undefined): boolean {
     const parts = splitIntoParts(payload, this.#fragmenter.options.fragmentBytes);
-    return this.#announceDeferredResponse(subject, { scope: this.#nextScope("s"), parts, bytes: payload.length }, options);
+    return this.#announceDeferredResponse(
+      subject,
+      { scope: this.#nextScope("s"), parts, bytes: payload.length },
+      options,
+    );
   }
 
-  /** Announces a deferred response (a large response that the requester fetches part by part), and serves its parts. Returns false unless `subject` is the reply subject of a request, because only a requester can fetch the parts. */
+  /**
+   * Announces a deferred response (a large response that the requester fetches part by part), and serves its
+   * parts. Returns false unless `subject` is the reply subject of a request, because only a requester can
+   * fetch the parts.
+   */
   #announceDeferredResponse(
     subject: string,
     {
@@ -284,7 +308,11 @@ export class TransportCore implements Transport {
       const countFailure = (reason: string): void => linkService?.countError(endpoint.name, reason);
       const runAndCount = (handle: () => void): void =>
         linkService === undefined ? handle() : linkService.countRequest(endpoint.name, handle);
-      const { receive, close } = this.#openHandler((message) => handler(message, countFailure), instance, runAndCount);
+      const { receive, close } = this.#openHandler(
+        (message) => handler(message, countFailure),
+        instance,
+        runAndCount,
+      );
       closers.push(close);
       return { ...endpoint, receive };
     });
@@ -335,7 +363,8 @@ export class TransportCore implements Transport {
     }
     if (status === this.#status || this.#status === "closed") return;
     this.#status = status;
-    // The status is updated before pending requests are failed. So a callback that immediately retries gets "not-sent", instead of the same failure later.
+    // The status is updated before pending requests are failed. So a callback that immediately retries gets
+    // "not-sent", instead of the same failure later.
     if (status === "disconnected") {
       this.#instanceSubjects.disconnected();
       this.#mux.failAll("disconnected");
@@ -360,7 +389,8 @@ export class TransportCore implements Transport {
   /**
    * Creates the receiver for the messages of a subscription.
    *
-   * @param runAndCount Runs the handler and counts the request in the service's statistics. Used for requests to this instance's private subjects, which the link doesn't count.
+   * @param runAndCount Runs the handler and counts the request in the service's statistics. Used for requests
+   *   to this instance's private subjects, which the link doesn't count.
    */
   #openHandler(
     handler: (message: InboundMessage) => void,
@@ -402,7 +432,9 @@ export class TransportCore implements Transport {
       this.#link,
       this.#reassembler,
     );
-    // Applications may publish to `s.<n>`, so only the later parts of a fragmented request are accepted there. Accepting a complete message would bypass the broker's permissions for the subscription's subject.
+    // Applications may publish to `s.<n>`, so only the later parts of a fragmented request are accepted
+    // there. Accepting a complete message would bypass the broker's permissions for the subscription's
+    // subject.
     const receive = kind === "i" ? receiver.receive : receiver.receiveFurtherPart;
     this.#receivers.set(scope, { receive, close: () => receiver.close() });
     return { scope, receiver };

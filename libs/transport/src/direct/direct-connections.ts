@@ -1,7 +1,10 @@
 import type { BrokerLink, DirectLinkProvider } from "../broker-link";
 import { DirectLink, type DirectLinkDependencies, type DirectLinkOptions } from "./direct-link";
 
-/** Provides direct connections between processes, which bypass the broker. Each connection to the broker gets its own direct connections, so traffic that uses separate broker connections stays separate. */
+/**
+ * Provides direct connections between processes, which bypass the broker. Each connection to the broker gets
+ * its own direct connections, so traffic that uses separate broker connections stays separate.
+ */
 export class DirectConnections implements DirectLinkProvider {
   readonly #links = new Set<DirectLink>();
 
@@ -19,7 +22,10 @@ export class DirectConnections implements DirectLinkProvider {
     return directLink;
   }
 
-  /** Closes all direct connections. A new direct connection is then established only with a process that can still reach this process through the brokers. */
+  /**
+   * Closes all direct connections. A new direct connection is then established only with a process that can
+   * still reach this process through the brokers.
+   */
   renew(): void {
     for (const link of this.#links) link.renew();
   }

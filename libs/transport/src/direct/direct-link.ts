@@ -20,9 +20,15 @@ import type { PeerChannel, PeerChannels } from "./peer-channels";
 import { SubjectRoute } from "./subject-route";
 
 export interface DirectLinkOptions {
-  /** True if exactly one client receives the messages to `subject`. Only such subjects can use a direct connection. */
+  /**
+   * True if exactly one client receives the messages to `subject`. Only such subjects can use a direct
+   * connection.
+   */
   readonly hasOneReceiver: (subject: string) => boolean;
-  /** Whether this client may publish to a reply subject that another client has chosen. See `TransportCoreOptions`. */
+  /**
+   * Whether this client may publish to a reply subject that another client has chosen. See
+   * `TransportCoreOptions`.
+   */
   readonly acceptsReply: (reply: string) => boolean;
 }
 
@@ -34,29 +40,51 @@ export interface DirectLinkDependencies {
   readonly closed?: () => void;
 }
 
-// The suffix of the inbox subject on which offers of a direct connection arrive. The ids of requests and subscriptions have no uppercase letters, so they can't collide with this suffix.
+// The suffix of the inbox subject on which offers of a direct connection arrive. The ids of requests and
+// subscriptions have no uppercase letters, so they can't collide with this suffix.
 const OFFER_SUFFIX = "r.DIRECT";
-/** Larger messages are fragmented even on a direct connection, so that other messages can be sent between the parts. */
+/**
+ * Larger messages are fragmented even on a direct connection, so that other messages can be sent between the
+ * parts.
+ */
 const UNFRAGMENTED_BYTES_MAX = 4 * 1024 * 1024;
-/** The suffix of the inbox subject on which challenges arrive: secrets that this client must return to prove that it owns its inbox. The suffix begins with `s.` because the broker lets all services publish to such inbox subjects, even those of raft-nodes. */
+/**
+ * The suffix of the inbox subject on which challenges arrive: secrets that this client must return to prove
+ * that it owns its inbox. The suffix begins with `s.` because the broker lets all services publish to such
+ * inbox subjects, even those of raft-nodes.
+ */
 const CHALLENGE_SUFFIX = "s.DIRECT";
 
 /**
- * A link that bypasses the broker where it can. A message to a subject with a single receiver goes over a direct connection to the receiver's process. All other messages go through the broker. The broker is also the fallback when the direct connection is missing or slow. See `handshake.ts` for how two clients find each other.
+ * A link that bypasses the broker where it can. A message to a subject with a single receiver goes over a
+ * direct connection to the receiver's process. All other messages go through the broker. The broker is also
+ * the fallback when the direct connection is missing or slow. See `handshake.ts` for how two clients find
+ * each other.
  *
- * A direct connection is closed when its two clients can no longer reach each other through the brokers: at once if a client has lost its broker, and after some seconds if the brokers have lost each other. Otherwise Raft would continue with a member that gateways can't reach.
+ * A direct connection is closed when its two clients can no longer reach each other through the brokers: at
+ * once if a client has lost its broker, and after some seconds if the brokers have lost each other. Otherwise
+ * Raft would continue with a member that gateways can't reach.
  */
 export class DirectLink extends LinkLayer implements BrokerLink {
-  /** For each subject with exactly one receiver, how its messages travel: over a direct connection, or through the broker. */
+  /**
+   * For each subject with exactly one receiver, how its messages travel: over a direct connection, or through
+   * the broker.
+   */
   readonly #routes = new Map<string, SubjectRoute>();
   /** The newest direct connection (session) with each peer, keyed by the peer's inbox. */
   readonly #newestSessionByInbox = new Map<string, DirectSession>();
   /** All open sessions, including those that a newer session with the same client has replaced. */
   readonly #allSessions = new Set<DirectSession>();
   readonly #offers: Offers;
-  /** The subject routes that wait for a direct connection that this client is dialing, keyed by the peer's inbox. */
+  /**
+   * The subject routes that wait for a direct connection that this client is dialing, keyed by the peer's
+   * inbox.
+   */
   readonly #routesAwaitingOwnDial = new Map<string, SubjectRoute[]>();
-  /** The subject route that waits for a direct connection that the peer is about to dial, keyed by the peer's inbox. */
+  /**
+   * The subject route that waits for a direct connection that the peer is about to dial, keyed by the peer's
+   * inbox.
+   */
   readonly #routeAwaitingPeerDial = new Map<string, SubjectRoute>();
   #receiveInboxMessage: LinkReceiver = () => {};
   #onRespondersLost: (subjects: ReadonlySet<string>) => void = () => {};
@@ -116,7 +144,8 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     const route = this.#routes.get(subject);
     const session = this.#checkBrokerPath(this.#sessionFor(subject, route));
     if (session?.send(subject, payload, reply, headers) === true) return true;
-    // A dead session is closed without failing its requests. The requests that it still carries are old and will time out, and later requests went through the broker.
+    // A dead session is closed without failing its requests. The requests that it still carries are old and
+    // will time out, and later requests went through the broker.
     if (session?.isDead === true) this.#endSession(session);
     // The message was left unfragmented for a direct connection that has just become slow. It is too large
     // for the broker.
@@ -143,7 +172,8 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     });
     return {
       unsubscribe: () => {
-        // Close the direct connections that deliver to this subscription. Their senders then fall back to the broker, which reports "no responders".
+        // Close the direct connections that deliver to this subscription. Their senders then fall back to the
+        // broker, which reports "no responders".
         for (const session of [...this.#allSessions]) if (session.reaches(receive)) this.#endSession(session);
         subscription.unsubscribe();
       },
@@ -156,7 +186,10 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     this.dependencies.closed?.();
   }
 
-  /** Closes all direct connections, and forgets every handshake secret with which a connection could be opened. */
+  /**
+   * Closes all direct connections, and forgets every handshake secret with which a connection could be
+   * opened.
+   */
   renew(): void {
     const subjectsInUse = [...this.#allSessions]
       .filter((session) => !session.isUnresponsive)
@@ -173,7 +206,10 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     return ownerSession?.peerAccepts(subject) === true ? ownerSession : undefined;
   }
 
-  /** Checks that the session's peer is still reachable through the brokers, and sends a probe if one is due. If the broker path is broken, closes the session and returns `undefined`. Otherwise returns the session. */
+  /**
+   * Checks that the session's peer is still reachable through the brokers, and sends a probe if one is due.
+   * If the broker path is broken, closes the session and returns `undefined`. Otherwise returns the session.
+   */
   #checkBrokerPath(session: DirectSession | undefined): DirectSession | undefined {
     if (session?.brokerProbes.isDue(this.dependencies.clock.now()) !== true) return session;
     if (!session.brokerProbes.isPathBroken) {
@@ -184,7 +220,10 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     return undefined;
   }
 
-  /** Sends a secret to the peer's inbox through the broker. Only the real owner of that inbox receives the secret, and proves its ownership by returning the secret over the direct connection. */
+  /**
+   * Sends a secret to the peer's inbox through the broker. Only the real owner of that inbox receives the
+   * secret, and proves its ownership by returning the secret over the direct connection.
+   */
   #challengeInboxOwner(session: DirectSession): void {
     session.ownerSecret ??= this.dependencies.randomSecret();
     this.link.send(
@@ -200,7 +239,10 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     return session?.ownsInbox === true ? session : undefined;
   }
 
-  /** Creates a hello: the header that asks the receiver of `subject` for a direct connection. Returns `undefined` if the subject can't use a direct connection, or if a hello was sent recently. */
+  /**
+   * Creates a hello: the header that asks the receiver of `subject` for a direct connection. Returns
+   * `undefined` if the subject can't use a direct connection, or if a hello was sent recently.
+   */
   #createHello(subject: string, existingRoute: SubjectRoute | undefined): DirectHello | undefined {
     if (existingRoute === undefined && !this.options.hasOneReceiver(subject)) return undefined;
     const now = this.dependencies.clock.now();
@@ -239,12 +281,18 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     else this.#acceptOffer(route, offer);
   };
 
-  /** Breaks the tie when both clients have offered each other a direct connection. Returns true if the peer will dial, so this client should wait. If both dialed, there would be two connections, each with messages in one direction only, and their senders would ping all the time. If the peer never connects, its next offer ends the wait. */
+  /**
+   * Breaks the tie when both clients have offered each other a direct connection. Returns true if the peer
+   * will dial, so this client should wait. If both dialed, there would be two connections, each with messages
+   * in one direction only, and their senders would ping all the time. If the peer never connects, its next
+   * offer ends the wait.
+   */
   #shouldPeerDial({ inbox, greeting: helloNumber }: Offer): boolean {
     if (this.#newestSessionByInbox.has(inbox) || this.#routesAwaitingOwnDial.has(inbox)) return false;
     if (this.#takeWaitingRoute(inbox) !== undefined) return false;
     const ownOffer = this.#offers.latestTo(inbox);
-    // The client that first asked for a direct connection (sent its hello) dials. If both asked at the same time, the order of their inbox names decides.
+    // The client that first asked for a direct connection (sent its hello) dials. If both asked at the same
+    // time, the order of their inbox names decides.
     return ownOffer !== undefined && (helloNumber >= ownOffer.hellosSent || inbox < this.inbox);
   }
 
@@ -254,7 +302,10 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     return route;
   }
 
-  /** Accepts a peer's offer of a direct connection. Reuses an open connection to that peer if there is one, and dials otherwise. */
+  /**
+   * Accepts a peer's offer of a direct connection. Reuses an open connection to that peer if there is one,
+   * and dials otherwise.
+   */
   #acceptOffer(route: SubjectRoute, { inbox, addresses }: Offer): void {
     const session = this.#newestSessionByInbox.get(inbox);
     if (session?.isDead === true) this.#endSession(session);
@@ -272,7 +323,8 @@ export class DirectLink extends LinkLayer implements BrokerLink {
       const newSession = this.#openSession(inbox, channel);
       this.#assignSession(newSession, route);
       for (const laterRoute of laterRoutes) sendAcceptance(newSession, laterRoute);
-      this.#challengeInboxOwner(newSession); // the peer's offer named this inbox, but didn't prove that the peer owns it
+      // The peer's offer named this inbox, but didn't prove that the peer owns it.
+      this.#challengeInboxOwner(newSession);
     });
   }
 
@@ -295,13 +347,15 @@ export class DirectLink extends LinkLayer implements BrokerLink {
             this.#assignSession(session, route);
         },
         onChallengeResponse: (secret) => {
-          // All sessions are searched, because two clients may have two direct connections, and the peer responds on its newest.
+          // All sessions are searched, because two clients may have two direct connections, and the peer
+          // responds on its newest.
           for (const candidateSession of this.#allSessions)
             if (candidateSession.ownerSecret === secret) candidateSession.brokerProbes.recordResponse();
         },
         ended: () => {
           this.#forgetSession(session);
-          // Pending requests on this connection will get no response, so they are failed. That is skipped if the connection was unresponsive, because recent requests then went through the broker.
+          // Pending requests on this connection will get no response, so they are failed. That is skipped if
+          // the connection was unresponsive, because recent requests then went through the broker.
           if (session.subjects.size > 0 && !session.isUnresponsive) this.#onRespondersLost(session.subjects);
         },
       },
@@ -324,7 +378,8 @@ export class DirectLink extends LinkLayer implements BrokerLink {
 
   #forgetSession(session: DirectSession): void {
     this.#allSessions.delete(session);
-    if (this.#newestSessionByInbox.get(session.peer) === session) this.#newestSessionByInbox.delete(session.peer);
+    if (this.#newestSessionByInbox.get(session.peer) === session)
+      this.#newestSessionByInbox.delete(session.peer);
     for (const subject of session.subjects) {
       const route = this.#routes.get(subject);
       if (route?.session === session) route.session = undefined;

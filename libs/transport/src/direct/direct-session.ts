@@ -16,9 +16,15 @@ export interface DirectSessionDependencies {
   readonly clock: Clock;
   /** Receives the messages to this side's inbox. */
   readonly receivePrivate: LinkReceiver;
-  /** Called when the peer accepts this client's offer `id` of a direct route, and so asks for permission to send directly to the offered subject. */
+  /**
+   * Called when the peer accepts this client's offer `id` of a direct route, and so asks for permission to
+   * send directly to the offered subject.
+   */
   readonly onOfferAccepted: (id: string, proof: string) => void;
-  /** Called when the peer confirms this client's acceptance of the offer `id`. This client may then send directly to the offered subject. */
+  /**
+   * Called when the peer confirms this client's acceptance of the offer `id`. This client may then send
+   * directly to the offered subject.
+   */
   readonly onAcceptanceConfirmed: (id: string, proof: string) => void;
   /** Called when the peer returns a secret that this client sent to the peer's inbox through the broker. */
   readonly onChallengeResponse: (secret: string) => void;
@@ -26,26 +32,40 @@ export interface DirectSessionDependencies {
   readonly ended: () => void;
 }
 
-/** If nothing has arrived from the peer for this long, the next send also sends a ping. Heartbeats are more frequent than this, so they make pings unnecessary. */
+/**
+ * If nothing has arrived from the peer for this long, the next send also sends a ping. Heartbeats are more
+ * frequent than this, so they make pings unnecessary.
+ */
 const PING_AFTER_MS = 140;
 /** If a ping has had no response for this long, messages go through the broker. */
 const SLOW_AFTER_MS = 300;
-/** If nothing has arrived from the peer for this long, the direct connection may have died unnoticed, and is not used until the peer responds again. */
+/**
+ * If nothing has arrived from the peer for this long, the direct connection may have died unnoticed, and is
+ * not used until the peer responds again.
+ */
 const STALE_AFTER_MS = 2000;
 /** If a ping has had no response for this long, the connection counts as broken. */
 const DEAD_AFTER_MS = 5000;
 
-/** The subjects of control messages on a direct connection. They begin with `!`, so they can't collide with subjects that are used on the broker. */
+/**
+ * The subjects of control messages on a direct connection. They begin with `!`, so they can't collide with
+ * subjects that are used on the broker.
+ */
 const PING = "!ping";
 const PONG = "!pong";
 const ACCEPT_OFFER = "!take";
 const CONFIRM_ACCEPTANCE = "!taken";
 const CHALLENGE_RESPONSE = "!owner";
 
-/** A session on a direct connection between two clients of the broker. Each client accepts only messages that the broker's permissions would also let the peer publish. */
+/**
+ * A session on a direct connection between two clients of the broker. Each client accepts only messages that
+ * the broker's permissions would also let the peer publish.
+ */
 export class DirectSession {
   readonly peer: string;
-  /** The subjects that the peer has proved to receive, and to which this client may therefore send directly. */
+  /**
+   * The subjects that the peer has proved to receive, and to which this client may therefore send directly.
+   */
   readonly subjects = new Set<string>();
   /** True if the other side has proved that `peer` is its inbox. */
   ownsInbox = false;
@@ -86,7 +106,10 @@ export class DirectSession {
     this.#grantedReceivers.set(subject, receive);
   }
 
-  /** Whether the peer would accept a direct message to this subject in its inbox. A peer may drop responses that arrive on a connection over which it sends no requests. */
+  /**
+   * Whether the peer would accept a direct message to this subject in its inbox. A peer may drop responses
+   * that arrive on a connection over which it sends no requests.
+   */
   peerAccepts(privateSubject: string): boolean {
     return this.#grantedReceivers.size > 0 || !privateSubject.startsWith(`${this.peer}.r.`);
   }
@@ -108,7 +131,10 @@ export class DirectSession {
     return true;
   }
 
-  /** Accepts the peer's offer `id` of a direct route, and so asks for permission to publish directly to the offered subject. */
+  /**
+   * Accepts the peer's offer `id` of a direct route, and so asks for permission to publish directly to the
+   * offered subject.
+   */
   acceptOffer(id: string, proof: string): void {
     this.#pingIfQuiet(this.dependencies.clock.now());
     this.#sendControl(ACCEPT_OFFER, `${id} ${proof}`);
@@ -118,7 +144,10 @@ export class DirectSession {
     this.#sendControl(CONFIRM_ACCEPTANCE, `${id} ${proof}`);
   }
 
-  /** Proves that this client owns its inbox, by returning the secret that the peer sent to that inbox through the broker. */
+  /**
+   * Proves that this client owns its inbox, by returning the secret that the peer sent to that inbox through
+   * the broker.
+   */
   respondToChallenge(secret: string): void {
     this.#sendControl(CHALLENGE_RESPONSE, secret);
   }
@@ -137,10 +166,16 @@ export class DirectSession {
 
   /** True if the other side has sent nothing for a long time, although it was pinged. */
   get isUnresponsive(): boolean {
-    return this.#pingSentAt !== undefined && this.dependencies.clock.now() - this.#lastReceivedAt > STALE_AFTER_MS;
+    return (
+      this.#pingSentAt !== undefined && this.dependencies.clock.now() - this.#lastReceivedAt > STALE_AFTER_MS
+    );
   }
 
-  /** True if the direct connection is too slow, so that messages have to go through the broker. As a side effect, pings the peer if the peer has been quiet. No timer is needed, because only a client that sends has to know whether the peer still receives. */
+  /**
+   * True if the direct connection is too slow, so that messages have to go through the broker. As a side
+   * effect, pings the peer if the peer has been quiet. No timer is needed, because only a client that sends
+   * has to know whether the peer still receives.
+   */
   get isSlow(): boolean {
     const { clock, channel } = this.dependencies;
     const now = clock.now();
@@ -161,7 +196,8 @@ export class DirectSession {
   readonly #receive = (message: LinkMessage): void => {
     if (this.#isClosed) return;
     const { subject } = message;
-    // PING, ACCEPT_OFFER and CHALLENGE_RESPONSE don't prove that the connection works in both directions: the peer sends them even if nothing from this client reaches it.
+    // PING, ACCEPT_OFFER and CHALLENGE_RESPONSE don't prove that the connection works in both directions: the
+    // peer sends them even if nothing from this client reaches it.
     if (subject === PING) return this.#sendControl(PONG, "");
     if (subject !== ACCEPT_OFFER && subject !== CHALLENGE_RESPONSE) {
       this.#lastReceivedAt = this.dependencies.clock.now();
@@ -170,7 +206,8 @@ export class DirectSession {
     }
     const grantedReceiver = this.#grantedReceivers.get(subject);
     if (grantedReceiver !== undefined) return grantedReceiver(message);
-    // The peer may send responses only if it serves a subject to which this client sends. The broker has the same rule for applications.
+    // The peer may send responses only if it serves a subject to which this client sends. The broker has the
+    // same rule for applications.
     const isOpenToAnyPeer = subject.startsWith(this.#partPrefix) || subject.startsWith(this.#inboxPrefix);
     const isAllowed = subject.startsWith(this.#responsePrefix) ? this.subjects.size > 0 : isOpenToAnyPeer;
     if (isAllowed) return this.dependencies.receivePrivate(message);

@@ -16,7 +16,10 @@ import { ADDRESSES_MAX } from "./peer-channels";
  * other side receives there.
  */
 
-/** The header that carries a hello: a sender's request for a direct connection to the message's receiver. Older releases ignore the header. */
+/**
+ * The header that carries a hello: a sender's request for a direct connection to the message's receiver.
+ * Older releases ignore the header.
+ */
 export const HELLO_HEADER = "Quorate-Direct";
 
 export interface DirectHello {
@@ -26,7 +29,10 @@ export interface DirectHello {
   readonly secret: string;
 }
 
-/** A receiver's offer of a direct connection, in response to a sender's request (hello). The offer is sent as JSON, so its field names are part of the protocol. */
+/**
+ * A receiver's offer of a direct connection, in response to a sender's request (hello). The offer is sent as
+ * JSON, so its field names are part of the protocol.
+ */
 export interface Offer {
   /** The sequence number of the hello (the request for a direct connection) to which this offer responds. */
   readonly greeting: number;
@@ -43,7 +49,10 @@ export function encodeHello({ number, inbox, secret }: DirectHello): string {
   return `${number} ${secret} ${inbox}`;
 }
 
-/** Reads a sender's request for a direct connection (its hello) from a message's headers. Returns `undefined` if the header is missing or has an unknown format. */
+/**
+ * Reads a sender's request for a direct connection (its hello) from a message's headers. Returns `undefined`
+ * if the header is missing or has an unknown format.
+ */
 export function readHello(headers: Headers | undefined): DirectHello | undefined {
   const text = headers?.[HELLO_HEADER];
   if (text === undefined) return undefined;
@@ -74,12 +83,18 @@ export function decodeOffer(payload: Uint8Array): Offer | undefined {
   return { greeting, id, secret, inbox, addresses };
 }
 
-/** Derives the shared key of a direct connection from the two secrets of its handshake: the sender's (from the hello) and the receiver's (from the offer). */
+/**
+ * Derives the shared key of a direct connection from the two secrets of its handshake: the sender's (from the
+ * hello) and the receiver's (from the offer).
+ */
 export function channelKey(helloSecret: string, offerSecret: string): Uint8Array {
   return createHmac("sha256", helloSecret).update(offerSecret).digest();
 }
 
-/** Returns an HMAC that proves knowledge of `key` without revealing the key. Each side and each step of a handshake must use a different `text`. */
+/**
+ * Returns an HMAC that proves knowledge of `key` without revealing the key. Each side and each step of a
+ * handshake must use a different `text`.
+ */
 export function createProof(key: Uint8Array, text: string): string {
   return createHmac("sha256", key).update(text).digest("base64url");
 }

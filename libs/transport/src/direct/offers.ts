@@ -6,7 +6,10 @@ import type { DirectSession } from "./direct-session";
 
 /** How long an offer of a direct connection is valid, in milliseconds. */
 const OFFER_TTL_MS = 10_000;
-/** The maximum number of pending offers of a direct connection. Beyond it, requests for a direct connection get no offer, so their senders keep using the broker for now. */
+/**
+ * The maximum number of pending offers of a direct connection. Beyond it, requests for a direct connection
+ * get no offer, so their senders keep using the broker for now.
+ */
 const OFFERS_MAX = 1024;
 
 interface PendingOffer {
@@ -15,7 +18,10 @@ interface PendingOffer {
   /** The inbox of the client that asked for the direct connection. */
   readonly inbox: string;
   readonly key: Uint8Array;
-  /** How many requests for direct connections (hellos) this client had sent when it made the offer. Used to decide which client dials. */
+  /**
+   * How many requests for direct connections (hellos) this client had sent when it made the offer. Used to
+   * decide which client dials.
+   */
   readonly hellosSent: number;
   readonly end: () => void;
 }
@@ -37,7 +43,8 @@ export class Offers {
    *
    * @param subject The subject on which the hello arrived.
    * @param hellosSent How many hellos this client has sent itself.
-   * @returns `undefined` if this process doesn't listen for direct connections, or has too many pending offers.
+   * @returns `undefined` if this process doesn't listen for direct connections, or has too many pending
+   *   offers.
    */
   make(
     subject: string,
@@ -69,7 +76,10 @@ export class Offers {
     return [...this.#pendingOffers.values()].findLast((offer) => offer.inbox === inbox);
   }
 
-  /** Handles a peer's acceptance of an offer, which arrives on an already open direct connection. The acceptance counts only if the peer proves that it received the offer. */
+  /**
+   * Handles a peer's acceptance of an offer, which arrives on an already open direct connection. The
+   * acceptance counts only if the peer proves that it received the offer.
+   */
   handleAcceptance(session: DirectSession, id: string, proof: string): void {
     const offer = this.#pendingOffers.get(id);
     if (offer?.inbox !== session.peer || !verifyProof(proof, offer.key, "take")) return;

@@ -2,7 +2,10 @@ import { BackOff } from "@quorate/base";
 import type { DirectSession } from "./direct-session";
 import type { DirectHello } from "./handshake";
 
-/** An offer of a direct connection that this client has accepted, and whose acceptance the peer has yet to confirm. */
+/**
+ * An offer of a direct connection that this client has accepted, and whose acceptance the peer has yet to
+ * confirm.
+ */
 export interface AcceptedOffer {
   readonly id: string;
   readonly key: Uint8Array;

@@ -20,12 +20,22 @@ export interface InFlightHost {
 
 /** If a request has had no response for this long, its service instance gets a health check. */
 const SLOW_RESPONSE_MS = 250;
-/** After a failover to another service instance, the writes in flight at the former instance are abandoned once this time has passed. */
+/**
+ * After a failover to another service instance, the writes in flight at the former instance are abandoned
+ * once this time has passed.
+ */
 const ABANDON_AFTER_MS = 1500;
-/** The maximum size of the read that is copied to a newly selected instance to test it. A larger request may be a batch of many calls, and a stalled cluster must not get such a batch twice. */
+/**
+ * The maximum size of the read that is copied to a newly selected instance to test it. A larger request may
+ * be a batch of many calls, and a stalled cluster must not get such a batch twice.
+ */
 const TRIAL_READ_BYTES_MAX = 512;
 
-/** Sends the requests of a `Route` to service instances, and tracks the requests until they end. If an instance fails, its in-flight reads are also sent to the newly selected instance, and its in-flight writes end with an unknown outcome. */
+/**
+ * Sends the requests of a `Route` to service instances, and tracks the requests until they end. If an
+ * instance fails, its in-flight reads are also sent to the newly selected instance, and its in-flight writes
+ * end with an unknown outcome.
+ */
 export class InFlightRequests {
   constructor(
     private readonly groupSubject: string,
@@ -58,7 +68,10 @@ export class InFlightRequests {
     this.host.scheduleMonitoring(sentAt + SLOW_RESPONSE_MS);
   }
 
-  /** Sends a health check to `instance` if its responses are late or requests are queued for it. If the selected instance is healthier, fails the in-flight requests over to the selected instance. */
+  /**
+   * Sends a health check to `instance` if its responses are late or requests are queued for it. If the
+   * selected instance is healthier, fails the in-flight requests over to the selected instance.
+   */
   monitor(instance: Instance<RoutedRequest>, now: Instant): void {
     const { selector } = this;
     const [oldestSentAt = now] = instance.inFlight.values();
@@ -79,7 +92,8 @@ export class InFlightRequests {
     this.#settle(request, result);
     if (result.kind !== "answer") return;
     if (serviceErrorOf(result.headers) !== undefined) this.selector.checkHealth(instance);
-    // Only a response to a read shows that the instance works. A quick response to a write proves nothing, because a write is rejected at once while there is no leader.
+    // Only a response to a read shows that the instance works. A quick response to a write proves nothing,
+    // because a write is rejected at once while there is no leader.
     else if (request.options.isWrite === false && this.selector.instances.size > 1)
       this.#copyReadsTo(instance);
     if (this.host.hasQueuedRequests() && instance.hasRespondedRecently(this.#now))
@@ -101,7 +115,8 @@ export class InFlightRequests {
   }
 
   #failOver(former: Instance<RoutedRequest>, current: Instance<RoutedRequest>, now: Instant): void {
-    // When the whole cluster fails, its instances notice the failure one after another. So the newly selected instance must prove that it stays ready.
+    // When the whole cluster fails, its instances notice the failure one after another. So the newly selected
+    // instance must prove that it stays ready.
     this.selector.checkHealth(current);
     this.#sendTrialRead(former, current);
     if (current.isFailing(now)) former.cancelFailover();
@@ -109,26 +124,36 @@ export class InFlightRequests {
     if (former.replacedForMs(now) < ABANDON_AFTER_MS) return;
 
     this.#copyReadsTo(current);
-    // A write that was sent to the queue group is not abandoned. The broker chose its receiver, which may be a healthy instance.
+    // A write that was sent to the queue group is not abandoned. The broker chose its receiver, which may be
+    // a healthy instance.
     if (former.id === this.groupSubject) return;
     for (const request of [...former.inFlight.keys()])
       if (request.options.isWrite !== false) this.#settle(request, { kind: "no-answer", why: "abandoned" });
   }
 
-  /** Tests the selected instance (`current`) with a copy of one small read that is in flight at `former`, unless such a copy is in flight already. If that read succeeds, the other reads are copied too. */
+  /**
+   * Tests the selected instance (`current`) with a copy of one small read that is in flight at `former`,
+   * unless such a copy is in flight already. If that read succeeds, the other reads are copied too.
+   */
   #sendTrialRead(former: Instance<RoutedRequest>, current: Instance<RoutedRequest>): void {
     if ([...former.inFlight.keys()].some((request) => current.inFlight.has(request))) return;
     const read = this.#readsToCopy(former, current).find(isSmallEnoughForTrialRead);
     if (read !== undefined) this.send(read, current);
   }
 
-  /** Sends `target` a copy of each read that is in flight at a less healthy instance. That instance may only be slow, so the original read stays in flight too. */
+  /**
+   * Sends `target` a copy of each read that is in flight at a less healthy instance. That instance may only
+   * be slow, so the original read stays in flight too.
+   */
   #copyReadsTo(target: Instance<RoutedRequest>): void {
     for (const source of [...this.selector.instances.values()])
       for (const read of this.#readsToCopy(source, target)) this.send(read, target);
   }
 
-  /** Returns the in-flight reads of `source` that have not been sent to `target` yet. Returns none unless `target` is healthier than `source`. */
+  /**
+   * Returns the in-flight reads of `source` that have not been sent to `target` yet. Returns none unless
+   * `target` is healthier than `source`.
+   */
   #readsToCopy(source: Instance<RoutedRequest>, target: Instance<RoutedRequest>): RoutedRequest[] {
     if (target.subjectState === "gone" || this.host.isClosed()) return [];
     if (!target.isBetterThan(source, this.#now)) return [];

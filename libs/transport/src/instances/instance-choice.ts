@@ -34,8 +34,14 @@ export class InstanceChoice implements Pick<Transport, "request"> {
     private readonly transport: Pick<Transport, "request" | "status" | "onStatus">,
     clock: Clock,
   ) {
-    this.#sharedProberDependencies = { transport, clock, reachable: new Map(), onProbeResult: options.onProbeResult };
-    // After a disconnect, all routes are dropped. The next broker may reach other service instances, and the next login may have other permissions.
+    this.#sharedProberDependencies = {
+      transport,
+      clock,
+      reachable: new Map(),
+      onProbeResult: options.onProbeResult,
+    };
+    // After a disconnect, all routes are dropped. The next broker may reach other service instances, and the
+    // next login may have other permissions.
     transport.onStatus((status) => {
       if (status === "connected") return;
       const routes = [...this.#routes.values()];
@@ -57,21 +63,30 @@ export class InstanceChoice implements Pick<Transport, "request"> {
     else route.request(payload, options, callback);
   }
 
-  /** Selects a service instance for `subject` ahead of the first request. `done` gets an empty response on success, and otherwise the failure that a request would have got. */
+  /**
+   * Selects a service instance for `subject` ahead of the first request. `done` gets an empty response on
+   * success, and otherwise the failure that a request would have got.
+   */
   prepare(subject: string, timeoutMs: number, done: (result: RequestResult) => void): void {
     const route = this.#getOrCreateRoute(subject);
     if (route === undefined) done({ kind: "not-sent" });
     else route.request(undefined, { timeoutMs, isWrite: false }, done);
   }
 
-  /** Handles the broker's permission error for a message to `subject`. Returns true if the denied message was a probe, or was addressed to the subject of a single instance. */
+  /**
+   * Handles the broker's permission error for a message to `subject`. Returns true if the denied message was
+   * a probe, or was addressed to the subject of a single instance.
+   */
   handleDenial(subject: string): boolean {
     const groupSubject = groupSubjectOf(subject);
     if (groupSubject === undefined) return this.#routes.get(subject)?.handleGroupDenial() === true;
     return this.#routes.get(groupSubject)?.handleInstanceDenial(inboxOf(subject)) === true;
   }
 
-  /** Prepares for shutdown: sends the queued requests, and all later requests, without waiting for a probe. The probe's response would arrive only after the connection has closed. */
+  /**
+   * Prepares for shutdown: sends the queued requests, and all later requests, without waiting for a probe.
+   * The probe's response would arrive only after the connection has closed.
+   */
   stop(): void {
     this.#isStopped = true;
     for (const route of this.#routes.values()) route.stop();

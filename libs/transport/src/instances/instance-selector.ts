@@ -19,7 +19,10 @@ export interface SelectorHost {
   readonly onResponsive: (instance: Instance<RoutedRequest>) => void;
   /** Called each time `instance` is selected, even if it was the selected instance already. */
   readonly onSelected: (instance: Instance<RoutedRequest>) => void;
-  /** Called when a discovery probe has failed with `result`, so that no instance can be found. The queued requests would fail with the same result. */
+  /**
+   * Called when a discovery probe has failed with `result`, so that no instance can be found. The queued
+   * requests would fail with the same result.
+   */
   readonly onSearchFailed: (result: RequestResult) => void;
 }
 
@@ -27,7 +30,10 @@ type Selection =
   | { readonly kind: "none" }
   | { readonly kind: "selected"; readonly instance: Instance<RoutedRequest>; readonly since: Instant };
 
-/** The state of the search for a healthy service instance. A search starts when another instance is first needed, and ends when a ready instance is selected. */
+/**
+ * The state of the search for a healthy service instance. A search starts when another instance is first
+ * needed, and ends when a ready instance is selected.
+ */
 type Search = { readonly kind: "idle" } | ActiveSearch;
 
 interface ActiveSearch {
@@ -41,16 +47,32 @@ const NO_SEARCH: Search = { kind: "idle" };
 
 /** The shortest time between two health checks of an instance. */
 const CHECK_INTERVAL_MIN_MS = 500;
-/** The interval between health checks of an instance that is getting requests. Quick responses alone don't show that the instance is ready, because a response to a batch may contain only rejections. */
+/**
+ * The interval between health checks of an instance that is getting requests. Quick responses alone don't
+ * show that the instance is ready, because a response to a batch may contain only rejections.
+ */
 const CHECK_INTERVAL_IN_USE_MS = 1000;
 /** The backoff between two rounds of discovery probes during a search for a healthy instance. */
 const ROUND_BACKOFF = { firstMs: 100, maxMs: 1000 };
-/** The number of probe rounds after which a healthy instance has almost certainly been found. If one of two instances has failed, the chance that all 12 probes miss the healthy instance is 1 in 2^12, or about 1 in 4,000. */
+/**
+ * The number of probe rounds after which a healthy instance has almost certainly been found. If one of two
+ * instances has failed, the chance that all 12 probes miss the healthy instance is 1 in 2^12, or about 1 in
+ * 4,000.
+ */
 const SUFFICIENT_PROBE_ROUNDS = 4;
 const PROBES_PER_ROUND = 3;
-/** While the selected instance is unresponsive, the backoff between probe rounds is capped at `maxMs` for the first `durationMs` of the search. The instance's broker may be frozen, along with all other instances on that broker. Those instances reconnect to other brokers after a second or two, but most probes still go to their old subscriptions. */
+/**
+ * While the selected instance is unresponsive, the backoff between probe rounds is capped at `maxMs` for the
+ * first `durationMs` of the search. The instance's broker may be frozen, along with all other instances on
+ * that broker. Those instances reconnect to other brokers after a second or two, but most probes still go to
+ * their old subscriptions.
+ */
 const UNRESPONSIVE_BACKOFF = { maxMs: 400, durationMs: 3000 };
-/** How long a client stays with the selected instance before it probes for another one, for each state that the instance can report. The subject that addresses a single instance stays valid for longer than these times. */
+/**
+ * How long a client stays with the selected instance before it probes for another one, for each state that
+ * the instance can report. The subject that addresses a single instance stays valid for longer than these
+ * times.
+ */
 const REBALANCE_AFTER_MS: Readonly<Record<InstanceState, number>> = {
   ready: 5000,
   spread: 20,
@@ -58,7 +80,10 @@ const REBALANCE_AFTER_MS: Readonly<Record<InstanceState, number>> = {
 };
 
 export class InstanceSelector {
-  /** The selected instance, and formerly selected instances that still have requests in flight. The key is made of the instance's id and its connection. */
+  /**
+   * The selected instance, and formerly selected instances that still have requests in flight. The key is
+   * made of the instance's id and its connection.
+   */
   readonly #instances = new Map<string, Instance<RoutedRequest>>();
   readonly #prober: Prober;
   #selection: Selection = { kind: "none" };
@@ -84,10 +109,15 @@ export class InstanceSelector {
     return selection.instance;
   }
 
-  /** Returns the instance to use when there is no time for a probe. If the selected instance's subject may have expired, returns a stand-in that addresses the whole queue group. */
+  /**
+   * Returns the instance to use when there is no time for a probe. If the selected instance's subject may
+   * have expired, returns a stand-in that addresses the whole queue group.
+   */
   fallbackInstance(): Instance<RoutedRequest> {
     const isSelectionRecent = this.#selectedForMs(this.#now) < REBALANCE_AFTER_MS.ready;
-    return (isSelectionRecent ? this.current : undefined) ?? new Instance(this.groupSubject, this.groupSubject);
+    return (
+      (isSelectionRecent ? this.current : undefined) ?? new Instance(this.groupSubject, this.groupSubject)
+    );
   }
 
   /** Returns how long the current search for a healthy instance has lasted, or 0 if no search is active. */
@@ -102,12 +132,15 @@ export class InstanceSelector {
     if (uncheckedForMs >= CHECK_INTERVAL_IN_USE_MS) this.checkHealth(instance);
     if (instance.state === "unready") return this.searchIfNeeded();
     if (!this.#isRebalanceDue(instance, now)) return;
-    // A discovery probe may be lost, or may find an unready instance. So the probe is repeated at a short interval.
+    // A discovery probe may be lost, or may find an unready instance. So the probe is repeated at a short
+    // interval.
     const intervalMs = Math.min(REBALANCE_AFTER_MS[instance.state], CHECK_INTERVAL_MIN_MS);
     if (now - this.#lastDiscoveryAt >= intervalMs) this.#discover();
   }
 
-  /** Sends a health check to `instance`, unless the previous check was less than `CHECK_INTERVAL_MIN_MS` ago. */
+  /**
+   * Sends a health check to `instance`, unless the previous check was less than `CHECK_INTERVAL_MIN_MS` ago.
+   */
   checkHealth(instance: Instance<RoutedRequest>): void {
     const sentAt = this.#now;
     const { subject } = instance;
@@ -144,14 +177,20 @@ export class InstanceSelector {
     const maxDelayMs = isBackoffLimited ? UNRESPONSIVE_BACKOFF.maxMs : Infinity;
     search.nextRoundAt = now + Math.min(backOffMs(ROUND_BACKOFF, search.probeRoundCount), maxDelayMs);
 
-    // If several probe rounds have found no ready instance while the selected instance still responds, then all instances are unready: the cluster itself is failing, and extra probes would not help.
-    const isClusterFailing = search.probeRoundCount > SUFFICIENT_PROBE_ROUNDS && current?.isUnresponsive(now) === false;
+    // If several probe rounds have found no ready instance while the selected instance still responds, then
+    // all instances are unready: the cluster itself is failing, and extra probes would not help.
+    const isClusterFailing =
+      search.probeRoundCount > SUFFICIENT_PROBE_ROUNDS && current?.isUnresponsive(now) === false;
     const isUrgent = (hasStuckRequests || search.probeRoundCount > 1) && !isClusterFailing;
     const probeCount = isUrgent ? PROBES_PER_ROUND : 1;
     for (let i = 0; i < probeCount; i += 1) this.#discover();
   }
 
-  /** Handles a permission error for the queue group's subject. Returns true if a discovery probe caused the error. Later requests are then sent straight to the queue group, so that the broker denies them too and their callers get the error. */
+  /**
+   * Handles a permission error for the queue group's subject. Returns true if a discovery probe caused the
+   * error. Later requests are then sent straight to the queue group, so that the broker denies them too and
+   * their callers get the error.
+   */
   handleGroupDenial(): boolean {
     if (!this.#prober.handleDenial()) return false;
     this.#select(this.#registerGroup(this.#now));
@@ -164,7 +203,8 @@ export class InstanceSelector {
    */
   handleInstanceDenial(id: string): boolean {
     const wasInstanceAddressed =
-      this.#prober.isTestingReachability(id) || this.#findById(id).some(({ subjectState }) => subjectState === "valid");
+      this.#prober.isTestingReachability(id) ||
+      this.#findById(id).some(({ subjectState }) => subjectState === "valid");
     if (wasInstanceAddressed) this.#prober.markUnreachable(id);
     return wasInstanceAddressed;
   }
@@ -178,7 +218,11 @@ export class InstanceSelector {
     return this.dependencies.clock.now();
   }
 
-  /** The current search for a healthy instance, or `undefined` if its next probe round is long overdue. A search survives short pauses without requests, because calls that find no leader are retried after a delay. If each retry started a new search, the probes would never back off. */
+  /**
+   * The current search for a healthy instance, or `undefined` if its next probe round is long overdue. A
+   * search survives short pauses without requests, because calls that find no leader are retried after a
+   * delay. If each retry started a new search, the probes would never back off.
+   */
   get #activeSearch(): ActiveSearch | undefined {
     const now = this.#now;
     const search = this.#search;
@@ -206,7 +250,8 @@ export class InstanceSelector {
   }
 
   #createDiscoveryListener(): DiscoveryListener {
-    // Sending to the whole queue group is the last resort, because the broker may deliver such requests to an unresponsive instance.
+    // Sending to the whole queue group is the last resort, because the broker may deliver such requests to an
+    // unresponsive instance.
     const onGroupFound = (sentAt: Instant): void => {
       const { current } = this;
       if (current === undefined || current.id === this.groupSubject || current.isFailing(this.#now))
@@ -247,7 +292,10 @@ export class InstanceSelector {
     return instance;
   }
 
-  /** Registers the whole queue group as a pseudo-instance, whose id is the group's subject. The pseudo-instance stands for all instances that this client can't address directly. */
+  /**
+   * Registers the whole queue group as a pseudo-instance, whose id is the group's subject. The
+   * pseudo-instance stands for all instances that this client can't address directly.
+   */
   #registerGroup(sentAt: Instant): Instance<RoutedRequest> {
     const subject = this.groupSubject;
     return this.#registerInstance(subject, { state: "ready", subject, connection: "" }, sentAt);

@@ -2,9 +2,16 @@ import type { Instant } from "@quorate/base";
 import type { InstanceInfo } from "../core/instance-subjects";
 import type { InstanceState } from "../transport";
 
-/** A request is sent without a prior probe only if the selected instance has responded within this time. So a client that was idle doesn't lose a write to an instance that hangs. */
+/**
+ * A request is sent without a prior probe only if the selected instance has responded within this time. So a
+ * client that was idle doesn't lose a write to an instance that hangs.
+ */
 const RECENT_RESPONSE_MS = 1000;
-/** A response counts as recent only if its request was sent within this time. An older response may have waited in the socket while this process was paused, and the broker may have closed the connection since. (A broker embedded in a member closes a connection after some seconds without a PONG.) */
+/**
+ * A response counts as recent only if its request was sent within this time. An older response may have
+ * waited in the socket while this process was paused, and the broker may have closed the connection since. (A
+ * broker embedded in a member closes a connection after some seconds without a PONG.)
+ */
 const RECENT_REQUEST_MS = 2000;
 /** An instance is unresponsive if it sends no response at all for this long after a health check. */
 const UNRESPONSIVE_MS = 400;
@@ -24,7 +31,10 @@ type Failover =
 const RESPONDED: Liveness = { kind: "responded" };
 const NO_FAILOVER: Failover = { kind: "none" };
 
-/** A client's view of one instance of a service: its reported readiness, the validity of its subject, its liveness and its failover state. These four states change independently of each other. */
+/**
+ * A client's view of one instance of a service: its reported readiness, the validity of its subject, its
+ * liveness and its failover state. These four states change independently of each other.
+ */
 export class Instance<Request> {
   /** The requests that await a response from this instance, with the time of sending, oldest first. */
   readonly inFlight = new Map<Request, Instant>();
@@ -69,7 +79,10 @@ export class Instance<Request> {
     if (this.#liveness.kind === "responded") this.#liveness = { kind: "awaiting-response", since: now };
   }
 
-  /** Records that a message to `subject` has not reached any service. Does nothing if the instance has reported a newer subject since. */
+  /**
+   * Records that a message to `subject` has not reached any service. Does nothing if the instance has
+   * reported a newer subject since.
+   */
   recordUndelivered(subject: string): void {
     if (subject === this.subject) this.subjectState = "gone";
   }
@@ -89,7 +102,8 @@ export class Instance<Request> {
 
   hasRespondedRecently(now: Instant): boolean {
     return (
-      now - this.#lastResponseAt < RECENT_RESPONSE_MS && now - this.#newestAnsweredRequestSentAt < RECENT_REQUEST_MS
+      now - this.#lastResponseAt < RECENT_RESPONSE_MS &&
+      now - this.#newestAnsweredRequestSentAt < RECENT_REQUEST_MS
     );
   }
 

@@ -6,7 +6,10 @@ import type { Headers, RequestResult, Transport } from "../transport";
 export interface ProberDependencies {
   readonly transport: Pick<Transport, "request">;
   readonly clock: Clock;
-  /** For each instance inbox: whether this connection can send to the inbox, and when that was learned. The probers of all subjects share this map. */
+  /**
+   * For each instance inbox: whether this connection can send to the inbox, and when that was learned. The
+   * probers of all subjects share this map.
+   */
   readonly reachable: Map<string, { readonly isReachable: boolean; readonly at: Instant }>;
   /** Called for each probe that is answered or denied. */
   readonly onProbeResult?: ((headers: Headers | undefined) => void) | undefined;
@@ -18,22 +21,33 @@ export interface DiscoveryListener {
   /** Called if the instance that has responded can be reached only through the queue group. */
   readonly onGroupFound: (sentAt: Instant) => void;
   readonly onUnreachable: (id: string) => void;
-  /** Called if a discovery probe has failed. The queued requests would fail in the same way, so they need not wait any longer. */
+  /**
+   * Called if a discovery probe has failed. The queued requests would fail in the same way, so they need not
+   * wait any longer.
+   */
   readonly onFailure: (result: RequestResult) => void;
 }
 
 /** The timeout of a probe. The timeout is long, because on a slow link even a late response is useful. */
 const PROBE_TIMEOUT_MS = 30_000;
-/** How long the client caches whether an instance's inbox is reachable. After this time, the client tests the inbox again. */
+/**
+ * How long the client caches whether an instance's inbox is reachable. After this time, the client tests the
+ * inbox again.
+ */
 const REACHABILITY_TTL_MS = 60_000;
 
 /**
- * Sends the discovery probes and health checks for one queue group subject. The receiver's transport answers a probe itself, in every release, so the service never sees the probe.
+ * Sends the discovery probes and health checks for one queue group subject. The receiver's transport answers
+ * a probe itself, in every release, so the service never sees the probe.
  *
- * A user's permissions, an account import or a leaf node may block messages to an instance's inbox. So an instance counts as found only when a probe to the instance's own subject has been answered.
+ * A user's permissions, an account import or a leaf node may block messages to an instance's inbox. So an
+ * instance counts as found only when a probe to the instance's own subject has been answered.
  */
 export class Prober {
-  /** The instances whose own subject is being tested for reachability, by id. The value is the number of discovery probes that had been sent when the test started. */
+  /**
+   * The instances whose own subject is being tested for reachability, by id. The value is the number of
+   * discovery probes that had been sent when the test started.
+   */
   readonly #reachabilityTests = new Map<string, number>();
   #discoveryCount = 0;
   #pendingDiscoveries = 0;
@@ -77,7 +91,10 @@ export class Prober {
     });
   }
 
-  /** Handles the broker's permission error for the queue group's subject. Returns true if a discovery probe may have caused the error. */
+  /**
+   * Handles the broker's permission error for the queue group's subject. Returns true if a discovery probe
+   * may have caused the error.
+   */
   handleDenial(): boolean {
     if (this.#pendingDiscoveries === 0) return false;
     this.#pendingDiscoveries -= 1;
@@ -110,7 +127,8 @@ export class Prober {
     if (isReachable === false) return this.listener.onGroupFound(sentAt);
     const discoveryCountAtTestStart = this.#reachabilityTests.get(id);
     if (discoveryCountAtTestStart === undefined) this.#testReachability(id, info.subject);
-    // Messages keep their order. So if the instance responds to a later discovery probe before it responds to the reachability test, the test message was dropped.
+    // Messages keep their order. So if the instance responds to a later discovery probe before it responds to
+    // the reachability test, the test message was dropped.
     else if (discoveryNumber > discoveryCountAtTestStart) this.markUnreachable(id);
   }
 

@@ -37,7 +37,10 @@ type RouteState =
 
 /** The interval at which a route checks its queued and in-flight requests for timeouts. */
 const TICK_MS = 100;
-/** How long writes wait for the search to find a ready instance. After this time, writes are sent to the selected instance although it is unready. */
+/**
+ * How long writes wait for the search to find a ready instance. After this time, writes are sent to the
+ * selected instance although it is unready.
+ */
 const WAIT_FOR_READY_MS = 400;
 /** The gRPC status code INVALID_ARGUMENT. */
 const INVALID_ARGUMENT = 3;
@@ -154,7 +157,9 @@ export class Route {
     this.#selector.searchIfNeeded();
   }
 
-  /** Called when `instance` has just responded. If it is the selected instance, sends it the queued requests. */
+  /**
+   * Called when `instance` has just responded. If it is the selected instance, sends it the queued requests.
+   */
   #flushQueue(instance: Instance<RoutedRequest>): void {
     if (instance !== this.#selector.current) return;
     for (const request of this.#queue.toArray()) {
@@ -163,7 +168,10 @@ export class Route {
     }
   }
 
-  /** Sends a request that was queued. If the request is too large, the transport throws. The original caller has returned by now and can't catch the exception, so the caller's callback gets an error response. */
+  /**
+   * Sends a request that was queued. If the request is too large, the transport throws. The original caller
+   * has returned by now and can't catch the exception, so the caller's callback gets an error response.
+   */
   #sendQueued(request: RoutedRequest, instance: Instance<RoutedRequest>): void {
     if (this.#now >= request.deadline) return request.callback({ kind: "not-sent" });
     try {

@@ -4,7 +4,10 @@ import type { Headers, RequestOptions, RequestResult } from "../transport";
 import type { Instance } from "./instance";
 
 export interface InstanceRequestOptions extends RequestOptions {
-  /** False marks the request as a read, which may be sent to several instances. Any other request is treated as a write, and reaches at most one instance. */
+  /**
+   * False marks the request as a read, which may be sent to several instances. Any other request is treated
+   * as a write, and reaches at most one instance.
+   */
   readonly isWrite?: boolean;
 }
 

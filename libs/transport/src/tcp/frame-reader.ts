@@ -17,12 +17,18 @@ export class FrameError extends RangeError {
   readonly code = "frame";
 }
 
-/** Splits the byte stream of a TCP connection into messages. A payload is a view into a buffer, and is valid only until `receive` returns. */
+/**
+ * Splits the byte stream of a TCP connection into messages. A payload is a view into a buffer, and is valid
+ * only until `receive` returns.
+ */
 export class FrameReader {
   /** The buffer for a message that has arrived only in part. */
   #partialFrame: Buffer = Buffer.allocUnsafeSlow(64 * 1024);
   #partialFrameBytes = 0;
-  /** The subject of the previous message. The next message usually has the same subject, and then reuses this string. */
+  /**
+   * The subject of the previous message. The next message usually has the same subject, and then reuses this
+   * string.
+   */
   #lastSubject = "";
 
   constructor(private readonly receive: LinkReceiver) {}
@@ -39,7 +45,10 @@ export class FrameReader {
     if (offset < bytes.length) this.#append(bytes, offset, bytes.length);
   }
 
-  /** Appends bytes to the partially received message, and delivers the message once it is complete. Returns the number of bytes consumed. */
+  /**
+   * Appends bytes to the partially received message, and delivers the message once it is complete. Returns
+   * the number of bytes consumed.
+   */
   #continuePartial(bytes: Buffer): number {
     const missingLengthBytes = Math.max(0, LENGTH_BYTES - this.#partialFrameBytes);
     const lengthPrefixBytes = Math.min(missingLengthBytes, bytes.length);
@@ -59,7 +68,8 @@ export class FrameReader {
   }
 
   #append(bytes: Buffer, from: number, to: number): void {
-    if (this.#partialFrameBytes + to - from > this.#partialFrame.length) this.#growPartialFrame(this.#partialFrameBytes + to - from);
+    if (this.#partialFrameBytes + to - from > this.#partialFrame.length)
+      this.#growPartialFrame(this.#partialFrameBytes + to - from);
     bytes.copy(this.#partialFrame, this.#partialFrameBytes, from, to);
     this.#partialFrameBytes += to - from;
   }

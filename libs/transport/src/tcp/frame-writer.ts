@@ -13,7 +13,10 @@ const CHARACTER_BYTES_MAX = 3;
 /** The pool of write buffers, which all connections of the process share. */
 const chunkPool = new ChunkPool();
 
-/** Writes messages to a socket as frames. The messages of one turn of the event loop are batched into one system call. */
+/**
+ * Writes messages to a socket as frames. The messages of one turn of the event loop are batched into one
+ * system call.
+ */
 export class FrameWriter {
   #chunk: Buffer | undefined;
   #usedBytes = 0;

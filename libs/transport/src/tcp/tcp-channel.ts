@@ -5,7 +5,10 @@ import type { PeerChannel } from "../direct/peer-channels";
 import { FrameError, FrameReader } from "./frame-reader";
 import { FrameWriter } from "./frame-writer";
 
-/** If the socket has buffered more unsent bytes than this, further messages go through the broker instead of this direct connection. */
+/**
+ * If the socket has buffered more unsent bytes than this, further messages go through the broker instead of
+ * this direct connection.
+ */
 const UNSENT_BYTES_MAX = 32 * 1024 * 1024;
 
 /** A {@link PeerChannel} over a TCP connection whose peer has been authenticated. */
@@ -28,7 +31,8 @@ export class TcpChannel implements PeerChannel {
       try {
         reader.read(bytes);
       } catch (error) {
-        // An exception thrown by a message receiver crashes the process, just as it does for a message from the broker.
+        // An exception thrown by a message receiver crashes the process, just as it does for a message from
+        // the broker.
         if (!(error instanceof FrameError)) throw error;
         socket.destroy();
       }

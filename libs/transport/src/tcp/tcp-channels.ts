@@ -16,12 +16,18 @@ export interface TcpChannelsOptions {
         readonly isEncrypted?: boolean | undefined;
       }
     | undefined;
-  /** The hosts that peers are told to connect to. Default: the listen host, or, if that is a wildcard address, the local address of the connection to the broker. */
+  /**
+   * The hosts that peers are told to connect to. Default: the listen host, or, if that is a wildcard address,
+   * the local address of the connection to the broker.
+   */
   readonly advertisedHosts?: readonly string[] | undefined;
 }
 
 export interface TcpChannelsDependencies {
-  /** Called if the process can't listen, or can't accept a connection. Peers then reach this process through the broker. */
+  /**
+   * Called if the process can't listen, or can't accept a connection. Peers then reach this process through
+   * the broker.
+   */
   readonly cannotListen: (error: Error) => void;
   /** Returns false if the process can't afford another connection. Default: all are admitted. */
   readonly admit?: (socket: Socket) => boolean;
@@ -43,10 +49,16 @@ const TLS_OPTIONS = {
 } as const;
 /** The timeout of a handshake, which is enough for a slow network. */
 const HANDSHAKE_MS = 3000;
-/** The maximum number of incoming connections, which exceeds the number of processes in any cluster. Further connections are closed. */
+/**
+ * The maximum number of incoming connections, which exceeds the number of processes in any cluster. Further
+ * connections are closed.
+ */
 const CONNECTIONS_MAX = 4096;
 
-/** Opens and accepts direct TCP connections between processes. By default, a direct connection is encrypted if the connection to the broker is encrypted. */
+/**
+ * Opens and accepts direct TCP connections between processes. By default, a direct connection is encrypted if
+ * the connection to the broker is encrypted.
+ */
 export class TcpChannels implements PeerChannels {
   readonly #expectedChannelsBySecretId = new Map<string, ExpectedIncomingChannel>();
   #server: Server | undefined;
@@ -69,7 +81,8 @@ export class TcpChannels implements PeerChannels {
     if (listen === undefined || this.#server !== undefined) return;
     const host = listen.host ?? localAddress;
     const scheme = (listen.isEncrypted ?? isEncrypted) ? "tls" : "tcp";
-    const server = (this.#server = scheme === "tls" ? this.#createEncryptedServer() : this.#createPlainServer());
+    const server = (this.#server =
+      scheme === "tls" ? this.#createEncryptedServer() : this.#createPlainServer());
     server.maxConnections = CONNECTIONS_MAX;
     server.on("connection", (socket: Socket) => {
       if (this.dependencies.admit?.(socket) === false) socket.destroy();
@@ -97,8 +110,10 @@ export class TcpChannels implements PeerChannels {
     const [address, ...remainingAddresses] = addresses;
     if (address === undefined) return done(undefined);
     const [, scheme, host = "", port] = /^(tls|tcp):\/\/(.+):(\d{1,5})$/.exec(address) ?? [];
-    // A peer's loopback address is skipped unless the broker is local. If the peer runs on another machine, that address would lead to an unrelated program on this machine.
-    if (host === "" || (isLoopback(host) && !this.#isBrokerLocal)) return this.dial(remainingAddresses, secret, done);
+    // A peer's loopback address is skipped unless the broker is local. If the peer runs on another machine,
+    // that address would lead to an unrelated program on this machine.
+    if (host === "" || (isLoopback(host) && !this.#isBrokerLocal))
+      return this.dial(remainingAddresses, secret, done);
     const endpoint = { host, port: Number(port) };
     let isAttemptFinished = false;
     const finishAttempt = (channel?: PeerChannel): void => {

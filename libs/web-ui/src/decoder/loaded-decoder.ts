@@ -31,7 +31,10 @@ const PASS_THROUGH_POLICY: ScriptRules = { createScript: (code) => code };
 
 export const isDecoderLoaded = new ObservableValue(false);
 
-/** Fetches and runs the script that decodes values. A dynamic `import()` is avoided, because it would need a more permissive content security policy, and because browsers cache a failed import. */
+/**
+ * Fetches and runs the script that decodes values. A dynamic `import()` is avoided, because it would need a
+ * more permissive content security policy, and because browsers cache a failed import.
+ */
 export async function loadDecoder(signal: AbortSignal): Promise<void> {
   const code = await readText("web-ui-decoder.js", signal);
   const policy =

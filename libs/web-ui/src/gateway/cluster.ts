@@ -41,11 +41,16 @@ export async function readRevisionTimes(
 }
 
 /** Returns a revision before which everything was written more than `agoMs` ago, by the gateway's clock. */
-export async function readRevisionAt(agoMs: number, currentRevision: number, signal: AbortSignal): Promise<number> {
+export async function readRevisionAt(
+  agoMs: number,
+  currentRevision: number,
+  signal: AbortSignal,
+): Promise<number> {
   const targetTime = (await readOverview(signal)).time - agoMs;
   let low = 1;
   let high = currentRevision;
-  // Each request reads the write times of evenly spaced sample revisions, and narrows the search range to the gap between two samples. If the write times are unknown, the range stays wide and the search ends.
+  // Each request reads the write times of evenly spaced sample revisions, and narrows the search range to the
+  // gap between two samples. If the write times are unknown, the range stays wide and the search ends.
   for (let step = Infinity; step > 1 && low <= high;) {
     const nextStep = Math.ceil((high - low + 1) / TIMED_REVISIONS_MAX);
     if (nextStep >= step) break;

@@ -1,4 +1,5 @@
-// Reads and writes keys through the gateway's HTTP/JSON API. In this file a key is a string, percent-encoded by `keyText`. In etcd's JSON, bytes are base64, numbers are strings, and zero values are omitted.
+// Reads and writes keys through the gateway's HTTP/JSON API. In this file a key is a string, percent-encoded
+// by `keyText`. In etcd's JSON, bytes are base64, numbers are strings, and zero values are omitted.
 import { parseKeyText, keyText } from "@quorate/inspection";
 import { latin1ToBytes, bytesToLatin1 } from "../values/latin1";
 import { call, OUT_OF_RANGE, RefusedError } from "./requests";
@@ -70,7 +71,10 @@ export async function readRevision(prefix: string, signal: AbortSignal): Promise
   );
 }
 
-/** Yields the key's versions that precede `newest`, in reverse order, back to the key's creation or to the last compaction. */
+/**
+ * Yields the key's versions that precede `newest`, in reverse order, back to the key's creation or to the
+ * last compaction.
+ */
 export async function* earlierVersions(
   newest: KeyVersion,
   signal: AbortSignal,

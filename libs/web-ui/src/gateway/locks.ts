@@ -1,4 +1,5 @@
-// Finds locks and elections by scanning keys and leases, because no member keeps a list of them. A lock or election consists only of keys of the form `NAME/LEASE`, with the lease id in hexadecimal.
+// Finds locks and elections by scanning keys and leases, because no member keeps a list of them. A lock or
+// election consists only of keys of the form `NAME/LEASE`, with the lease id in hexadecimal.
 import { latin1ToBytes } from "../values/latin1";
 import { contenderName } from "../values/contenders";
 import { coveredParts, isCovered, NO_END, prefixRange, type KeyRange } from "../values/key-ranges";
@@ -42,7 +43,10 @@ interface RangeJson {
   readonly more?: boolean;
 }
 
-/** Finds the names of locks and elections. The search is run repeatedly, so in a large store it limits its scans and caches their result. */
+/**
+ * Finds the names of locks and elections. The search is run repeatedly, so in a large store it limits its
+ * scans and caches their result.
+ */
 export class LockSearch {
   #cachedResult: { readonly result: LockSearchResult; readonly searchedAt: number } | undefined;
   #leaseScanResult: LockSearchResult | undefined;
@@ -53,23 +57,31 @@ export class LockSearch {
   ) {}
 
   async run(signal: AbortSignal): Promise<LockSearchResult> {
-    if (this.#cachedResult && performance.now() - this.#cachedResult.searchedAt < LARGE_STORE_SEARCH_INTERVAL_MS)
+    if (
+      this.#cachedResult &&
+      performance.now() - this.#cachedResult.searchedAt < LARGE_STORE_SEARCH_INTERVAL_MS
+    )
       return this.#cachedResult.result;
     const keyScanResult = await searchKeys(this.prefix, this.rights.readable, signal);
-    // If there are too many leases to scan them all, the lease scan is not repeated. A failure is ignored, because leases can't be read without a leader.
+    // If there are too many leases to scan them all, the lease scan is not repeated. A failure is ignored,
+    // because leases can't be read without a leader.
     if (!keyScanResult.isComplete && this.rights.readsAll && this.#leaseScanResult?.isComplete !== false)
       this.#leaseScanResult = await searchLeases(signal).catch(() => undefined);
     const allNames = new Set([...keyScanResult.names, ...(this.#leaseScanResult?.names ?? [])]);
     const names = [...allNames].filter((name) => `${name}/`.startsWith(this.prefix)).sort();
     const isComplete =
-      (keyScanResult.isComplete || this.#leaseScanResult?.isComplete === true) && names.length <= LISTED_LOCKS_MAX;
+      (keyScanResult.isComplete || this.#leaseScanResult?.isComplete === true) &&
+      names.length <= LISTED_LOCKS_MAX;
     const result = { names: names.slice(0, LISTED_LOCKS_MAX), isComplete };
     this.#cachedResult = keyScanResult.isComplete ? undefined : { result, searchedAt: performance.now() };
     return result;
   }
 }
 
-/** Scans the first keys under `prefix` for locks. Requests only the ranges that the user may read, so that no "permission denied" entries land in the audit log. */
+/**
+ * Scans the first keys under `prefix` for locks. Requests only the ranges that the user may read, so that no
+ * "permission denied" entries land in the audit log.
+ */
 async function searchKeys(
   prefix: string,
   readable: readonly KeyRange[],
@@ -88,7 +100,10 @@ async function searchKeys(
   return { names, isComplete: ranges.length <= SCANNED_RANGES_MAX };
 }
 
-/** Scans the keys attached to the oldest and the newest leases for locks. This helps in a store with too many keys to scan, which often has few leases. */
+/**
+ * Scans the keys attached to the oldest and the newest leases for locks. This helps in a store with too many
+ * keys to scan, which often has few leases.
+ */
 async function searchLeases(signal: AbortSignal): Promise<LockSearchResult> {
   const allIds = await readLeaseIds(signal);
   const ids = allIds.filter(

@@ -14,7 +14,10 @@ const GRPC_CODES_BY_NAME: Readonly<Record<string, number>> = {
 };
 
 const LOGOUT_TIMEOUT_MS = 5000;
-/** The timeout of an HTTP request to the gateway. The gateway's own timeouts are much shorter, so this timeout expires only if the gateway hangs. */
+/**
+ * The timeout of an HTTP request to the gateway. The gateway's own timeouts are much shorter, so this timeout
+ * expires only if the gateway hangs.
+ */
 const REQUEST_TIMEOUT_MS = 30_000;
 
 /** The gateway has responded with an error. */
@@ -59,22 +62,33 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
   /** Aborts the request when its time is up. Default: 30 s from now. */
   readonly deadline?: AbortSignal;
-  /** If true, the request is rejected at once while the cluster has no leader, and a streaming response ends when the leader is lost. */
+  /**
+   * If true, the request is rejected at once while the cluster has no leader, and a streaming response ends
+   * when the leader is lost.
+   */
   readonly needsLeader?: boolean;
   /** The auth token to send. Default: the token of the current login session. */
   readonly token?: string;
 }
 
-/** The user's login session. The auth token is kept in `sessionStorage`, and so lasts as long as the browser tab. The token is not a cookie, so other sites can't make the browser send it. */
+/**
+ * The user's login session. The auth token is kept in `sessionStorage`, and so lasts as long as the browser
+ * tab. The token is not a cookie, so other sites can't make the browser send it.
+ */
 export const session = {
-  /** Becomes true when a request is rejected for lack of a valid token, and stays true until the next login. */
+  /**
+   * Becomes true when a request is rejected for lack of a valid token, and stays true until the next login.
+   */
   needsLogin: new ObservableValue(false),
 
   get user(): string | undefined {
     return sessionStorage.getItem("user") ?? undefined;
   },
 
-  /** True if the user logged in while the cluster had no leader. The token of such a login only allows reading the members' health. */
+  /**
+   * True if the user logged in while the cluster had no leader. The token of such a login only allows reading
+   * the members' health.
+   */
   get isHealthOnly(): boolean {
     return sessionStorage.getItem("token")?.startsWith("health.") === true;
   },
@@ -151,7 +165,8 @@ export async function* stream<Result>(
       }
     }
   } finally {
-    // Frees the connection, because a browser opens at most six connections to a host. `cancel` rejects if the stream has already failed, which is ignored.
+    // Frees the connection, because a browser opens at most six connections to a host. `cancel` rejects if
+    // the stream has already failed, which is ignored.
     reader.cancel().catch(() => undefined);
   }
 }
@@ -189,7 +204,8 @@ async function post(path: string, request: object, options: CallOptions): Promis
     await mapNetworkError(response.text()),
     response.headers.get("Quorate-Outcome") === "unknown",
   );
-  // A health-only token (from a login without a leader) is rejected for nearly all requests, even while it is valid. So only a rejected overview request proves that such a token has expired.
+  // A health-only token (from a login without a leader) is rejected for nearly all requests, even while it is
+  // valid. So only a rejected overview request proves that such a token has expired.
   const provesExpiry = !session.isHealthOnly || path === "inspection/overview";
   if (refusal.needsLogin && provesExpiry && token === sessionStorage.getItem("token"))
     session.needsLogin.set(true);

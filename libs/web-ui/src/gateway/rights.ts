@@ -1,10 +1,16 @@
 import { coveredParts, NO_END, type KeyRange } from "../values/key-ranges";
 import { call, session } from "./requests";
 
-/** The user's permissions. The web UI uses them only to decide what to offer and request. The members still authorize each request. */
+/**
+ * The user's permissions. The web UI uses them only to decide what to offer and request. The members still
+ * authorize each request.
+ */
 export interface Rights {
   readonly readable: readonly KeyRange[];
-  /** The key ranges of the user's read permissions, exactly as the roles list them. In `readable`, the same ranges are merged. */
+  /**
+   * The key ranges of the user's read permissions, exactly as the roles list them. In `readable`, the same
+   * ranges are merged.
+   */
   readonly granted: readonly KeyRange[];
   readonly readsAll: boolean;
   readonly mayWrite: boolean;

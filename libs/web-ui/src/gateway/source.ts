@@ -1,4 +1,7 @@
-/** What must be available for a data source of the web UI to stay up to date. Each requirement includes the requirements before it in this list. */
+/**
+ * What must be available for a data source of the web UI to stay up to date. Each requirement includes the
+ * requirements before it in this list.
+ */
 export const REQUIREMENTS = ["gateway", "leader", "watches"] as const;
 export type Requirement = (typeof REQUIREMENTS)[number];
 

@@ -1,4 +1,5 @@
-// Data sources that follow changes with an etcd watch. Each source keeps its resume revision in the value that it yields, so no event is lost when the source restarts after a failure.
+// Data sources that follow changes with an etcd watch. Each source keeps its resume revision in the value
+// that it yields, so no event is lost when the source restarts after a failure.
 import { afterPrefix } from "@quorate/base";
 import { parseKeyText } from "@quorate/inspection";
 import {
@@ -19,7 +20,9 @@ export const CHANGES_MAX = 100;
 export interface WatchRequest {
   readonly key: string;
   readonly isPrefix?: boolean;
-  /** The start revision. If that revision was compacted, the watch begins at the oldest remaining revision. */
+  /**
+   * The start revision. If that revision was compacted, the watch begins at the oldest remaining revision.
+   */
   readonly from: number;
   readonly onlyDeletes?: boolean;
   readonly withPrevious?: boolean;
@@ -27,7 +30,10 @@ export interface WatchRequest {
 
 /** A change of a key. */
 export interface KeyEvent extends KeyVersion {
-  /** The key's previous value. `undefined` if the key is new, if the watch didn't request previous values, or if the previous value was compacted. */
+  /**
+   * The key's previous value. `undefined` if the key is new, if the watch didn't request previous values, or
+   * if the previous value was compacted.
+   */
   readonly previous: Uint8Array | undefined;
 }
 
@@ -51,7 +57,9 @@ export interface KeyHistory extends WatchPosition {
 export interface ChangeList<Item> extends WatchPosition {
   /** The changes, newest first. */
   readonly items: readonly Item[];
-  /** The number of changes that were hidden as noise, such as the routine updates of Kubernetes' controllers. */
+  /**
+   * The number of changes that were hidden as noise, such as the routine updates of Kubernetes' controllers.
+   */
   readonly noiseCount: number;
   /**
    * The store's revision when the list was first read. The watch has caught up once `nextRevision` is beyond
@@ -72,21 +80,27 @@ interface WatchJson {
 
 const ZERO_BYTE_KEY = Uint8Array.of(0);
 
-/** Returns a data source that follows the history of a key. Each version since the key's creation costs one read. Versions from before an earlier deletion can only be found by a watch through the store's whole history. So that search runs only if the user requests it, or if the key doesn't exist now. */
+/**
+ * Returns a data source that follows the history of a key. Each version since the key's creation costs one
+ * read. Versions from before an earlier deletion can only be found by a watch through the store's whole
+ * history. So that search runs only if the user requests it, or if the key doesn't exist now.
+ */
 export function keyHistory(key: string, wantsFullHistory: boolean): Source<KeyHistory> {
   return {
     needs: "watches",
     async *run(signal, lastHistory) {
       const { keyVersion: latestVersion, revision } = await readKey(key, 0, signal);
       const resumedHistory = isResumable(lastHistory, revision) ? lastHistory : undefined;
-      const isFullHistory = resumedHistory?.isFullHistory ?? (wantsFullHistory || latestVersion === undefined);
+      const isFullHistory =
+        resumedHistory?.isFullHistory ?? (wantsFullHistory || latestVersion === undefined);
       let versions = resumedHistory?.versions ?? [];
       let position: WatchPosition = resumedHistory ?? startAt(isFullHistory ? 1 : revision + 1);
       const addVersionsToHistory = (addedVersions: readonly (KeyVersion | undefined)[]): KeyHistory => {
         const mergedVersions = [...versions, ...addedVersions].filter((version) => version !== undefined);
         const byRevision = new Map(mergedVersions.map((version) => [version.revision, version]));
         versions = [...byRevision.values()].sort((a, b) => b.revision - a.revision).slice(0, VERSIONS_MAX);
-        // While the watch is still catching up, the newest version that it has delivered is not the key's current version.
+        // While the watch is still catching up, the newest version that it has delivered is not the key's
+        // current version.
         const newestVersion = (versions[0]?.revision ?? 0) > revision ? versions[0] : latestVersion;
         return { ...position, versions, current: newestVersion?.value && newestVersion, isFullHistory };
       };
@@ -97,7 +111,8 @@ export function keyHistory(key: string, wantsFullHistory: boolean): Source<KeyHi
         if (versions.length === VERSIONS_MAX) break;
       }
       for await (const update of watch({ key, from: position.nextRevision }, position, signal)) {
-        // After a compaction, no event remains for the version that the key had at the compaction revision. So that version is read with a range request.
+        // After a compaction, no event remains for the version that the key had at the compaction revision.
+        // So that version is read with a range request.
         const isCompacted = update.position.compactRevision !== position.compactRevision;
         const readAtCompaction = isCompacted
           ? await readKey(key, update.position.nextRevision, signal)
@@ -136,7 +151,9 @@ export function changeList<Item extends { readonly revision: number }>(
         signal,
       )) {
         const classifiedEvents = events.map(toItem);
-        const addedItems = classifiedEvents.filter((item): item is Item => item !== undefined && item !== "noise");
+        const addedItems = classifiedEvents.filter(
+          (item): item is Item => item !== undefined && item !== "noise",
+        );
         const noiseCount = list.noiseCount + classifiedEvents.filter((item) => item === "noise").length;
         list = {
           ...list,
@@ -154,8 +171,14 @@ function startAt(nextRevision: number): WatchPosition {
   return { nextRevision, compactRevision: undefined };
 }
 
-/** True if a watch can resume at its last position. After a restore from backup, the store may be behind that position, and then the changes shown so far no longer apply. */
-function isResumable<T extends WatchPosition>(lastPosition: T | undefined, revision: number): lastPosition is T {
+/**
+ * True if a watch can resume at its last position. After a restore from backup, the store may be behind that
+ * position, and then the changes shown so far no longer apply.
+ */
+function isResumable<T extends WatchPosition>(
+  lastPosition: T | undefined,
+  revision: number,
+): lastPosition is T {
   return lastPosition !== undefined && lastPosition.nextRevision <= revision + 1;
 }
 

@@ -17,7 +17,10 @@ export function useRightsSource(): Live<Rights> {
   return useLive(RIGHTS_SOURCE, [session.user]);
 }
 
-/** Renders its children once the user's permissions are loaded. Stale permissions are good enough, because the members authorize each request anyway. */
+/**
+ * Renders its children once the user's permissions are loaded. Stale permissions are good enough, because the
+ * members authorize each request anyway.
+ */
 export function WithRights({
   children,
 }: {
@@ -31,7 +34,10 @@ export function WithRights({
   );
 }
 
-/** Renders its children if the user may read the whole key range. Otherwise renders a list of the ranges that the user may read, so that no forbidden request is sent. */
+/**
+ * Renders its children if the user may read the whole key range. Otherwise renders a list of the ranges that
+ * the user may read, so that no forbidden request is sent.
+ */
 export function IfReadable({
   range,
   routeForPrefix = (prefix) => ({ view: "keys", prefix }),

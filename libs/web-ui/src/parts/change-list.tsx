@@ -8,7 +8,10 @@ import { polled, useLive } from "../loading";
 import { replaceRoute, useRoute } from "../router";
 import { Loaded } from "./loaded";
 
-/** Finds the revision at which a list of changes begins, and stores that revision in the URL. So a shared link or the back button shows the same list. */
+/**
+ * Finds the revision at which a list of changes begins, and stores that revision in the URL. So a shared link
+ * or the back button shows the same list.
+ */
 export function FromRevision({
   prefix,
   agoMs,

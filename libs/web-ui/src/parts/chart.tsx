@@ -34,7 +34,10 @@ const SECONDS_MOVED_BY_KEYBOARD_KEY: Readonly<Record<string, number>> = {
 const NEARBY_FRACTION = 0.015;
 const TOOLTIP_EVENTS_MAX = 3;
 
-/** A time-series chart. The user selects a second with the mouse, a finger or the arrow keys to see its values. A screen reader presents the chart as a slider over time. */
+/**
+ * A time-series chart. The user selects a second with the mouse, a finger or the arrow keys to see its
+ * values. A screen reader presents the chart as a slider over time.
+ */
 export function Chart({ title, times, lines, scale, events, selectedTime, onSelect }: ChartProps): VNode {
   const firstTime = times[0]!;
   const lastTime = times.at(-1)!;
@@ -46,7 +49,13 @@ export function Chart({ title, times, lines, scale, events, selectedTime, onSele
       (event) => Math.abs(clampTime(event.time / 1000) - time) <= Math.max(1, NEARBY_FRACTION * times.length),
     )
     .slice(-TOOLTIP_EVENTS_MAX);
-  const { container, plot } = usePlot({ times, lines, scale, markers: markedEvents, selectedTime: selectedTime && time });
+  const { container, plot } = usePlot({
+    times,
+    lines,
+    scale,
+    markers: markedEvents,
+    selectedTime: selectedTime && time,
+  });
   const onPointer = ({ clientX }: PointerEvent): void => onSelect(clampTime(plot.current!.timeAt(clientX)));
   const onKey = (event: KeyboardEvent): void => {
     if (event.key === "Escape") return onSelect(undefined);
@@ -87,7 +96,9 @@ export function Chart({ title, times, lines, scale, events, selectedTime, onSele
           <div
             class="tip legend"
             style={
-              time - firstTime < lastTime - time ? { left: `${x + 12}px` } : { right: `calc(100% - ${x - 12}px)` }
+              time - firstTime < lastTime - time
+                ? { left: `${x + 12}px` }
+                : { right: `calc(100% - ${x - 12}px)` }
             }
           >
             <b>{timeOfDayText(1000 * time)}</b> <Values lines={lines} index={time - firstTime} />

@@ -20,7 +20,10 @@ export function Charts({
   const [selectedTime, setSelectedTime] = useState<number>();
   const statsBySecondsAgo = new Map(seconds.map((second) => [second.secondsAgo, second]));
   const oldestAgeSeconds = 60 * Math.ceil((seconds.at(-1)?.secondsAgo ?? 1) / 60);
-  const ages = Array.from({ length: oldestAgeSeconds - INCOMPLETE_SECONDS + 1 }, (_, index) => oldestAgeSeconds - index);
+  const ages = Array.from(
+    { length: oldestAgeSeconds - INCOMPLETE_SECONDS + 1 },
+    (_, index) => oldestAgeSeconds - index,
+  );
   const times = ages.map((age) => Math.floor(time / 1000) - age);
   const createLine = (
     name: string,
@@ -30,7 +33,9 @@ export function Charts({
   ): Line => ({
     name,
     colour,
-    values: ages.map((age) => (statsBySecondsAgo.has(age) ? valueOf(statsBySecondsAgo.get(age)!) : idleValue)),
+    values: ages.map((age) =>
+      statsBySecondsAgo.has(age) ? valueOf(statsBySecondsAgo.get(age)!) : idleValue,
+    ),
   });
   const requestLines = [
     createLine("reads", "--blue", 0, (second) => countOutcomes(second).reads),

@@ -4,7 +4,10 @@ import { commandParts } from "../values/commands";
 
 const COPIED_CONFIRMATION_MS = 1500;
 
-/** A hook that returns `copy`, which puts a text on the clipboard, and `isCopied`, which is true for a moment after a copy. */
+/**
+ * A hook that returns `copy`, which puts a text on the clipboard, and `isCopied`, which is true for a moment
+ * after a copy.
+ */
 export function useCopy(): { readonly copy: (text: string) => void; readonly isCopied: boolean } {
   const [isCopied, setCopied] = useState(false);
   const copy = (text: string): void => {

@@ -1,4 +1,5 @@
-// The form controls with which a user changes what a view shows. Each control keeps its DOM element when the URL changes, so that it keeps the keyboard focus.
+// The form controls with which a user changes what a view shows. Each control keeps its DOM element when the
+// URL changes, so that it keeps the keyboard focus.
 import type { ComponentChildren, VNode } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { goTo, useRoute } from "../router";
@@ -78,7 +79,10 @@ export function Toggle({
   );
 }
 
-/** The Previous and Next buttons of a paginated list. The buttons are placed above the list, so that a keyboard user reaches them without tabbing through the list. */
+/**
+ * The Previous and Next buttons of a paginated list. The buttons are placed above the list, so that a
+ * keyboard user reaches them without tabbing through the list.
+ */
 export function Pager({
   list,
   itemsLabel,
@@ -114,7 +118,10 @@ export function Pager({
   );
 }
 
-/** The heading of a details card that the user has just opened. The heading takes the focus, and on a small screen scrolls the card into view. */
+/**
+ * The heading of a details card that the user has just opened. The heading takes the focus, and on a small
+ * screen scrolls the card into view.
+ */
 export function OpenedHeading({ children }: { readonly children: ComponentChildren }): VNode {
   const heading = useRef<HTMLHeadingElement>(null);
   useLayoutEffect(() => {

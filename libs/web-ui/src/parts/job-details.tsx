@@ -18,7 +18,10 @@ const MS_BY_TIME_UNIT: Readonly<Record<string, number>> = {
   hours: 3_600_000,
   days: 86_400_000,
 };
-/** The largest number that can be entered as a job's delay. Whatever the time unit, a larger number is surely a typo. */
+/**
+ * The largest number that can be entered as a job's delay. Whatever the time unit, a larger number is surely
+ * a typo.
+ */
 const DELAY_MAX = 100_000;
 
 /** Shows one job of a work queue, with the actions that an operator can take on the job. */
@@ -113,7 +116,11 @@ function JobActions({
   return (
     <form onSubmit={reschedule}>
       {state === "dead" ? (
-        <WriteButton key="retry" write={write} onPress={() => submitJobChange((jobs) => jobs.retry(uniqueId))}>
+        <WriteButton
+          key="retry"
+          write={write}
+          onPress={() => submitJobChange((jobs) => jobs.retry(uniqueId))}
+        >
           Retry
         </WriteButton>
       ) : (

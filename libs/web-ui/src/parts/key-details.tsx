@@ -182,7 +182,10 @@ function History({
   const times = useRevisionTimes(versions.map(({ revision }) => revision));
   const expandedRevisions = route.expanded ?? versions.slice(0, 1).map(({ revision }) => `${revision}`);
   const newestValue = versions.find(({ value }) => value !== undefined)?.value;
-  const isKubernetesObject = useMemo(() => newestValue !== undefined && "object" in decodeValue(newestValue), [newestValue]);
+  const isKubernetesObject = useMemo(
+    () => newestValue !== undefined && "object" in decodeValue(newestValue),
+    [newestValue],
+  );
   return (
     <>
       {isKubernetesObject && (
@@ -194,7 +197,9 @@ function History({
         <div key={version.revision} class="change">
           <button
             aria-expanded={expandedRevisions.includes(`${version.revision}`)}
-            onClick={() => replaceRoute({ ...route, expanded: toggleItem(expandedRevisions, `${version.revision}`) })}
+            onClick={() =>
+              replaceRoute({ ...route, expanded: toggleItem(expandedRevisions, `${version.revision}`) })
+            }
           >
             <ChangeTitle version={version} time={times.get(version.revision)} />
           </button>
@@ -254,7 +259,10 @@ function ChangeTitle({
   );
 }
 
-/** Shows the diff that a version of a key introduced. `older` is the next older version in the history list; compacted versions may lie between the two. */
+/**
+ * Shows the diff that a version of a key introduced. `older` is the next older version in the history list;
+ * compacted versions may lie between the two.
+ */
 function Change({
   version,
   older,

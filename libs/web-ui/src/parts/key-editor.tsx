@@ -46,7 +46,11 @@ export function KeyEditor({
   return (
     <div ref={container} class="loaded">
       {draft ? (
-        <form onSubmit={submitHandler(() => submitKeyChange(draft.baseVersion, new TextEncoder().encode(draft.text)))}>
+        <form
+          onSubmit={submitHandler(() =>
+            submitKeyChange(draft.baseVersion, new TextEncoder().encode(draft.text)),
+          )}
+        >
           <textarea
             aria-label="New value"
             rows={8}
@@ -72,7 +76,10 @@ export function KeyEditor({
             </WriteButton>
           )}
           {lastVersionBeforeDeletion && (
-            <WriteButton write={write} onPress={() => submitKeyChange(undefined, lastVersionBeforeDeletion.value)}>
+            <WriteButton
+              write={write}
+              onPress={() => submitKeyChange(undefined, lastVersionBeforeDeletion.value)}
+            >
               Bring back revision {lastVersionBeforeDeletion.revision}
             </WriteButton>
           )}
@@ -83,7 +90,10 @@ export function KeyEditor({
   );
 }
 
-/** Moves the keyboard focus when the edit form replaces the buttons, or the buttons replace the form. Otherwise the focus would be lost along with the removed element. */
+/**
+ * Moves the keyboard focus when the edit form replaces the buttons, or the buttons replace the form.
+ * Otherwise the focus would be lost along with the removed element.
+ */
 function useFocusAfterSwitch(isFormOpen: boolean): { current: HTMLDivElement | null } {
   const container = useRef<HTMLDivElement>(null);
   const wasOpen = useRef(isFormOpen);

@@ -45,11 +45,15 @@ export function KeyTree({ prefix }: { readonly prefix: string }): VNode {
   );
 }
 
-/** Returns the entries of a usage report that belong to the current page. The filter is needed because the report for the first page also includes the large entries of later pages, for rankings by size. */
+/**
+ * Returns the entries of a usage report that belong to the current page. The filter is needed because the
+ * report for the first page also includes the large entries of later pages, for rankings by size.
+ */
 function entriesOfPage({ entries, next }: Usage): readonly UsageEntry[] {
   if (next === undefined) return entries;
   const nextPageStart = keyRange(next).start;
-  // `next` may be the first key under a prefix. That prefix sorts before the key, but belongs to the next page too.
+  // `next` may be the first key under a prefix. That prefix sorts before the key, but belongs to the next
+  // page too.
   const isOnLaterPage = ({ name, isPrefix }: UsageEntry): boolean => {
     const { start } = keyRange(name);
     return start >= nextPageStart || (isPrefix && nextPageStart.startsWith(start));

@@ -5,7 +5,10 @@ import { isPermanentError, reloadAll, type Live } from "../loading";
 import type { Write } from "../writing";
 import { Age } from "./times";
 
-/** Renders the value of a data source, or a notice if the value is loading, has failed to load, or is stale. The prop `to` names the action, and completes the error message "Can't …". */
+/**
+ * Renders the value of a data source, or a notice if the value is loading, has failed to load, or is stale.
+ * The prop `to` names the action, and completes the error message "Can't …".
+ */
 export function Loaded<T>({
   live: { value, error, currentAt },
   to,
@@ -37,7 +40,10 @@ export function Loaded<T>({
   );
 }
 
-/** Shows why a write has failed, and whether the write may have been applied anyway. The prop `to` names the action, and completes the error message "Can't …". */
+/**
+ * Shows why a write has failed, and whether the write may have been applied anyway. The prop `to` names the
+ * action, and completes the error message "Can't …".
+ */
 export function WriteFailure({
   write: { error },
   to,

@@ -63,7 +63,11 @@ export class Plot {
 
   #options(): Omit<uPlot.Options, "width" | "height"> {
     const tickHeights = (): number[] => this.#data.scale.ticks.map(this.#data.scale.heightOf);
-    const sharedAxisOptions = { font: FONT, stroke: () => resolveCssColour("--quiet"), ticks: { show: false } };
+    const sharedAxisOptions = {
+      font: FONT,
+      stroke: () => resolveCssColour("--quiet"),
+      ticks: { show: false },
+    };
     return {
       legend: { show: false },
       cursor: { show: false },
@@ -133,7 +137,8 @@ export class Plot {
 }
 
 function toUplotData({ times, lines, scale }: PlotData): uPlot.AlignedData {
-  // A red "failed" line that runs along the x-axis would look like a fault. So a zero is drawn only next to a non-zero value.
+  // A red "failed" line that runs along the x-axis would look like a fault. So a zero is drawn only next to a
+  // non-zero value.
   const heights = lines.map(({ values }) =>
     values.map((value, index) =>
       value !== null && (value || values[index - 1] || values[index + 1]) ? scale.heightOf(value) : null,
@@ -142,10 +147,15 @@ function toUplotData({ times, lines, scale }: PlotData): uPlot.AlignedData {
   return [[...times], ...heights.reverse()];
 }
 
-/** Returns the indexes of the values that have a gap on both sides. No line passes through such a value, so it is drawn as a dot. */
+/**
+ * Returns the indexes of the values that have a gap on both sides. No line passes through such a value, so it
+ * is drawn as a dot.
+ */
 function isolatedPoints(plot: uPlot, series: number): number[] {
   const hasValue = Array.from(plot.data[series]!, (value) => typeof value === "number");
-  return [...hasValue.keys()].filter((index) => hasValue[index] && !hasValue[index - 1] && !hasValue[index + 1]);
+  return [...hasValue.keys()].filter(
+    (index) => hasValue[index] && !hasValue[index - 1] && !hasValue[index + 1],
+  );
 }
 
 function resolveCssColour(cssVariable: string): string {

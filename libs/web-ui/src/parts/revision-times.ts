@@ -3,7 +3,10 @@ import { useRef } from "preact/hooks";
 import { readRevisionTimes } from "../gateway/cluster";
 import { polled, useLive } from "../loading";
 
-/** The polling interval for the write times of revisions. Polling batches the requests if a key changes many times a second. */
+/**
+ * The polling interval for the write times of revisions. Polling batches the requests if a key changes many
+ * times a second.
+ */
 const POLL_INTERVAL_MS = 300;
 
 interface LoadedRevisionTimes {
@@ -11,15 +14,26 @@ interface LoadedRevisionTimes {
   readonly byRevision: ReadonlyMap<number, RevisionTime>;
 }
 
-/** A hook that returns the known write times of these revisions. Errors are ignored: write times never go stale, and without them the web UI merely shows less detail. */
+/**
+ * A hook that returns the known write times of these revisions. Errors are ignored: write times never go
+ * stale, and without them the web UI merely shows less detail.
+ */
 export function useRevisionTimes(revisions: readonly number[]): ReadonlyMap<number, RevisionTime> {
   const latestRevisions = useRef(revisions);
   latestRevisions.current = revisions;
-  const load = async (signal: AbortSignal, lastTimes: LoadedRevisionTimes | undefined): Promise<LoadedRevisionTimes> => {
+  const load = async (
+    signal: AbortSignal,
+    lastTimes: LoadedRevisionTimes | undefined,
+  ): Promise<LoadedRevisionTimes> => {
     const requestedRevisions = latestRevisions.current.slice(0, TIMED_REVISIONS_MAX);
     if (lastTimes?.requestKey === requestedRevisions.join()) return lastTimes;
     const times = requestedRevisions.length === 0 ? [] : await readRevisionTimes(requestedRevisions, signal);
-    return { requestKey: requestedRevisions.join(), byRevision: new Map(times.map((time) => [time.revision, time])) };
+    return {
+      requestKey: requestedRevisions.join(),
+      byRevision: new Map(times.map((time) => [time.revision, time])),
+    };
   };
-  return useLive(polled(load, { everyMs: POLL_INTERVAL_MS, needs: "gateway" }), []).value?.byRevision ?? new Map();
+  return (
+    useLive(polled(load, { everyMs: POLL_INTERVAL_MS, needs: "gateway" }), []).value?.byRevision ?? new Map()
+  );
 }

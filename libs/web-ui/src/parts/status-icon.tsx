@@ -2,7 +2,10 @@ import type { VNode } from "preact";
 import type { Severity } from "../condition";
 
 const CIRCLE_PATH = "M8 0a8 8 0 1 0 0 16A8 8 0 0 0 8 0";
-/** The icon for each severity. The icons differ in shape as well as colour, for colour-blind users. `colour` is used for the browser tab's icon. */
+/**
+ * The icon for each severity. The icons differ in shape as well as colour, for colour-blind users. `colour`
+ * is used for the browser tab's icon.
+ */
 const ICONS: Readonly<Record<Severity, { readonly path: string; readonly colour: string }>> = {
   ok: { path: `${CIRCLE_PATH}M3.5 8.4l1.2-1.2 2.1 2.1 4.5-4.5 1.2 1.2-5.7 5.7z`, colour: "#1f9d4d" },
   warning: { path: "M8 .5l8 14.5H0zM7.1 5.5v5h1.8v-5zm0 6v1.8h1.8v-1.8z", colour: "#e59500" },

@@ -41,8 +41,8 @@ export function Value({
       {(truncatedCharacterCount > 0 || cutBytes > 0) && (
         <p class="notice">
           This value is cut: its last{" "}
-          {cutBytes > 0 ? sizeText(cutBytes) : `${numberText(truncatedCharacterCount)} characters`} are not shown.{" "}
-          {copyText === undefined ? "Download gives" : "Copy and Download give"} all of it.
+          {cutBytes > 0 ? sizeText(cutBytes) : `${numberText(truncatedCharacterCount)} characters`} are not
+          shown. {copyText === undefined ? "Download gives" : "Copy and Download give"} all of it.
         </p>
       )}
       {text !== "" && <pre tabIndex={0}>{text.slice(0, SHOWN_CHARACTERS_MAX)}</pre>}

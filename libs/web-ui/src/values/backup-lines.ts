@@ -17,7 +17,8 @@ type BackupReports = Pick<OverviewDetails, "backups" | "reportedBackups">;
 const NO_BACKUP_AGENT_TEXT = "No backup agent runs. Start one: quorate backup agent --target DIRECTORY.";
 
 /**
- * Returns the paragraphs of the "Backups" card. Automatic backups are known from the backup agents' reports, and manual backups from the timeline.
+ * Returns the paragraphs of the "Backups" card. Automatic backups are known from the backup agents' reports,
+ * and manual backups from the timeline.
  *
  * @param events The timeline, oldest first.
  * @param now The current time by the gateway's clock, which may be behind the backup agent's clock.
@@ -47,12 +48,15 @@ function lastBackupText(
 ): string {
   const lastBackup = agentReport ? agentReport.last : reportedBackups?.last;
   const agentSummary =
-    lastBackup && `The last backup is ${formatAge(lastBackup.createdAt)} old, and has revision ${lastBackup.revision}.`;
+    lastBackup &&
+    `The last backup is ${formatAge(lastBackup.createdAt)} old, and has revision ${lastBackup.revision}.`;
   const backupEvent = events.findLast(({ kind }) => kind === "backup");
   const isEventNewer =
     backupEvent !== undefined &&
-    (!lastBackup || (backupEvent.time > lastBackup.createdAt && backupEvent.id !== `backup/${lastBackup.id}`));
-  // A running backup agent's report comes first, because the agent knows what its backup target contains now. A timeline event only says that a backup was once made, perhaps to another target.
+    (!lastBackup ||
+      (backupEvent.time > lastBackup.createdAt && backupEvent.id !== `backup/${lastBackup.id}`));
+  // A running backup agent's report comes first, because the agent knows what its backup target contains now.
+  // A timeline event only says that a backup was once made, perhaps to another target.
   if (agentReport)
     return [
       agentSummary ?? "The agent has no backup yet.",
@@ -71,8 +75,8 @@ function verificationLine(
   const manualVerifications = events
     .filter(({ kind }) => kind === "backup-verified" || kind === "backup-verification-failed")
     .map(({ time, kind }) => ({ at: time, hasPassed: kind === "backup-verified", how: ", by hand" }));
-  const agentVerifications = [agentReport?.lastVerification, reportedBackups?.lastVerification].flatMap((verification) =>
-    verification ? { ...verification, how: "" } : [],
+  const agentVerifications = [agentReport?.lastVerification, reportedBackups?.lastVerification].flatMap(
+    (verification) => (verification ? { ...verification, how: "" } : []),
   );
   const [lastVerification] = [...manualVerifications, ...agentVerifications].sort((a, b) => b.at - a.at);
   if (lastVerification === undefined) return { text: "No verification is known." };

@@ -6,7 +6,10 @@ export interface ChartScale {
   readonly ticks: readonly number[];
 }
 
-/** A peak that exceeds the usual value by this factor counts as a burst. On a linear scale, such a peak would flatten the rest of the chart. */
+/**
+ * A peak that exceeds the usual value by this factor counts as a burst. On a linear scale, such a peak would
+ * flatten the rest of the chart.
+ */
 const BURST_FACTOR = 6;
 
 /**

@@ -1,7 +1,10 @@
 import { numberText } from "@quorate/inspection";
 import { differenceLines, type Comparison } from "@quorate/kubernetes";
 
-/** The maximum number of diff lines that are shown. A longer diff is less useful than the two versions themselves. */
+/**
+ * The maximum number of diff lines that are shown. A longer diff is less useful than the two versions
+ * themselves.
+ */
 const DIFFERENCE_LINES_MAX = 1000;
 
 /** Formats the diff of two versions as lines, followed by notes on what was omitted. */

@@ -1,7 +1,9 @@
 /**
- * If `key` is the key of a contender for a lock or election (`NAME/LEASE`), returns the name. Otherwise returns `undefined`.
+ * If `key` is the key of a contender for a lock or election (`NAME/LEASE`), returns the name. Otherwise
+ * returns `undefined`.
  *
- * @param lease The id of the key's lease, in decimal. Contenders that share a lease append a dash and a number to their keys.
+ * @param lease The id of the key's lease, in decimal. Contenders that share a lease append a dash and a
+ *   number to their keys.
  */
 export function contenderName(key: string, lease: string): string | undefined {
   const [, name, leaseIdInKey] = /^(.*)\/(-?[0-9a-f]+)(?:-\d+)?$/s.exec(key) ?? [];

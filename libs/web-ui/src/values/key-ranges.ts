@@ -2,13 +2,19 @@ import { afterPrefix } from "@quorate/base";
 import { parseKeyText, keyText } from "@quorate/inspection";
 import { latin1ToBytes, bytesToLatin1 } from "./latin1";
 
-/** A half-open range of keys. The bounds are binary strings with one character for each byte, so they compare in the same order as the bytes. */
+/**
+ * A half-open range of keys. The bounds are binary strings with one character for each byte, so they compare
+ * in the same order as the bytes.
+ */
 export interface KeyRange {
   readonly start: string;
   readonly end: string;
 }
 
-/** The end of an unbounded key range. This character sorts after every key, because its code (256) is higher than any byte. */
+/**
+ * The end of an unbounded key range. This character sorts after every key, because its code (256) is higher
+ * than any byte.
+ */
 export const NO_END = "\u0100";
 
 /** Returns the parts of `requested` that `allowed` covers, in order. Adjacent parts are merged. */
@@ -50,7 +56,10 @@ export type NamedRange =
   /** A general range that starts at `name`. `end` is `undefined` if the range is unbounded. */
   | { readonly kind: "range"; readonly name: string; readonly end: string | undefined };
 
-/** Classifies each distinct range as a single key, a prefix or a general range, for display. The result is in key order. */
+/**
+ * Classifies each distinct range as a single key, a prefix or a general range, for display. The result is in
+ * key order.
+ */
 export function namedRanges(ranges: readonly KeyRange[]): NamedRange[] {
   const uniqueRanges = new Map(ranges.map((range) => [JSON.stringify([range.start, range.end]), range]));
   return [...uniqueRanges.values()]

@@ -6,7 +6,10 @@ export interface ReadableValue {
   /** What the value is, such as "JSON" or "Pod default/web (v1)". */
   readonly title: string;
   readonly text: string;
-  /** The text that the Copy button copies: a text value exactly as stored, or a Kubernetes object as displayed. `undefined` for a binary value. */
+  /**
+   * The text that the Copy button copies: a text value exactly as stored, or a Kubernetes object as
+   * displayed. `undefined` for a binary value.
+   */
   readonly copyText: string | undefined;
   /** How many bytes at the end were truncated from `text`. */
   readonly cutBytes: number;
@@ -23,7 +26,10 @@ export interface ValueContext {
 const PREVIEW_BYTES_MAX = 1024;
 const HEX_DUMP_BYTES_MAX = 16 * 1024;
 const HEX_DUMP_LINE_BYTES = 16;
-/** The maximum indentation depth of pretty-printed JSON. Without a limit, a megabyte of nested brackets would become terabytes of spaces. */
+/**
+ * The maximum indentation depth of pretty-printed JSON. Without a limit, a megabyte of nested brackets would
+ * become terabytes of spaces.
+ */
 const INDENT_MAX = 20;
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g;
 
@@ -31,7 +37,10 @@ export function readableValue(value: Uint8Array, { key, ...options }: ValueConte
   const defaults = { cutBytes: 0, hasHidden: false };
   if (value.length === 0) return { ...defaults, title: "Empty", text: "", copyText: undefined };
   const objectDescription = describeObject(key, value, options);
-  if (objectDescription !== undefined && (objectDescription.object !== undefined || objectDescription.hasHidden)) {
+  if (
+    objectDescription !== undefined &&
+    (objectDescription.object !== undefined || objectDescription.hasHidden)
+  ) {
     const { title, text, hasHidden } = objectDescription;
     return { ...defaults, title, text, hasHidden, copyText: text || undefined };
   }
@@ -101,7 +110,9 @@ function hexDump(value: Uint8Array): string {
     const asciiColumn = bytes
       .map((byte) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : "."))
       .join("");
-    lines.push(`${offset.toString(16).padStart(4, "0")}  ${hex.padEnd(3 * HEX_DUMP_LINE_BYTES)} ${asciiColumn}`);
+    lines.push(
+      `${offset.toString(16).padStart(4, "0")}  ${hex.padEnd(3 * HEX_DUMP_LINE_BYTES)} ${asciiColumn}`,
+    );
   }
   return lines.join("\n");
 }

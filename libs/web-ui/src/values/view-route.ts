@@ -8,7 +8,10 @@ export interface ViewRoute {
   readonly key?: string | undefined;
   /** The expanded directories of the key tree. Default: those that contain `key`. */
   readonly open?: readonly string[] | undefined;
-  /** The pagination state of all lists in the view. For each list, it holds the start of every page from the second up to the current page. See {@link pageStarts}. */
+  /**
+   * The pagination state of all lists in the view. For each list, it holds the start of every page from the
+   * second up to the current page. See {@link pageStarts}.
+   */
   readonly page?: readonly string[] | undefined;
   /** The revision of `key` whose value is shown. Default: the current one. */
   readonly revision?: number | undefined;
@@ -21,7 +24,10 @@ export interface ViewRoute {
   readonly namespace?: string | undefined;
   /** The filter of a list: which kind of timeline events, or which kind of key changes, is shown. */
   readonly show?: string | undefined;
-  /** How far back in time a list of changes begins, such as "1h". The view resolves this period to the revision `from`. */
+  /**
+   * How far back in time a list of changes begins, such as "1h". The view resolves this period to the
+   * revision `from`.
+   */
   readonly since?: string | undefined;
   /** The revision at which a list of changes begins. */
   readonly from?: number | undefined;
@@ -52,7 +58,10 @@ const FLAG_CODEC: QueryParameterCodec<boolean> = {
   read: ([text]) => text === "yes" || undefined,
   write: (isSet) => (isSet ? ["yes"] : []),
 };
-/** The codec of a list field. An empty list must be distinguishable from a missing list, so it is written as one empty value. */
+/**
+ * The codec of a list field. An empty list must be distinguishable from a missing list, so it is written as
+ * one empty value.
+ */
 const LIST_CODEC: QueryParameterCodec<readonly string[]> = {
   read: (texts) => (texts.length === 0 ? undefined : texts.filter((text) => text !== "")),
   write: (texts) => (texts.length === 0 ? [""] : texts),
@@ -86,7 +95,9 @@ export function linkTo(route: ViewRoute): string {
     const value = route[name];
     return value === undefined ? [] : CODECS[name].write(value);
   };
-  const query = new URLSearchParams(ROUTE_FIELDS.flatMap((name) => encodeField(name).map((text) => [name, text])));
+  const query = new URLSearchParams(
+    ROUTE_FIELDS.flatMap((name) => encodeField(name).map((text) => [name, text])),
+  );
   // Slashes are left unescaped: they are legal in a URL's hash, and keys are full of them.
   return query.size === 0 ? `#${route.view}` : `#${route.view}?${query.toString().replaceAll("%2F", "/")}`;
 }

@@ -29,7 +29,10 @@ import { choiceOrFirst, linkTo } from "../values/view-route";
 const PERIODS_MS = { "10m": 600_000, "1h": 3_600_000, "24h": 86_400_000, all: Infinity };
 const PERIODS = Object.keys(PERIODS_MS) as (keyof typeof PERIODS_MS)[];
 
-/** Shows the changes in a Kubernetes namespace. The data of Secrets are always hidden in this view. The Keys view can reveal them on request. */
+/**
+ * Shows the changes in a Kubernetes namespace. The data of Secrets are always hidden in this view. The Keys
+ * view can reveal them on request.
+ */
 export function KubernetesView(): VNode {
   const route = useRoute();
   const { namespace, prefix = REGISTRY_PREFIX, noise = false } = route;

@@ -35,7 +35,8 @@ function Locks({ prefix, rights }: { readonly prefix: string; readonly rights: R
     const { names, isComplete: isWhole } = await search.run(signal);
     return { queues: await readQueues(names, rights.readable, signal), isWhole };
   };
-  // Without a leader, these serializable reads are still served from one member's replica, but the result may be stale.
+  // Without a leader, these serializable reads are still served from one member's replica, but the result may
+  // be stale.
   const live = useLive(polled(load, { everyMs: POLL_MS }), [search]);
   const times = useRevisionTimes(
     live.value?.queues.map(({ contenders }) => contenders[0]!.createRevision) ?? [],
@@ -87,7 +88,10 @@ function lockCells(
   ];
 }
 
-/** Links to the key of a contender for a lock or election. An election candidate is labelled with its value, in which it names itself. A lock contender has no value, so it is labelled with its lease id. */
+/**
+ * Links to the key of a contender for a lock or election. An election candidate is labelled with its value,
+ * in which it names itself. A lock contender has no value, so it is labelled with its lease id.
+ */
 function ContenderLink({ contender: { key, lease, value } }: { readonly contender: Contender }): VNode {
   return (
     <a href={linkTo({ view: "keys", key })}>

@@ -89,7 +89,9 @@ export function StorageView({ overview }: { readonly overview: Overview }): VNod
 
 function Space({ overview }: { readonly overview: Overview }): VNode {
   const { members, alarms } = overview;
-  const [largestMemberState] = members.flatMap(({ state }) => state ?? []).sort((a, b) => b.usedBytes - a.usedBytes);
+  const [largestMemberState] = members
+    .flatMap(({ state }) => state ?? [])
+    .sort((a, b) => b.usedBytes - a.usedBytes);
   if (largestMemberState === undefined)
     return (
       <Card title="Space">
@@ -128,7 +130,12 @@ function Quotas({ gauges }: { readonly gauges: readonly QuotaGauge[] }): VNode {
   ]);
   return (
     <Card title="Fullest quotas">
-      <Table head={head} rows={rowsWithProgressBars} numeric={[2, 3, 4]} empty="No prefix or user has a quota." />
+      <Table
+        head={head}
+        rows={rowsWithProgressBars}
+        numeric={[2, 3, 4]}
+        empty="No prefix or user has a quota."
+      />
       {gauges.length === 0 && (
         <p class="quiet">
           Set one with <Command text="quorate quota set" />.
@@ -196,7 +203,10 @@ interface OldestLeases {
   readonly listing: { readonly count: number; readonly oldest: readonly string[]; readonly listedAt: number };
 }
 
-async function readOldestLeases(signal: AbortSignal, previousResult: OldestLeases | undefined): Promise<OldestLeases> {
+async function readOldestLeases(
+  signal: AbortSignal,
+  previousResult: OldestLeases | undefined,
+): Promise<OldestLeases> {
   let listing = previousResult?.listing;
   if (!listing || listing.count <= FEW_LEASES_MAX || Date.now() - listing.listedAt >= MANY_LEASES_POLL_MS) {
     const ids = await readLeaseIds(signal);

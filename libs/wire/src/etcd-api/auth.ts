@@ -135,7 +135,8 @@ export function permissionToWire({ access, key, rangeEnd }: KeyPermission): auth
 }
 
 /**
- * Converts a permission from its protobuf form. An unknown permission type is rejected, because this release could not enforce it.
+ * Converts a permission from its protobuf form. An unknown permission type is rejected, because this release
+ * could not enforce it.
  *
  * @throws {DecodeError}
  */
@@ -167,7 +168,10 @@ const PERMISSION_TYPE_BY_ACCESS: Readonly<Record<Access, authpb.Permission.Type>
   "read-write": READWRITE,
 };
 const ACCESS_BY_PERMISSION_TYPE: ReadonlyMap<number, Access> = new Map(
-  Object.entries(PERMISSION_TYPE_BY_ACCESS).map(([access, permissionType]) => [permissionType, access as Access]),
+  Object.entries(PERMISSION_TYPE_BY_ACCESS).map(([access, permissionType]) => [
+    permissionType,
+    access as Access,
+  ]),
 );
 
 export interface LeaseAccess {

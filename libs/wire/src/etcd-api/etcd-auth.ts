@@ -8,7 +8,10 @@ interface EtcdRow {
   readonly value: Uint8Array;
 }
 
-/** The auth state as etcd stores it in bbolt: the rows of the three buckets for auth settings, users and roles, each ordered by key. */
+/**
+ * The auth state as etcd stores it in bbolt: the rows of the three buckets for auth settings, users and
+ * roles, each ordered by key.
+ */
 export interface EtcdAuthRows {
   readonly auth: readonly EtcdRow[];
   readonly users: readonly EtcdRow[];
@@ -17,7 +20,10 @@ export interface EtcdAuthRows {
 
 const AUTH_ENABLED_KEY = utf8("authEnabled");
 const AUTH_REVISION_KEY = utf8("authRevision");
-/** The auth revision of an etcd cluster that has no users yet. This value is also assumed for very old etcd databases, which store no auth revision. */
+/**
+ * The auth revision of an etcd cluster that has no users yet. This value is also assumed for very old etcd
+ * databases, which store no auth revision.
+ */
 const FIRST_AUTH_REVISION = 1;
 
 export function encodeEtcdAuth({ isEnabled, revision, users, roles }: AuthState): EtcdAuthRows {

@@ -38,7 +38,9 @@ export function decodePutRequest(bytes: Uint8Array): PutRequest {
 
 /** @throws {DecodeError} */
 export function decodeDeleteRangeRequest(bytes: Uint8Array): DeleteRangeRequest {
-  return deleteRangeRequestFromWire(decodeMessage("DeleteRangeRequest", etcdserverpb.DeleteRangeRequest, bytes));
+  return deleteRangeRequestFromWire(
+    decodeMessage("DeleteRangeRequest", etcdserverpb.DeleteRangeRequest, bytes),
+  );
 }
 
 /** @throws {DecodeError} Also for a comparison of an unknown kind. */
@@ -132,7 +134,9 @@ function putRequestFromWire(message: etcdserverpb.PutRequest.$Properties): PutRe
   };
 }
 
-function deleteRangeRequestFromWire(message: etcdserverpb.DeleteRangeRequest.$Properties): DeleteRangeRequest {
+function deleteRangeRequestFromWire(
+  message: etcdserverpb.DeleteRangeRequest.$Properties,
+): DeleteRangeRequest {
   return {
     key: message.key ?? EMPTY_BYTES,
     rangeEnd: message.rangeEnd ?? undefined,
@@ -160,7 +164,8 @@ function requestOpFromWire(message: etcdserverpb.RequestOp.$Properties): Request
 
 function compareFromWire(message: etcdserverpb.Compare.$Properties): Compare {
   const result = COMPARE_RESULTS[message.result ?? 0];
-  // etcd accepts an unknown comparison operator, and treats the condition as true. No client sends an unknown operator, so it is rejected here.
+  // etcd accepts an unknown comparison operator, and treats the condition as true. No client sends an unknown
+  // operator, so it is rejected here.
   if (result === undefined) throw new DecodeError("Compare", `result ${message.result} is not known`);
   return {
     key: message.key ?? EMPTY_BYTES,
@@ -170,7 +175,10 @@ function compareFromWire(message: etcdserverpb.Compare.$Properties): Compare {
   };
 }
 
-/** Converts the target of a comparison. If the request's operand doesn't match the target (say, a value for the target VERSION), the operand is taken as 0 or empty. */
+/**
+ * Converts the target of a comparison. If the request's operand doesn't match the target (say, a value for
+ * the target VERSION), the operand is taken as 0 or empty.
+ */
 function compareTargetFromWire(message: etcdserverpb.Compare.$Properties): CompareTarget {
   const { CompareTarget: Target } = etcdserverpb.Compare;
   switch (message.target ?? Target.VERSION) {

@@ -32,7 +32,9 @@ import {
   wireId,
 } from "@quorate/protocol";
 
-/** The ids of the cluster and of the responding member. These fields are the same in every response header. */
+/**
+ * The ids of the cluster and of the responding member. These fields are the same in every response header.
+ */
 export interface ResponseOrigin {
   readonly clusterId: bigint;
   readonly memberId: bigint;
@@ -57,13 +59,18 @@ export interface HashKvResponse {
   readonly upTo: Revision;
 }
 
-/** The maximum number of cached encoders that respond in the name of other members. No cluster has this many members. */
+/**
+ * The maximum number of cached encoders that respond in the name of other members. No cluster has this many
+ * members.
+ */
 const CACHED_ENCODERS_MAX = 64;
 
 /**
  * Encodes the state machine's responses as etcdserverpb messages for clients.
  *
- * The encoder writes protobuf fields directly instead of building message objects first, because a node does this for every key that it returns. Each method returns newly allocated bytes. `raftTerm` is the member's current term.
+ * The encoder writes protobuf fields directly instead of building message objects first, because a node does
+ * this for every key that it returns. Each method returns newly allocated bytes. `raftTerm` is the member's
+ * current term.
  */
 export class ResponseEncoder {
   /** The encoded `cluster_id` and `member_id`, which are equal in all headers. */
@@ -79,7 +86,10 @@ export class ResponseEncoder {
       .finish();
   }
 
-  /** Returns an encoder that puts `memberId` into the response headers. Returns this encoder if `memberId` is `undefined`. */
+  /**
+   * Returns an encoder that puts `memberId` into the response headers. Returns this encoder if `memberId` is
+   * `undefined`.
+   */
   forMember(memberId: bigint | undefined): ResponseEncoder {
     if (memberId === undefined || memberId === this.origin.memberId) return this;
     const cached = this.#encodersByMember.get(memberId);
@@ -114,7 +124,10 @@ export class ResponseEncoder {
     writeTxn(writer, response);
     return writer.finish(true);
   }
-  /** Encodes a CompactionResponse. The same bytes are valid for every other response that consists only of a header. */
+  /**
+   * Encodes a CompactionResponse. The same bytes are valid for every other response that consists only of a
+   * header.
+   */
   compact(response: { readonly revision: Revision }, raftTerm: number): Uint8Array {
     const size = this.#encodedOrigin.length + numberSize(response.revision) + numberSize(raftTerm);
     const writer = new PartWriter(fieldSize(size), Buffer.allocUnsafe);
@@ -126,7 +139,10 @@ export class ResponseEncoder {
   }
 
   hash(response: { readonly revision: Revision; readonly hash: number }, raftTerm: number): Uint8Array {
-    return etcdserverpb.HashResponse.encode(response, this.#beginWithHeader(response.revision, raftTerm)).finish(true);
+    return etcdserverpb.HashResponse.encode(
+      response,
+      this.#beginWithHeader(response.revision, raftTerm),
+    ).finish(true);
   }
 
   hashKv(response: HashKvResponse, raftTerm: number): Uint8Array {
@@ -145,7 +161,10 @@ export class ResponseEncoder {
     return this.#encodeLeaseIdAndTtl(response.revision, response.id, response.ttlSeconds, raftTerm);
   }
 
-  /** Encodes a LeaseTimeToLiveResponse without the lease's keys. The caller may append encoded `keys` fields to the result. */
+  /**
+   * Encodes a LeaseTimeToLiveResponse without the lease's keys. The caller may append encoded `keys` fields
+   * to the result.
+   */
   leaseTimeToLive(response: LeaseTimeToLiveResponse, raftTerm: number): Uint8Array {
     const writer = this.#beginWithHeader(response.revision, raftTerm);
     writeLeaseId(writer, 2, response.id);
@@ -166,9 +185,10 @@ export class ResponseEncoder {
 
   alarms(response: AlarmsResponse, raftTerm: number): Uint8Array {
     const alarms = response.alarms.map(wireAlarm);
-    return etcdserverpb.AlarmResponse.encode({ alarms }, this.#beginWithHeader(response.revision, raftTerm)).finish(
-      true,
-    );
+    return etcdserverpb.AlarmResponse.encode(
+      { alarms },
+      this.#beginWithHeader(response.revision, raftTerm),
+    ).finish(true);
   }
 
   /** Encodes an AuthState message. */
@@ -178,7 +198,10 @@ export class ResponseEncoder {
     return writer.finish(true);
   }
 
-  /** Encodes a QuotaSetResponse. If `quota` is missing, the result consists only of a header, and so is also a valid QuotaRemoveResponse. */
+  /**
+   * Encodes a QuotaSetResponse. If `quota` is missing, the result consists only of a header, and so is also a
+   * valid QuotaRemoveResponse.
+   */
   quota({ revision, quota }: QuotaResponse, raftTerm: number): Uint8Array {
     const writer = this.#beginWithHeader(revision, raftTerm);
     return quorate.api.v1.QuotaSetResponse.encode({ quota: quota ?? null }, writer).finish(true);
@@ -229,7 +252,10 @@ function writeTxn(writer: Writer, response: TxnResponse): void {
   }
 }
 
-/** Writes the response to one operation of a transaction. Its header contains only the revision at that point of the transaction. The header of a nested transaction is empty. */
+/**
+ * Writes the response to one operation of a transaction. Its header contains only the revision at that point
+ * of the transaction. The header of a nested transaction is empty.
+ */
 function writeResponseOp(writer: Writer, op: ResponseOp): void {
   switch (op.kind) {
     case "range":

@@ -1,7 +1,10 @@
 import { quotaSubjectText } from "@quorate/protocol";
 import { QUOTAS_MAX, type QuotaError, type QuotaExceededError } from "@quorate/state-machine";
 
-/** Returns the error message that a client gets for a quota error. etcd's own error messages are avoided, because etcd's clients would conclude that the store is full, or would retry. */
+/**
+ * Returns the error message that a client gets for a quota error. etcd's own error messages are avoided,
+ * because etcd's clients would conclude that the store is full, or would retry.
+ */
 export function quotaErrorText(error: QuotaError): string {
   switch (error.code) {
     case "quota-exceeded":

@@ -24,7 +24,10 @@ export function decodeQuotaCommand(bytes: Uint8Array): QuotaCommand {
   throw new DecodeError("QuotaCommand", "its kind is not known", { unknownKind: true });
 }
 
-/** Converts a Quota message, or a request that changes a quota. The returned prefix is a view into the message's bytes. */
+/**
+ * Converts a Quota message, or a request that changes a quota. The returned prefix is a view into the
+ * message's bytes.
+ */
 export function quotaDefinitionFromWire(
   message: quorate.api.v1.QuotaSetRequest.$Properties,
 ): QuotaDefinition {
@@ -56,7 +59,10 @@ export function decodeQuotaQuery(bytes: Uint8Array): QuotaQuery {
   };
 }
 
-/** Returns the value of a protobuf `bytes` field, or `EMPTY_BYTES` if the field is absent. For an absent field, protobufjs gives a plain empty array instead of a `Uint8Array`. */
+/**
+ * Returns the value of a protobuf `bytes` field, or `EMPTY_BYTES` if the field is absent. For an absent
+ * field, protobufjs gives a plain empty array instead of a `Uint8Array`.
+ */
 function bytesOrEmpty(field: Uint8Array | null | undefined): Uint8Array {
   return field == null || field.length === 0 ? EMPTY_BYTES : field;
 }

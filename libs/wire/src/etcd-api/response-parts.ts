@@ -11,30 +11,52 @@ import {
 } from "@quorate/mvcc";
 import { fieldSize, leaseSize, numberSize, PartWriter, repeatedSize } from "@quorate/protocol";
 
-/** The size of one part of a large response. Together with its enclosing message, a part stays below 512 KiB, so the transport doesn't fragment it further. */
+/**
+ * The size of one part of a large response. Together with its enclosing message, a part stays below 512 KiB,
+ * so the transport doesn't fragment it further.
+ */
 export const PART_BYTES = 448 * 1024;
-/** The maximum size of a response, because no gRPC client accepts a larger message. Measuring a response stops at this size. */
+/**
+ * The maximum size of a response, because no gRPC client accepts a larger message. Measuring a response stops
+ * at this size.
+ */
 const TOTAL_BYTES_MAX = 2 ** 31;
 
-/** The number of key-values that are processed before the generator yields, so that other work can run. This many take a fraction of a millisecond. */
+/**
+ * The number of key-values that are processed before the generator yields, so that other work can run. This
+ * many take a fraction of a millisecond.
+ */
 const KEY_VALUES_PER_PAUSE = 4096;
 
-/** A generator of a large encoded response, without the response header. It first yields the total size, then parts of {@link PART_BYTES} each; the last part may be smaller. In between it yields `undefined` wherever the caller may pause. For a response above {@link TOTAL_BYTES_MAX}, it yields only the size. */
+/**
+ * A generator of a large encoded response, without the response header. It first yields the total size, then
+ * parts of {@link PART_BYTES} each; the last part may be smaller. In between it yields `undefined` wherever
+ * the caller may pause. For a response above {@link TOTAL_BYTES_MAX}, it yields only the size.
+ */
 export type ResponseParts = Generator<number | Uint8Array | undefined, void>;
 
 /** The field `count` of a RangeResponse, with the value 0. */
 const ENCODED_ZERO_COUNT_FIELD = Uint8Array.of(0x20, 0);
 
-/** An encoded protobuf field (number 15, value 0) that is unknown in a LeaseTimeToLiveResponse, so clients skip it. It pads a response that would otherwise be empty. */
+/**
+ * An encoded protobuf field (number 15, value 0) that is unknown in a LeaseTimeToLiveResponse, so clients
+ * skip it. It pads a response that would otherwise be empty.
+ */
 const ENCODED_PADDING_FIELD = Uint8Array.of(0x78, 0);
 
 type NonTxnResponseOp = Exclude<ResponseOp, { kind: "txn" }>;
 
-/** The approximate encoded overheads: of one operation with its header, and of one key-value apart from its key and value. */
+/**
+ * The approximate encoded overheads: of one operation with its header, and of one key-value apart from its
+ * key and value.
+ */
 const OP_OVERHEAD_BYTES = 16;
 const KEY_VALUE_OVERHEAD_BYTES = 24;
 
-/** True if the encoded response would be larger than about `bytes`, or if its key-values have not been read from the store yet. Stops counting as soon as the result is known. */
+/**
+ * True if the encoded response would be larger than about `bytes`, or if its key-values have not been read
+ * from the store yet. Stops counting as soon as the result is known.
+ */
 export function isLargeResponse(op: ResponseOp, bytes: number): boolean {
   return subtractSize(op, bytes) < 0;
 }
@@ -59,7 +81,10 @@ function subtractSize(op: ResponseOp, bytes: number): number {
 export function retainedResponseBytes(op: ResponseOp): number {
   if (op.kind === "txn")
     return op.response.responses.reduce((sum, nestedOp) => sum + retainedResponseBytes(nestedOp), 0);
-  return getKeyValues(op).reduce((sum, { key, value }) => sum + key.length + value.length + KEY_VALUE_OVERHEAD_BYTES, 0);
+  return getKeyValues(op).reduce(
+    (sum, { key, value }) => sum + key.length + value.length + KEY_VALUE_OVERHEAD_BYTES,
+    0,
+  );
 }
 
 function getKeyValues(op: NonTxnResponseOp): readonly KeyValue[] {
@@ -78,9 +103,13 @@ function getKeyValues(op: NonTxnResponseOp): readonly KeyValue[] {
 export function* responseParts(op: ResponseOp, ranges: UnreadRangeReader): ResponseParts {
   const response = new MeasuredResponse(ranges);
   const totalBytes = yield* response.measure(op);
-  // To the gateway, a total size of 0 means that the member has lost the response. But a range can really be empty, if its keys were deleted before the gateway requested it in parts. So an explicit `count` of 0 is sent.
+  // To the gateway, a total size of 0 means that the member has lost the response. But a range can really be
+  // empty, if its keys were deleted before the gateway requested it in parts. So an explicit `count` of 0 is
+  // sent.
   if (totalBytes === 0 && op.kind === "range")
-    return yield* generateParts(ENCODED_ZERO_COUNT_FIELD.length, (writer) => [writer.raw(ENCODED_ZERO_COUNT_FIELD)]);
+    return yield* generateParts(ENCODED_ZERO_COUNT_FIELD.length, (writer) => [
+      writer.raw(ENCODED_ZERO_COUNT_FIELD),
+    ]);
   yield* generateParts(totalBytes, (writer) => response.write(writer, op));
 }
 
@@ -96,9 +125,13 @@ export function* leaseKeyParts(keysToMeasure: KeyChunks, keysToWrite: KeyChunks)
     totalBytes += repeatedSize(chunk);
     yield undefined;
   }
-  // To the gateway, a total size of 0 means that the member has lost the response. But the lease's keys may have been deleted before the gateway requested them in parts. So a padding field is sent instead of nothing.
+  // To the gateway, a total size of 0 means that the member has lost the response. But the lease's keys may
+  // have been deleted before the gateway requested them in parts. So a padding field is sent instead of
+  // nothing.
   if (totalBytes === 0)
-    return yield* generateParts(ENCODED_PADDING_FIELD.length, (writer) => [writer.raw(ENCODED_PADDING_FIELD)]);
+    return yield* generateParts(ENCODED_PADDING_FIELD.length, (writer) => [
+      writer.raw(ENCODED_PADDING_FIELD),
+    ]);
   yield* generateParts(totalBytes, (writer) => writeLeaseKeys(writer, keysToWrite));
 }
 
@@ -144,7 +177,10 @@ const RESPONSE_OP_FIELD_NUMBERS: Readonly<Record<ResponseOp["kind"], number>> = 
 
 type RangeTrailer = Pick<RangeResponse, "more" | "count">;
 
-/** Encodes a response in two passes: first measures it, then writes it. Two passes are needed, because protobuf puts the length of each nested message before the content. */
+/**
+ * Encodes a response in two passes: first measures it, then writes it. Two passes are needed, because
+ * protobuf puts the length of each nested message before the content.
+ */
 class MeasuredResponse {
   /** The size of each response in a transaction, with its header. */
   readonly #nestedResponseSizes = new Map<ResponseOp, number>();
@@ -168,7 +204,8 @@ class MeasuredResponse {
 
   *#measureKeys(op: NonTxnResponseOp): Generator<undefined, number> {
     const { unread } = op.response;
-    const chunks = unread === undefined ? splitIntoChunks(getKeyValues(op), () => 0) : this.ranges.measure(unread);
+    const chunks =
+      unread === undefined ? splitIntoChunks(getKeyValues(op), () => 0) : this.ranges.measure(unread);
     let size = 0;
     let nextChunk = chunks.next();
     for (; nextChunk.done !== true; nextChunk = chunks.next()) {
@@ -212,7 +249,10 @@ class MeasuredResponse {
   }
 }
 
-/** Returns the revision for the header of a response inside a transaction. Returns 0 for a nested transaction, whose header is empty. */
+/**
+ * Returns the revision for the header of a response inside a transaction. Returns 0 for a nested transaction,
+ * whose header is empty.
+ */
 function headerRevision(op: ResponseOp): number {
   return op.kind === "txn" ? 0 : op.response.revision;
 }

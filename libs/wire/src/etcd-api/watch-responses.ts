@@ -15,7 +15,8 @@ import {
   type WatchOrigin,
 } from "@quorate/protocol";
 
-// Codecs for etcd's Watch messages, used by a gateway. Watch ids are full 64-bit values, because clients may choose them.
+// Codecs for etcd's Watch messages, used by a gateway. Watch ids are full 64-bit values, because clients may
+// choose them.
 
 export type WatchRequest =
   | {
@@ -72,7 +73,8 @@ function watchCreateRequestFromWire(message: etcdserverpb.WatchCreateRequest.$Pr
   const rangeEnd = message.rangeEnd ?? EMPTY_BYTES;
   return {
     kind: "create",
-    // An empty key means the smallest possible key. An empty range end means a single key, which is not so in a range request.
+    // An empty key means the smallest possible key. An empty range end means a single key, which is not so in
+    // a range request.
     range: {
       key: key.length === 0 ? SMALLEST_KEY : new Uint8Array(key),
       rangeEnd: rangeEnd.length === 0 ? undefined : new Uint8Array(rangeEnd),
@@ -97,12 +99,18 @@ export function encodeWatchResponse(response: WatchResponse): Uint8Array {
   return response.events === undefined ? head : appendEvents(head, response.events);
 }
 
-/** For a WatchResponse with a single event, encodes all bytes that precede the event. The caller sends the event after these bytes, so the event needn't be copied. */
+/**
+ * For a WatchResponse with a single event, encodes all bytes that precede the event. The caller sends the
+ * event after these bytes, so the event needn't be copied.
+ */
 export function encodeBeforeEvent(response: Omit<WatchResponse, "events">, event: Uint8Array): Uint8Array {
   return writeHead(response).uint32(tag(EVENTS_FIELD, BYTES)).uint32(event.length).finish(true);
 }
 
-/** Writes all fields of a WatchResponse except the events. The fields are written directly, without a message object, because a gateway does this for every event. */
+/**
+ * Writes all fields of a WatchResponse except the events. The fields are written directly, without a message
+ * object, because a gateway does this for every event.
+ */
 function writeHead(response: WatchResponse): Writer {
   const { origin, revision, watchId, compactRevision = 0, cancelReason = "" } = response;
   const writer = Writer.create();
@@ -126,7 +134,10 @@ function writeHead(response: WatchResponse): Writer {
   return writer;
 }
 
-/** Encodes the `events` field of a WatchResponse. The result is appended to a response that {@link encodeWatchResponse} has encoded without events. */
+/**
+ * Encodes the `events` field of a WatchResponse. The result is appended to a response that
+ * {@link encodeWatchResponse} has encoded without events.
+ */
 export function encodeWatchEvents(events: readonly Uint8Array[]): Uint8Array {
   return appendEvents(EMPTY_BYTES, events);
 }
@@ -143,7 +154,11 @@ function appendEvents(head: Uint8Array, events: readonly Uint8Array[]): Uint8Arr
   return writer.takeOnlyPart();
 }
 
-/** Encodes the `watch_id` field alone, to be prepended to a response that {@link encodeWatchResponse} has encoded without an id. This works because protobuf fields may come in any order. So a response for many watchers is encoded only once. */
+/**
+ * Encodes the `watch_id` field alone, to be prepended to a response that {@link encodeWatchResponse} has
+ * encoded without an id. This works because protobuf fields may come in any order. So a response for many
+ * watchers is encoded only once.
+ */
 export function encodeWatchId(watchId: bigint): Uint8Array {
   return watchId === 0n
     ? EMPTY_BYTES

@@ -32,7 +32,10 @@ export interface EventWithPrevious {
   readonly prevKv: KeyValue | undefined;
 }
 
-/** The range of revisions that one batch of the event feed covers. The feed carries applied changes from a raft node to the watch fan-outs. */
+/**
+ * The range of revisions that one batch of the event feed covers. The feed carries applied changes from a
+ * raft node to the watch fan-outs.
+ */
 export interface FeedSpan extends AuthStamp {
   readonly prevRevision: Revision;
   readonly revision: Revision;
@@ -42,7 +45,10 @@ export interface FeedSpan extends AuthStamp {
 }
 
 export interface FeedBatchHead extends FeedSpan {
-  /** True if the batch omits its events, because nobody is watching or because the events are too large for one message. A fan-out that needs them reads them from the store's history. */
+  /**
+   * True if the batch omits its events, because nobody is watching or because the events are too large for
+   * one message. A fan-out that needs them reads them from the store's history.
+   */
   readonly bare: boolean;
   /** Set if the events are too large to be sent. Each changed key then starts with one of these prefixes. */
   readonly changedPrefixes?: readonly Uint8Array[];
@@ -67,9 +73,15 @@ export interface FeedPosition extends AuthStamp {
   readonly compactRevision: Revision;
   /** True if authentication is enabled, so that users must log in. */
   readonly isAuthEnabled: boolean;
-  /** True if the raft node publishes the event feed to the private subject that the fan-out has named. False if the feed goes to the subject that all fan-outs share. */
+  /**
+   * True if the raft node publishes the event feed to the private subject that the fan-out has named. False
+   * if the feed goes to the subject that all fan-outs share.
+   */
   readonly atOwnSubject: boolean;
-  /** How long the cluster may be without a leader before clients are told. See the function `leaderLostAfterMs`. */
+  /**
+   * How long the cluster may be without a leader before clients are told. See the function
+   * `leaderLostAfterMs`.
+   */
   readonly leaderLostAfterMs: number;
 }
 
@@ -83,7 +95,10 @@ export interface FeedRequest {
   readonly ownSubject: string;
   /** The fan-out's status report, for overviews of the cluster. */
   readonly note?: { readonly sender: string; readonly json: string } | undefined;
-  /** A status report of the kind "presence", sent instead of `note`. A request with this field doesn't subscribe to the event feed. */
+  /**
+   * A status report of the kind "presence", sent instead of `note`. A request with this field doesn't
+   * subscribe to the event feed.
+   */
   readonly presence?: FeedRequest["note"];
 }
 
@@ -96,7 +111,10 @@ export interface HistoryRequest {
   readonly withUsers?: true;
   /** Set if the response should include everything that the cluster has acknowledged. */
   readonly linearizable?: true;
-  /** Set if the watchers fell behind only because of a gap in the event feed. Such watchers may read history that the raft node has retained despite a compaction. */
+  /**
+   * Set if the watchers fell behind only because of a gap in the event feed. Such watchers may read history
+   * that the raft node has retained despite a compaction.
+   */
   readonly wasSynced?: true;
   /** Only the events of these keys are needed. The ranges don't overlap. Default: all keys. */
   readonly ranges?: readonly KeyRange[];
@@ -110,10 +128,16 @@ export type HistoryResponse =
       readonly compactRevision: Revision;
       /** The position of the first event within its revision. */
       readonly fromSub: number;
-      /** The position at which the response ends: all events before it are included. If this position is in the middle of a revision, all events in the response belong to that revision. */
+      /**
+       * The position at which the response ends: all events before it are included. If this position is in
+       * the middle of a revision, all events in the response belong to that revision.
+       */
       readonly next: EventPosition;
       readonly events: readonly WatchEvent[];
-      /** The wasted work of the read: the number of other keys' events, and of rows, that the raft node has read but not returned. */
+      /**
+       * The wasted work of the read: the number of other keys' events, and of rows, that the raft node has
+       * read but not returned.
+       */
       readonly skipped: number;
       /** The users and roles, if they were requested and the node knows of them. */
       readonly users?: Uint8Array;
@@ -122,12 +146,23 @@ export type HistoryResponse =
       readonly isUnconfirmed?: true;
     };
 
-/** Encodes a batch of the event feed. Each value is copied once, into memory that can be transferred to another thread. */
+/**
+ * Encodes a batch of the event feed. Each value is copied once, into memory that can be transferred to
+ * another thread.
+ */
 export function encodeFeedBatch(head: FeedBatchHead, events: readonly EventWithPrevious[]): Uint8Array {
   const { prevRevision, revision, compactRevision, term, authVersion, changedPrefixes = [] } = head;
   const bare = Number(head.bare);
   const withoutPrevious = Number(head.withoutPrevious === true);
-  const numericFieldValues = [prevRevision, revision, compactRevision, term, bare, authVersion, withoutPrevious];
+  const numericFieldValues = [
+    prevRevision,
+    revision,
+    compactRevision,
+    term,
+    bare,
+    authVersion,
+    withoutPrevious,
+  ];
   const traces = encodeRevisionTraces(head.traces);
   let size = feedEventsSize(events) + repeatedSize(changedPrefixes) + repeatedSize(traces);
   for (const number of numericFieldValues) size += numberSize(number);
@@ -248,7 +283,8 @@ export function encodeHistoryRequest(request: HistoryRequest): Uint8Array {
 export function decodeHistoryRequest(bytes: Uint8Array): HistoryRequest {
   const message = decodeMessage("HistoryRequest", wire.HistoryRequest, bytes);
   const { fromSub, bytesMax, parts, withoutPrev, withUsers, linearizable, wasSynced } = message;
-  // A fan-out that doesn't set `parts` can't handle split revisions. It would mistake a part of a revision for the whole revision.
+  // A fan-out that doesn't set `parts` can't handle split revisions. It would mistake a part of a revision
+  // for the whole revision.
   if (!parts) throw new DecodeError("HistoryRequest", "the build of its sender is too old");
   const ranges = message.ranges.map(({ key, rangeEnd }) => ({
     key: key ?? EMPTY_BYTES,
@@ -285,7 +321,12 @@ export interface HistoryHead extends AuthStamp {
 
 export function encodeHistoryEvents(head: HistoryHead, events: readonly EventWithPrevious[]): Uint8Array {
   const { next, users = null } = head;
-  const encodedHead = wire.HistoryResponse.encode({ ...head, next: next.main, nextSub: next.sub, users }).finish();
+  const encodedHead = wire.HistoryResponse.encode({
+    ...head,
+    next: next.main,
+    nextSub: next.sub,
+    users,
+  }).finish();
   const writer = new PartWriter(encodedHead.length + feedEventsSize(events));
   writer.raw(encodedHead);
   for (const event of events) writeFeedEvent(writer, event);

@@ -4,7 +4,10 @@ import type { SourceId } from "@quorate/watch";
 
 const wire = quorate.internal.v1;
 
-/** A fan-out's request to the Raft leader, which elects the one fan-out that publishes change events on NATS subjects. The sender is the current publisher, or is ready to become it. */
+/**
+ * A fan-out's request to the Raft leader, which elects the one fan-out that publishes change events on NATS
+ * subjects. The sender is the current publisher, or is ready to become it.
+ */
 export interface PublisherElectionRequest {
   readonly source: SourceId;
   /** The newest revision that the sending fan-out knows to be published, or 0 if it knows none. */
@@ -14,7 +17,10 @@ export interface PublisherElectionRequest {
 }
 
 export interface PublisherElectionResponse {
-  /** The fan-out that is elected to publish the change events. `undefined` if the responding node isn't the leader, and so doesn't know. */
+  /**
+   * The fan-out that is elected to publish the change events. `undefined` if the responding node isn't the
+   * leader, and so doesn't know.
+   */
   readonly holder: SourceId | undefined;
   /** The newest published revision that any publisher has reported; 0 if there is none. */
   readonly published: Revision;
@@ -53,5 +59,8 @@ export function encodePublisherElectionResponse({
 export function decodePublisherElectionResponse(bytes: Uint8Array): PublisherElectionResponse {
   const { holder, published } = decodeMessage("PublisherElectionAnswer", wire.PublisherElectionAnswer, bytes);
   const holderId = unsignedId(holder) as SourceId;
-  return { holder: holderId === 0n ? undefined : holderId, published: toSafeCounter(published, "published") as Revision };
+  return {
+    holder: holderId === 0n ? undefined : holderId,
+    published: toSafeCounter(published, "published") as Revision,
+  };
 }

@@ -63,15 +63,20 @@ export interface RawRead {
   readonly caller?: Caller | undefined;
 }
 
-/** The memory arena for the payloads of log entries. Nothing else is allocated from this arena, so an entry in Raft's cache doesn't keep unrelated data alive. */
+/**
+ * The memory arena for the payloads of log entries. Nothing else is allocated from this arena, so an entry in
+ * Raft's cache doesn't keep unrelated data alive.
+ */
 const entryArena = new ByteArena();
 
 /**
  * Encodes the payload of a command entry: the requests of many clients, in order, without decoding them.
  *
- * The size is computed first, and each request is then written once. A generic protobuf writer would copy each request four times, because of the two levels of nesting.
+ * The size is computed first, and each request is then written once. A generic protobuf writer would copy
+ * each request four times, because of the two levels of nesting.
  *
- * @param enclosingMessage If set, the result is a whole message: the already encoded fields `others`, followed by the payload as field number `field`.
+ * @param enclosingMessage If set, the result is a whole message: the already encoded fields `others`,
+ *   followed by the payload as field number `field`.
  */
 export function encodeCommandBatch(
   commands: readonly RawCommand[],
@@ -105,7 +110,8 @@ export function encodeCommandBatch(
 /**
  * Decodes the payload of a command entry. Byte fields are views into `payload`.
  *
- * Each command is decoded separately, by the same function with which a gateway validates it. So every node can decode any command that a gateway has accepted, however deeply the command is nested.
+ * Each command is decoded separately, by the same function with which a gateway validates it. So every node
+ * can decode any command that a gateway has accepted, however deeply the command is nested.
  *
  * @throws {DecodeError} A command is malformed or of an unknown kind.
  */
@@ -171,7 +177,9 @@ function decodeReadRequest(raw: RawRead): ReadCommand {
 }
 
 /**
- * True if all members can apply every command of the batch. This is checked before a batch enters the log, because a member stops applying at a command of an unknown kind. Reads only tags and lengths, without decoding the requests.
+ * True if all members can apply every command of the batch. This is checked before a batch enters the log,
+ * because a member stops applying at a command of an unknown kind. Reads only tags and lengths, without
+ * decoding the requests.
  *
  * @param clusterVersion The cluster version at the end of the log.
  * @param minVersionByKind The minimum cluster version of each command kind that needs a version above 12.
@@ -197,7 +205,9 @@ export function isApplicable(
   return true;
 }
 
-const MIN_VERSION_BY_KIND = Object.fromEntries(COMMAND_KINDS.map((kind) => [kind, COMMAND_CODECS[kind].minClusterVersion ?? 0]));
+const MIN_VERSION_BY_KIND = Object.fromEntries(
+  COMMAND_KINDS.map((kind) => [kind, COMMAND_CODECS[kind].minClusterVersion ?? 0]),
+);
 
 /** The field number of RawCommandBatch.commands. */
 const COMMANDS_FIELD = 1;
@@ -227,7 +237,10 @@ function writeField(target: Uint8Array, start: number, field: number, content: U
   return offset + content.length;
 }
 
-/** Writes the tag and the length of a length-delimited protobuf field. Returns the offset at which the content starts. */
+/**
+ * Writes the tag and the length of a length-delimited protobuf field. Returns the offset at which the content
+ * starts.
+ */
 function writeTagAndLength(target: Uint8Array, start: number, field: number, contentLength: number): number {
   let offset = start;
   target[offset++] = (field << 3) | LENGTH_DELIMITED;
@@ -237,7 +250,10 @@ function writeTagAndLength(target: Uint8Array, start: number, field: number, con
   return offset;
 }
 
-/** Reads the tag and the length of a length-delimited protobuf field at `start`. The field number must be below 16. Returns `undefined` if the field doesn't end before `limit`, or has another wire type. */
+/**
+ * Reads the tag and the length of a length-delimited protobuf field at `start`. The field number must be
+ * below 16. Returns `undefined` if the field doesn't end before `limit`, or has another wire type.
+ */
 function readTagAndLength(
   source: Uint8Array,
   start: number,

@@ -11,7 +11,10 @@ export interface EffectDigest {
 }
 
 export interface Corruption {
-  /** The incarnation (start count) of the member in which the corruption was found. A later incarnation may be intact. */
+  /**
+   * The incarnation (start count) of the member in which the corruption was found. A later incarnation may be
+   * intact.
+   */
   readonly incarnation: number;
   /** A human-readable description of the corruption. */
   readonly why: string;
@@ -49,7 +52,10 @@ export function encodeIntegrityMessage(message: IntegrityMessage): WireIntegrity
   };
 }
 
-/** Reads the integrity message from the envelope in which Raft messages travel. Returns `undefined` if the envelope contains no such message. */
+/**
+ * Reads the integrity message from the envelope in which Raft messages travel. Returns `undefined` if the
+ * envelope contains no such message.
+ */
 export function decodeIntegrityMessage(wire: WireIntegrityFields): IntegrityMessage | undefined {
   const { effects, receiverDamaged: receiverCorrupt, senderDamaged: senderCorrupt, applyReport } = wire;
   const effectsWanted = toSafeCounter(wire.effectsWanted, "index");

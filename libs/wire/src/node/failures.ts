@@ -11,7 +11,10 @@ export interface Failure {
   readonly code:
     Exclude<StateError["code"], "voided"> | RangeTooLargeError["code"] | LeaderRefusal | "internal";
   readonly detail: string;
-  /** Set if no member could apply the request, so that it changed nothing. Only occurs with the code "internal". */
+  /**
+   * Set if no member could apply the request, so that it changed nothing. Only occurs with the code
+   * "internal".
+   */
   readonly isVoided?: true;
   /** The details for the code "quota-exceeded". Members of release 0.4.0 don't send them. */
   readonly quota?: QuotaRefusal;
@@ -52,7 +55,10 @@ function voidedText(index: number): string {
   return `no member could apply this request, so it changed nothing; the members' logs tell why, at entry ${index}`;
 }
 
-/** True if the request may have taken effect despite the failure. For example, a member may apply a write and then fail to encode the response. */
+/**
+ * True if the request may have taken effect despite the failure. For example, a member may apply a write and
+ * then fail to encode the response.
+ */
 export function mayHaveTakenEffect({ code, isVoided }: Failure): boolean {
   return code === "internal" && isVoided !== true;
 }

@@ -17,9 +17,14 @@ export interface LeaderNotice extends PeerGossip {
   readonly member: NodeMember | undefined;
   readonly room?: StoreCapacity | undefined;
   readonly isFullOfLeases?: boolean;
-  /** How long the cluster may be without a leader before clients are told. See the function `leaderLostAfterMs`. */
+  /**
+   * How long the cluster may be without a leader before clients are told. See the function
+   * `leaderLostAfterMs`.
+   */
   readonly leaderLostAfterMs: number;
-  /** The lineage of the sender's cluster: its identity, and the identities of the clusters that it replaced. */
+  /**
+   * The lineage of the sender's cluster: its identity, and the identities of the clusters that it replaced.
+   */
   readonly lineage?: Lineage | undefined;
 }
 
@@ -134,7 +139,10 @@ function sideReportToWire({
   return { kind: SIDE_STATE_NAMES[state], from: wireId(from), about: wireId(about), orderedAt };
 }
 
-/** Converts a `SideReport` from its protobuf form. Returns `undefined` if the reported state is known only to a newer release. */
+/**
+ * Converts a `SideReport` from its protobuf form. Returns `undefined` if the reported state is known only to
+ * a newer release.
+ */
 function sideReportFromWire({
   kind,
   from,
@@ -211,7 +219,9 @@ function storeCapacityFromWire(wireCapacity: quorate.internal.v1.Room.$Propertie
 }
 
 /**
- * True if a leader notice has a lower term than the previous notice from the same sender. A previous notice that names no leader doesn't count: a candidate announces its new term before the term is durable, and may restart with the old term.
+ * True if a leader notice has a lower term than the previous notice from the same sender. A previous notice
+ * that names no leader doesn't count: a candidate announces its new term before the term is durable, and may
+ * restart with the old term.
  *
  * @param lastNotice The sender's previous notice, or `undefined` if there is none.
  */

@@ -67,7 +67,8 @@ export function encodeTimelineRequest(json: string): Uint8Array {
 }
 
 /**
- * Returns the JSON query of a timeline request, or `undefined` if `bytes` is another kind of maintenance request.
+ * Returns the JSON query of a timeline request, or `undefined` if `bytes` is another kind of maintenance
+ * request.
  *
  * @throws {DecodeError}
  */
@@ -101,7 +102,8 @@ function queryFromWire(message: quorate.internal.v1.MaintenanceRequest.$Properti
 }
 
 /**
- * Decodes a member's response to a "hash-kv" or "hash-state" request. Returns `undefined` if the member refused the request or failed to compute the hash.
+ * Decodes a member's response to a "hash-kv" or "hash-state" request. Returns `undefined` if the member
+ * refused the request or failed to compute the hash.
  *
  * @throws {DecodeError}
  */

@@ -7,7 +7,10 @@ export type MemberWaits = { [step in MemberStep]?: number };
 
 type Headers = Readonly<Record<string, string>>;
 
-/** The header that a member adds to a slow response. The value lists the milliseconds that the request waited in each of `MEMBER_STEPS`, such as `120,3,1,0`. */
+/**
+ * The header that a member adds to a slow response. The value lists the milliseconds that the request waited
+ * in each of `MEMBER_STEPS`, such as `120,3,1,0`.
+ */
 const WAIT_TIMES_HEADER = "Quorate-Waits";
 
 export function waitHeaders(waitMsByStage: MemberWaits): Headers {

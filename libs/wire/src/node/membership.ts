@@ -30,7 +30,10 @@ export interface MembershipChangeRequest {
   readonly skipHealthCheck: boolean;
 }
 
-/** Encodes the payload of a Raft configuration entry. The entry that leaves a joint configuration ("leave-joint") has an empty payload, because the Raft core creates that entry itself. */
+/**
+ * Encodes the payload of a Raft configuration entry. The entry that leaves a joint configuration
+ * ("leave-joint") has an empty payload, because the Raft core creates that entry itself.
+ */
 export function encodeMembershipEntry(request: MembershipRequest): Uint8Array {
   if (request.change.kind === "leave-joint") return EMPTY_BYTES;
   return wire.MembershipEntry.encode(membershipEntryToWire(request)).finish();
@@ -64,7 +67,8 @@ export function decodeMembershipChangeRequest(bytes: Uint8Array): MembershipChan
     wire.MembershipRequest,
     bytes,
   );
-  if (change) return { operation: { kind: "change", request: membershipEntryFromWire(change) }, skipHealthCheck };
+  if (change)
+    return { operation: { kind: "change", request: membershipEntryFromWire(change) }, skipHealthCheck };
   if (moveLeader != null)
     return { operation: { kind: "move-leader", to: memberIdFromWire(moveLeader) }, skipHealthCheck };
   if (witness != null) return { operation: { kind: "witness", address: witness }, skipHealthCheck };
@@ -220,7 +224,8 @@ function changeFromWire(entry: WireMembershipEntry): MembershipChange {
   }
   if (entry.promote != null) return { kind: "promote", id: memberIdFromWire(entry.promote) };
   if (entry.remove != null) return { kind: "remove", id: memberIdFromWire(entry.remove) };
-  if (replace) return { kind: "replace", id: memberIdFromWire(replace.id), by: clusterMemberFromWire(replace.by) };
+  if (replace)
+    return { kind: "replace", id: memberIdFromWire(replace.id), by: clusterMemberFromWire(replace.by) };
   if (admit) return admitMemberChangeFromWire(admit);
   if (displace)
     return {
@@ -233,7 +238,12 @@ function changeFromWire(entry: WireMembershipEntry): MembershipChange {
   if (switchVoters) return { kind: "switch", voters: (switchVoters.voters ?? []).map(memberIdFromWire) };
   if (failOver) {
     const clusterId = unsignedId(failOver.clusterId ?? 0);
-    return { kind: "failover", clusterId, id: memberIdFromWire(failOver.id), at: toSafeCounter(failOver.at, "at") };
+    return {
+      kind: "failover",
+      clusterId,
+      id: memberIdFromWire(failOver.id),
+      at: toSafeCounter(failOver.at, "at"),
+    };
   }
   if (entry.witness) {
     const { address, object } = entry.witness;

@@ -1,4 +1,8 @@
-/** The queries that a process can send to a raft node, in addition to the plain status request. In this file, each query has its own response type. On the wire, the queries and their results are extra fields of the status request and response, because members of release 0.4.0 expect them there. */
+/**
+ * The queries that a process can send to a raft node, in addition to the plain status request. In this file,
+ * each query has its own response type. On the wire, the queries and their results are extra fields of the
+ * status request and response, because members of release 0.4.0 expect them there.
+ */
 import { ParcelKind } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import type { Revision } from "@quorate/mvcc";
@@ -9,15 +13,27 @@ const wire = quorate.internal.v1;
 
 export type NodeQuery =
   | { readonly kind: "status" }
-  /** Requests the status reports that gateways, fan-outs and backup agents have left with the member. The response is a {@link StatusWithReports}. */
+  /**
+   * Requests the status reports that gateways, fan-outs and backup agents have left with the member. The
+   * response is a {@link StatusWithReports}.
+   */
   | { readonly kind: "notes" }
   /** Requests the member's metrics. The response is a {@link StatusWithMetrics}. */
   | { readonly kind: "metrics" }
-  /** Requests events from the member's timeline. `query` is JSON. The response is a {@link StatusWithTimeline}. */
+  /**
+   * Requests events from the member's timeline. `query` is JSON. The response is a
+   * {@link StatusWithTimeline}.
+   */
   | { readonly kind: "timeline"; readonly query: string }
-  /** Requests what the member knows about backups. `query` is JSON. The response is a {@link StatusWithBackups}. */
+  /**
+   * Requests what the member knows about backups. `query` is JSON. The response is a
+   * {@link StatusWithBackups}.
+   */
   | { readonly kind: "backups"; readonly query: string }
-  /** Requests the leases that expired after the log index `after`. The response is an {@link ExpiredLeaseList}. */
+  /**
+   * Requests the leases that expired after the log index `after`. The response is an
+   * {@link ExpiredLeaseList}.
+   */
   | { readonly kind: "expired-leases"; readonly after: number }
   /** Delivers the sender's status report. The member stores the report, and responds with its own status. */
   | { readonly kind: "leave-note"; readonly note: StatusReport };
@@ -37,7 +53,10 @@ export interface StatusWithTimeline extends NodeStatus {
 }
 
 export interface StatusWithBackups extends NodeStatus {
-  /** The backup information that the member has stored, as JSON, or `undefined` if the member doesn't report any. */
+  /**
+   * The backup information that the member has stored, as JSON, or `undefined` if the member doesn't report
+   * any.
+   */
   readonly backups: string | undefined;
 }
 
@@ -71,7 +90,10 @@ export interface ExpiredLease {
   readonly index: number;
 }
 
-/** Lets a node query be passed within a process as a parcel (an object that is not encoded). A plain status query that arrives as a parcel is answered with a parcel of the kind {@link NODE_STATUSES}. */
+/**
+ * Lets a node query be passed within a process as a parcel (an object that is not encoded). A plain status
+ * query that arrives as a parcel is answered with a parcel of the kind {@link NODE_STATUSES}.
+ */
 export const NODE_QUERIES = new ParcelKind<NodeQuery>(encodeNodeQuery);
 export const NODE_STATUSES = new ParcelKind<NodeStatus>(encodeNodeStatus);
 

@@ -35,33 +35,59 @@ export interface ProposeRequest {
   readonly expectedTerm: Term;
   /** An encoded command batch, which becomes the payload of the log entry. */
   readonly batch: Uint8Array;
-  /** The gateway's id: a random 64-bit number, chosen at each start. Together with `sequence`, it identifies the proposal. */
+  /**
+   * The gateway's id: a random 64-bit number, chosen at each start. Together with `sequence`, it identifies
+   * the proposal.
+   */
   readonly gateway: bigint;
   readonly sequence: number;
   readonly answerAs?: RespondAs;
-  /** True if the gateway has no memory for large responses now. The member then keeps such responses for the gateway to fetch later. */
+  /**
+   * True if the gateway has no memory for large responses now. The member then keeps such responses for the
+   * gateway to fetch later.
+   */
   readonly leavesUnread?: boolean | undefined;
   /** The trace contexts, if some commands are sampled for tracing. */
   readonly traces?: readonly CommandTrace[] | undefined;
-  /** The ordering stamps of the commands that come from Quorate's client library. The leader uses the stamps to keep each client's writes in order. */
+  /**
+   * The ordering stamps of the commands that come from Quorate's client library. The leader uses the stamps
+   * to keep each client's writes in order.
+   */
   readonly stamps?: readonly StampedCommands[] | undefined;
 }
 
-/** The member id to put into response headers, regardless of which member responds. So the clients of a gateway always see the same member id, as with an etcd endpoint. `undefined` means the id of the responding member. */
+/**
+ * The member id to put into response headers, regardless of which member responds. So the clients of a
+ * gateway always see the same member id, as with an etcd endpoint. `undefined` means the id of the responding
+ * member.
+ */
 export type RespondAs = MemberId | undefined;
 
 export interface ReadRequest {
   readonly reads: readonly RawRead[];
   /** If true, the member responds from its current applied state, without confirming it with a quorum. */
   readonly serializable: boolean;
-  /** The minimum revision for a serializable read. A member whose applied revision is lower performs a linearizable read instead. Default: 0. */
+  /**
+   * The minimum revision for a serializable read. A member whose applied revision is lower performs a
+   * linearizable read instead. Default: 0.
+   */
   readonly minRevision?: number;
   readonly answerAs?: RespondAs;
-  /** True if the gateway prefers to get a large range as one response, which it fetches in parts, rather than reading the range in several slices. */
+  /**
+   * True if the gateway prefers to get a large range as one response, which it fetches in parts, rather than
+   * reading the range in several slices.
+   */
   readonly takesLarge?: boolean;
-  /** How long the reads may take. "long" means that the reads are interleaved with other work, and that a read which needs several steps is postponed. "steps" means that this request retries such a postponed read. By default the reads are short. */
+  /**
+   * How long the reads may take. "long" means that the reads are interleaved with other work, and that a read
+   * which needs several steps is postponed. "steps" means that this request retries such a postponed read. By
+   * default the reads are short.
+   */
   readonly length?: "long" | "steps" | undefined;
-  /** True if the request contains a single "slice" read, and the gateway wants that read's whole range as one large response, to be fetched in parts. */
+  /**
+   * True if the request contains a single "slice" read, and the gateway wants that read's whole range as one
+   * large response, to be fetched in parts.
+   */
   readonly inParts?: boolean;
   /** Asks for a part of an earlier response. The request then contains nothing else. */
   readonly part?: ResponsePartRequest;
@@ -95,7 +121,9 @@ export type Result = { readonly cost?: CommandCost } & (
   | {
       readonly ok: true;
       readonly bytes: Uint8Array;
-      /** Set if the response covers only the beginning of a range. The rest of the range starts at this key. */
+      /**
+       * Set if the response covers only the beginning of a range. The rest of the range starts at this key.
+       */
       readonly next?: Uint8Array;
       /**
        * The id of a large response. `bytes` then contains only its header, and the rest must be fetched in
@@ -106,7 +134,10 @@ export type Result = { readonly cost?: CommandCost } & (
   | { readonly ok: false; readonly failure: Failure }
 );
 
-/** A node's refusal of a request. Nothing of the request has been or will be applied, unless the reason is "restarted". */
+/**
+ * A node's refusal of a request. Nothing of the request has been or will be applied, unless the reason is
+ * "restarted".
+ */
 export interface Refusal {
   readonly reason: RefusalReason;
   /** The leader and its term, as far as the refusing node knows. */
@@ -124,14 +155,20 @@ export type RefusalReason =
   | "malformed"
   /** Another leader's log entry has overwritten the request's entry before it was committed. */
   | "superseded"
-  /** The outcome is unknown, because the node has restarted during or since the requested term. The broker can deliver a request twice, so the node may have accepted the same request before the restart. */
+  /**
+   * The outcome is unknown, because the node has restarted during or since the requested term. The broker can
+   * deliver a request twice, so the node may have accepted the same request before the restart.
+   */
   | "restarted"
   /** Another membership change is in progress, or this leader may not change the membership yet. */
   | "configuration-pending"
   /** The node runs a newer release, and has sent a reason that this release doesn't know. */
   | "unspecified";
 
-/** A raft node's response to a batch: either one result for each command or read, in request order, or a refusal of the whole batch. */
+/**
+ * A raft node's response to a batch: either one result for each command or read, in request order, or a
+ * refusal of the whole batch.
+ */
 export type NodeResponse =
   | { readonly kind: "results"; readonly results: readonly Result[] }
   | { readonly kind: "refused"; readonly refusal: Refusal };
@@ -160,7 +197,10 @@ export interface Proposal extends Omit<ProposeRequest, "batch"> {
 
 export const PROPOSALS = new ParcelKind(encodeProposal);
 
-/** Converts a proposal to a ProposeRequest for a raft node in the same process. Only the command batch is encoded, because the log needs it as bytes. The batch's memory never changes afterwards. */
+/**
+ * Converts a proposal to a ProposeRequest for a raft node in the same process. Only the command batch is
+ * encoded, because the log needs it as bytes. The batch's memory never changes afterwards.
+ */
 export function toProposeRequest({
   expectedTerm,
   gateway,
@@ -249,7 +289,10 @@ export function encodeReadRequest({
   }).finish();
 }
 
-/** Encodes the request for one part of a large response. The request is wrapped in a ReadRequest, because broker permissions are granted per subject, and this way it needs no subject of its own. */
+/**
+ * Encodes the request for one part of a large response. The request is wrapped in a ReadRequest, because
+ * broker permissions are granted per subject, and this way it needs no subject of its own.
+ */
 export function encodeResponsePartRequest(part: ResponsePartRequest): Uint8Array {
   return encodeReadRequest({ reads: [], serializable: false, part });
 }
@@ -279,7 +322,10 @@ export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
   return message.part ? { ...request, part: responsePartRequestFromWire(message.part) } : request;
 }
 
-/** Encodes a raft node's response. ProposeResponse, LeaseResponse and ReadResponse have the same wire format, so one codec serves all three. */
+/**
+ * Encodes a raft node's response. ProposeResponse, LeaseResponse and ReadResponse have the same wire format,
+ * so one codec serves all three.
+ */
 export function encodeNodeResponse(response: NodeResponse): Uint8Array {
   return wire.ReadResponse.encode(
     response.kind === "results"
@@ -294,7 +340,8 @@ export function encodeResult(result: Result): Uint8Array {
 }
 
 /**
- * Decodes a raft node's response to a proposal, read or lease request. The returned results are views into `bytes`.
+ * Decodes a raft node's response to a proposal, read or lease request. The returned results are views into
+ * `bytes`.
  *
  * @throws {DecodeError}
  */
@@ -336,7 +383,8 @@ export function decodeLeaseRequest(bytes: Uint8Array): LeaseRequest<LeaseQuery> 
 
 function readToWire({ kind, bytes, caller }: RawRead): quorate.internal.v1.RawRead.$Properties {
   const encodedCaller = caller === undefined ? null : callerToWire(caller);
-  // "slice" is the most common kind, so it gets an object literal with a fixed shape instead of a computed key.
+  // "slice" is the most common kind, so it gets an object literal with a fixed shape instead of a computed
+  // key.
   if (kind === "slice") return { slice: bytes, caller: encodedCaller };
   return { [kind === "lease-access" ? "leaseAccess" : kind]: bytes, caller: encodedCaller };
 }
@@ -399,7 +447,11 @@ function outcomeFromWire(message: WireResult): Result {
 }
 
 function refusalToWire(refusal: Refusal): WireRefused {
-  return { reason: WIRE_REASON_BY_REFUSAL_REASON[refusal.reason], term: refusal.term, leader: wireId(refusal.leader ?? 0n) };
+  return {
+    reason: WIRE_REASON_BY_REFUSAL_REASON[refusal.reason],
+    term: refusal.term,
+    leader: wireId(refusal.leader ?? 0n),
+  };
 }
 
 function refusalFromWire(message: WireRefused): Refusal {
@@ -426,5 +478,8 @@ const WIRE_REASON_BY_REFUSAL_REASON: Readonly<Record<RefusalReason, quorate.inte
 };
 
 const REFUSAL_REASON_BY_WIRE_REASON: ReadonlyMap<number, RefusalReason> = new Map(
-  Object.entries(WIRE_REASON_BY_REFUSAL_REASON).map(([reason, wireReason]) => [wireReason, reason as RefusalReason]),
+  Object.entries(WIRE_REASON_BY_REFUSAL_REASON).map(([reason, wireReason]) => [
+    wireReason,
+    reason as RefusalReason,
+  ]),
 );

@@ -55,36 +55,62 @@ export interface NodeStatus {
   readonly alarms: readonly Alarm[];
   /** The removed members that an active alarm still names. Missing if there are none. */
   readonly removedWithAlarm?: readonly bigint[];
-  /** True if the member's log has lost entries. Until the entries are replicated again, the member serves no requests and can't become leader. */
+  /**
+   * True if the member's log has lost entries. Until the entries are replicated again, the member serves no
+   * requests and can't become leader.
+   */
   readonly repairing: boolean;
-  /** The unsafe options with which the member was started, such as "--force-new-cluster". The operator must remove them again. */
+  /**
+   * The unsafe options with which the member was started, such as "--force-new-cluster". The operator must
+   * remove them again.
+   */
   readonly unsafeOptions: readonly string[];
   /** The cluster version, which decides how members apply entries. */
   readonly clusterVersion: number;
   /** The highest cluster version that this member supports. */
   readonly clusterVersionMax: number;
   readonly integrity: IntegrityStatus;
-  /** The index of a log entry that the member can't apply, and at which it is therefore blocked. 0 means that the member isn't blocked. */
+  /**
+   * The index of a log entry that the member can't apply, and at which it is therefore blocked. 0 means that
+   * the member isn't blocked.
+   */
   readonly heldIndex: number;
-  /** The number of requests, since this member started, that had no effect because no member could apply them. */
+  /**
+   * The number of requests, since this member started, that had no effect because no member could apply them.
+   */
   readonly voidedRequests: number;
-  /** A human-readable text that says what the automatic replacement of failed members is doing or waiting for. Only the leader reports this text. */
+  /**
+   * A human-readable text that says what the automatic replacement of failed members is doing or waiting for.
+   * Only the leader reports this text.
+   */
   readonly healing?: string;
   /** The state of the witness, as this member sees it. */
   readonly witness?: string;
-  /** The addresses of the objects in the witness store that half of the current voters may claim. Missing if there are none. */
+  /**
+   * The addresses of the objects in the witness store that half of the current voters may claim. Missing if
+   * there are none.
+   */
   readonly witnessObjects?: readonly string[];
-  /** The version of the users and roles that the member has applied: see `authVersionOf`. Missing if the member doesn't report it. */
+  /**
+   * The version of the users and roles that the member has applied: see `authVersionOf`. Missing if the
+   * member doesn't report it.
+   */
   readonly authVersion?: number;
   /** Fields of the response to `Maintenance.Status` that gateways pass on unchanged. */
   readonly statusResponse?: etcdserverpb.StatusResponse.$Properties;
 }
 
-/** Counts the integrity checks, since the member started, that completed without finding corruption in the member's own data. */
+/**
+ * Counts the integrity checks, since the member started, that completed without finding corruption in the
+ * member's own data.
+ */
 export interface IntegrityStatus {
   readonly stateScrubs: number;
   readonly logScrubs: number;
-  /** The number of times that the state hashes of all responding members were compared. Only a leader does this. */
+  /**
+   * The number of times that the state hashes of all responding members were compared. Only a leader does
+   * this.
+   */
   readonly hashChecks: number;
 }
 

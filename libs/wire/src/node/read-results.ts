@@ -10,7 +10,8 @@ export class RangeResult {
 
   /**
    * @param header An encoded RangeResponse that has only its header.
-   * @param next The key at which the rest of the range starts, if the result covers only the beginning of the range.
+   * @param next The key at which the rest of the range starts, if the result covers only the beginning of the
+   *   range.
    */
   constructor(
     readonly header: Uint8Array,
@@ -28,7 +29,8 @@ const PARTIAL_RESPONSE_FIELD = 1;
 const PARTIAL_NEXT_FIELD = 2;
 
 /**
- * Encodes a ReadResponse with these results. Copying dominates the cost of a large response. So all sizes are computed first, and each value is copied only once.
+ * Encodes a ReadResponse with these results. Copying dominates the cost of a large response. So all sizes are
+ * computed first, and each value is copied only once.
  *
  * @param allocate Returns memory of the given size.
  */
@@ -48,7 +50,10 @@ export function encodeReadResults(
   return writer.takeOnlyPart();
 }
 
-/** One result, ready to be written: an already encoded Result message, a plain successful response, or a range that is not encoded yet. */
+/**
+ * One result, ready to be written: an already encoded Result message, a plain successful response, or a range
+ * that is not encoded yet.
+ */
 type ResultElement = Uint8Array | Extract<Result, { ok: true }> | RangeResult;
 
 function toResultElement(result: Result | RangeResult): ResultElement {

@@ -9,7 +9,10 @@ export interface ResponsePartRequest {
   readonly response: bigint;
   /** The number of the part, from 0. */
   readonly index: number;
-  /** The index of the first part that the requester still needs. The member can drop all earlier parts. {@link ALL_PARTS} tells the member to drop the whole response. */
+  /**
+   * The index of the first part that the requester still needs. The member can drop all earlier parts.
+   * {@link ALL_PARTS} tells the member to drop the whole response.
+   */
   readonly neededFrom: number;
   /** If true, only the size of the response is requested. */
   readonly isSizeOnly?: boolean;

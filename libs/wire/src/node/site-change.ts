@@ -2,17 +2,26 @@ import { decodeMessage, unsignedId, wireId, quorate } from "@quorate/protocol";
 
 const { SiteResult } = quorate.internal.v1;
 
-/** An operator's request to make the members of one site the cluster's voters. See `SiteRequest` in `sites.proto`. */
+/**
+ * An operator's request to make the members of one site the cluster's voters. See `SiteRequest` in
+ * `sites.proto`.
+ */
 export interface SiteChangeRequest {
   readonly kind: "site";
   readonly isFailover: boolean;
-  /** The site whose members become the voters. Empty for a failover, which selects the site of the reachable members. */
+  /**
+   * The site whose members become the voters. Empty for a failover, which selects the site of the reachable
+   * members.
+   */
   readonly site: string;
   readonly dryRun: boolean;
   readonly source?: string;
 }
 
-/** The result of a request to make the members of one site the cluster's voters. See `SiteResponse` in `sites.proto`. */
+/**
+ * The result of a request to make the members of one site the cluster's voters. See `SiteResponse` in
+ * `sites.proto`.
+ */
 export interface SitePlan {
   readonly site: string;
   readonly voters: readonly string[];
@@ -21,7 +30,10 @@ export interface SitePlan {
   readonly source?: string;
 }
 
-/** The rejection of a site switchover or failover. The text says why nothing was done, and what the operator can do. */
+/**
+ * The rejection of a site switchover or failover. The text says why nothing was done, and what the operator
+ * can do.
+ */
 export interface SiteRefusal {
   readonly refusal: string;
 }

@@ -3,7 +3,10 @@ import { decodeRawCommandBatch, encodeCommandBatch } from "../log/commands";
 
 type Headers = Readonly<Record<string, string>>;
 
-/** Consecutive commands in a proposal that arrived in one message from a client, together with that message's ordering stamp. The leader uses the stamps to keep a client's writes in order. See `WriteSequence`. */
+/**
+ * Consecutive commands in a proposal that arrived in one message from a client, together with that message's
+ * ordering stamp. The leader uses the stamps to keep a client's writes in order. See `WriteSequence`.
+ */
 export interface StampedCommands {
   /** The position of the first command in the batch, from 0. */
   readonly position: number;
@@ -13,7 +16,10 @@ export interface StampedCommands {
   readonly givenUp: number;
   /** A counter that the leader keeps within its term. It is part of the epoch in a client's write stamp. */
   readonly generation: number;
-  /** The `sequence` of a proposal that must arrive before this one, because it contains earlier writes of the same keys. 0 if there is no such proposal. */
+  /**
+   * The `sequence` of a proposal that must arrive before this one, because it contains earlier writes of the
+   * same keys. 0 if there is no such proposal.
+   */
   readonly after: number;
 }
 
@@ -31,7 +37,10 @@ export function stampedCommandsFromWire(
   };
 }
 
-/** The commands that the leader has dropped from a proposal, because their ordering stamps were stale. The leader's response has no results for them. */
+/**
+ * The commands that the leader has dropped from a proposal, because their ordering stamps were stale. The
+ * leader's response has no results for them.
+ */
 export interface StaleCommands {
   /** The leader's current generation: see {@link StampedCommands.generation}. */
   readonly generation: number;
@@ -47,17 +56,27 @@ export function staleHeaders({ generation, stamps }: StaleCommands): Headers {
 
 export function readStaleCommands(headers: Headers | undefined): StaleCommands | undefined {
   const generationAndStampIndexes = headers?.[STALE_COMMANDS_HEADER]?.split(" ").map(Number);
-  return generationAndStampIndexes && { generation: generationAndStampIndexes[0]!, stamps: generationAndStampIndexes.slice(1) };
+  return (
+    generationAndStampIndexes && {
+      generation: generationAndStampIndexes[0]!,
+      stamps: generationAndStampIndexes.slice(1),
+    }
+  );
 }
 
-/** Returns a predicate that tells whether the leader has dropped the command at a given position of the batch as stale. */
+/**
+ * Returns a predicate that tells whether the leader has dropped the command at a given position of the batch
+ * as stale.
+ */
 export function stalePositionFilter(
   stamps: readonly StampedCommands[],
   stale: StaleCommands,
 ): (batchPosition: number) => boolean {
   const staleCommandRuns = stale.stamps.map((index) => stamps[index]!);
   return (batchPosition) =>
-    staleCommandRuns.some(({ position, count }) => batchPosition >= position && batchPosition < position + count);
+    staleCommandRuns.some(
+      ({ position, count }) => batchPosition >= position && batchPosition < position + count,
+    );
 }
 
 interface TracedBatch {

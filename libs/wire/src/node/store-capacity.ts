@@ -1,4 +1,6 @@
-/** The free space in the store. The leader reports it to the gateways if the auto-compaction mode is "space". */
+/**
+ * The free space in the store. The leader reports it to the gateways if the auto-compaction mode is "space".
+ */
 export interface StoreCapacity {
   /** The figures include the writes up to this revision. */
   readonly revision: number;
@@ -16,7 +18,10 @@ const USEFUL_COMPACTION_HISTORY_FRACTION_MIN = 0.05;
 
 const RESERVED_SPACE_FRACTION = 0.15;
 
-/** Returns the store space that is reserved for clients that write little. Gateways keep heavy writers out of the whole reserve. The leader protects only the last half of the reserve. */
+/**
+ * Returns the store space that is reserved for clients that write little. Gateways keep heavy writers out of
+ * the whole reserve. The leader protects only the last half of the reserve.
+ */
 export function reservedStoreBytes({
   historyBytes,
   freeBytes,
@@ -24,7 +29,11 @@ export function reservedStoreBytes({
   return RESERVED_SPACE_FRACTION * (historyBytes + freeBytes);
 }
 
-/** True if old revisions take up a significant share of the storage quota, so that a compaction would free space. Otherwise the current keys fill the store, waiting for a compaction is useless, and the NOSPACE alarm should be raised. */
+/**
+ * True if old revisions take up a significant share of the storage quota, so that a compaction would free
+ * space. Otherwise the current keys fill the store, waiting for a compaction is useless, and the NOSPACE
+ * alarm should be raised.
+ */
 export function wouldCompactionHelp(historyBytes: number, quotaBytes: number): boolean {
   return historyBytes >= USEFUL_COMPACTION_HISTORY_FRACTION_MIN * quotaBytes;
 }

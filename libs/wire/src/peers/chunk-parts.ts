@@ -1,4 +1,5 @@
-// Transferring one chunk of a snapshot or backup can take seconds on a slow link. So the receiver may request a chunk in smaller parts.
+// Transferring one chunk of a snapshot or backup can take seconds on a slow link. So the receiver may request
+// a chunk in smaller parts.
 import { DecodeError, decodeMessage, quorate } from "@quorate/protocol";
 
 /** A byte range within an encoded chunk of a snapshot or backup. */
@@ -19,7 +20,10 @@ export interface ChunkPart {
 const CHUNK_BYTES_MAX = 2 ** 30;
 const READ_TIME_HEADER = "Quorate-Reading-Ms";
 
-/** Encodes the response to a request for a byte range of a chunk. Returns the chunk unchanged if `range` covers all of it, or is `undefined`. */
+/**
+ * Encodes the response to a request for a byte range of a chunk. Returns the chunk unchanged if `range`
+ * covers all of it, or is `undefined`.
+ */
 export function encodeChunkPart(
   chunk: Uint8Array,
   range: PartRange | undefined,
@@ -53,7 +57,10 @@ export function partRangeFromWire(field: quorate.raft.v1.PartRange.$Properties |
   return field == null ? {} : { part: { offset: field.offset ?? 0, bytes: field.bytes ?? 0 } };
 }
 
-/** Returns a header that says how long the sender took to read the response from its disk. Without this header, the receiver would mistake a slow disk for a congested link. */
+/**
+ * Returns a header that says how long the sender took to read the response from its disk. Without this
+ * header, the receiver would mistake a slow disk for a congested link.
+ */
 export function readTimeHeaders(ms: number): Record<string, string> {
   return { [READ_TIME_HEADER]: String(Math.floor(ms)) };
 }

@@ -31,13 +31,22 @@ import { termFromWire } from "../raft-numbers";
 
 type WirePeerMessage = quorate.raft.v1.PeerMessage.$Properties;
 
-/** The format version of the envelopes (batches of Raft messages between members) that this build sends and reads. */
+/**
+ * The format version of the envelopes (batches of Raft messages between members) that this build sends and
+ * reads.
+ */
 export const PEER_FORMAT = 2;
 
-/** A batch of Raft messages from one member to one peer: all messages that the sender produced for that peer in one processing turn, in order. */
+/**
+ * A batch of Raft messages from one member to one peer: all messages that the sender produced for that peer
+ * in one processing turn, in order.
+ */
 export interface PeerEnvelope {
   readonly clusterId: bigint;
-  /** A random number in the identity of the sender's cluster. It tells apart clusters that have the same cluster id. */
+  /**
+   * A random number in the identity of the sender's cluster. It tells apart clusters that have the same
+   * cluster id.
+   */
   readonly mark?: number | undefined;
   readonly from: MemberId;
   readonly to: MemberId;
@@ -58,14 +67,23 @@ export interface PeerEnvelope {
    * corrupt for it to start.
    */
   readonly clusterVersionMax?: number | undefined;
-  /** True if this build doesn't know the envelope's format version, so that the Raft messages can't be decoded. */
+  /**
+   * True if this build doesn't know the envelope's format version, so that the Raft messages can't be
+   * decoded.
+   */
   readonly unreadable?: boolean | undefined;
   readonly integrity?: IntegrityMessage | undefined;
-  /** Set if the sender has dropped an envelope from the receiver, because the sender knows the receiver by a different start. The value identifies the start that the sender knows. */
+  /**
+   * Set if the sender has dropped an envelope from the receiver, because the sender knows the receiver by a
+   * different start. The value identifies the start that the sender knows.
+   */
   readonly knownStart?: Pick<PeerEnvelope, "incarnation" | "bootNonce"> | undefined;
 }
 
-/** The memory arena for the data of log entries. Nothing else is allocated from this arena, so an entry in Raft's cache doesn't keep unrelated data alive. */
+/**
+ * The memory arena for the data of log entries. Nothing else is allocated from this arena, so an entry in
+ * Raft's cache doesn't keep unrelated data alive.
+ */
 const entryArena = new ByteArena();
 
 /** Encodes an envelope into new memory. */
@@ -98,8 +116,10 @@ function writePeerEnvelope(envelope: PeerEnvelope): RecycledWriter {
     },
     writer,
   );
-  // The integrity fields are appended as a second message. Protobuf decodes concatenated messages as one merged message.
-  if (envelope.integrity !== undefined) envelopeType.encode(encodeIntegrityMessage(envelope.integrity), writer);
+  // The integrity fields are appended as a second message. Protobuf decodes concatenated messages as one
+  // merged message.
+  if (envelope.integrity !== undefined)
+    envelopeType.encode(encodeIntegrityMessage(envelope.integrity), writer);
   return writer;
 }
 
@@ -178,7 +198,10 @@ function encodeMessage(message: Message): WirePeerMessage {
   }
 }
 
-/** Converts an AppendEntries message to its protobuf form. The entries' indexes are not sent, because the entries directly follow `previous`. */
+/**
+ * Converts an AppendEntries message to its protobuf form. The entries' indexes are not sent, because the
+ * entries directly follow `previous`.
+ */
 function encodeAppend(message: AppendMessage): quorate.raft.v1.Append.$Properties {
   return {
     term: message.term,

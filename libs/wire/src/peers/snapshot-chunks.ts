@@ -23,7 +23,9 @@ export interface ColumnRows {
 /** The format of a snapshot's rows and chunks. A snapshot without a format number has format 1. */
 export const SNAPSHOT_FORMAT = 1;
 
-/** The totals and the final state that the receiver must have after it has stored all chunks of a snapshot. */
+/**
+ * The totals and the final state that the receiver must have after it has stored all chunks of a snapshot.
+ */
 export interface SnapshotSummary {
   readonly rows: number;
   /** The total size of keys and values. */
@@ -133,7 +135,10 @@ function decodeSummary(summary: quorate.raft.v1.SnapshotSummary.$Properties): Sn
   };
 }
 
-/** Computes the chained hash of a snapshot chunk from its rows and the previous chunk's hash. If sender and receiver get the same hash, they saw the same chunks in the same order. */
+/**
+ * Computes the chained hash of a snapshot chunk from its rows and the previous chunk's hash. If sender and
+ * receiver get the same hash, they saw the same chunks in the same order.
+ */
 export function chainChunk(previousHash: Uint8Array, rows: Uint8Array): Uint8Array {
   return createHash("sha256").update(previousHash).update(rows).digest();
 }
@@ -144,16 +149,26 @@ export type BackupRequest =
       readonly kind: "read";
       readonly transfer: number;
       readonly sequence: number;
-      /** Requests only the changes after this revision, or everything if it is 0. Used only in the request for the first chunk. */
+      /**
+       * Requests only the changes after this revision, or everything if it is 0. Used only in the request for
+       * the first chunk.
+       */
       readonly since: number;
-      /** For an incremental backup (`since` above 0): requests only the leases that have changed after this log index. */
+      /**
+       * For an incremental backup (`since` above 0): requests only the leases that have changed after this
+       * log index.
+       */
       readonly sinceIndex?: number | undefined;
       /** The byte range of the chunk that is requested. Default: the whole chunk. */
       readonly part?: PartRange;
     }
   | { readonly kind: "close"; readonly transfer: number };
 
-/** Encodes a backup request to a member. A member that can't serve the request responds with {@link encodeSnapshotGone}. For the first chunk, that response means that the member has too many open transfers. For a later chunk, it means that the transfer was closed. */
+/**
+ * Encodes a backup request to a member. A member that can't serve the request responds with
+ * {@link encodeSnapshotGone}. For the first chunk, that response means that the member has too many open
+ * transfers. For a later chunk, it means that the transfer was closed.
+ */
 export function encodeBackupRequest(request: BackupRequest): Uint8Array {
   const { transfer } = request;
   if (request.kind === "close")
@@ -175,6 +190,11 @@ export function decodeBackupRequest(bytes: Uint8Array): BackupRequest {
   if (message.close) return { kind: "close", transfer };
   const sinceRevision = toSafeCounter(message.sinceRevision, "since_revision");
   const sinceIndex = toSafeCounter(message.sinceIndex, "since_index");
-  const readFields = { transfer, sequence: message.sequence, since: sinceRevision, ...(sinceIndex > 0 && { sinceIndex }) };
+  const readFields = {
+    transfer,
+    sequence: message.sequence,
+    since: sinceRevision,
+    ...(sinceIndex > 0 && { sinceIndex }),
+  };
   return { kind: "read", ...readFields, ...partRangeFromWire(message.part) };
 }

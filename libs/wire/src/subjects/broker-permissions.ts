@@ -21,9 +21,15 @@ export const BROKER_ROLES = ["node", "gateway", "fanout", "client", "admin", "ba
 /** The user whose permissions are computed. */
 export interface BrokerUser {
   readonly roles: readonly BrokerRole[];
-  /** The subject token that identifies this user's inboxes. `undefined` for an anonymous user; all anonymous users share {@link ANONYMOUS_INBOX}. */
+  /**
+   * The subject token that identifies this user's inboxes. `undefined` for an anonymous user; all anonymous
+   * users share {@link ANONYMOUS_INBOX}.
+   */
   readonly user: string | undefined;
-  /** For the role "node" only: the member id, formatted as in subjects. `*` means any member. The wildcard is for a process with its own broker, where members need no separate broker users. */
+  /**
+   * For the role "node" only: the member id, formatted as in subjects. `*` means any member. The wildcard is
+   * for a process with its own broker, where members need no separate broker users.
+   */
   readonly member?: string;
   /**
    * For applications only: the key prefixes whose change events the user may subscribe to. Default: all
@@ -65,14 +71,20 @@ interface PermissionGrant {
   readonly queue: QueueRule | undefined;
 }
 
-/** The pattern of the reply subjects of requests that arrive from another NATS account through a service import. The broker rewrites the reply subjects of such requests to this form. */
+/**
+ * The pattern of the reply subjects of requests that arrive from another NATS account through a service
+ * import. The broker rewrites the reply subjects of such requests to this form.
+ */
 const IMPORTED_REPLY_SUBJECTS = "_R_.>";
 
 const NODE_CLIENT_ROLES = ["gateway", "fanout"] as const;
 /** The roles that use the public API. {@link API_GROUPS} says which methods each role may call. */
 const APPLICATION_ROLES = ["client", "admin"] as const;
 
-/** For each operation of a raft node, the roles that may request it. The roles `admin` and `backup` send requests to individual members. */
+/**
+ * For each operation of a raft node, the roles that may request it. The roles `admin` and `backup` send
+ * requests to individual members.
+ */
 const SENDER_ROLES_BY_NODE_OPERATION: Readonly<Record<NodeOperation, readonly BrokerRole[]>> = {
   propose: ["gateway"],
   read: ["gateway"],
@@ -90,7 +102,11 @@ const SENDER_ROLES_BY_NODE_OPERATION: Readonly<Record<NodeOperation, readonly Br
   backup: ["gateway", "backup"],
 };
 
-/** For each service of the public API: the methods that the role `client` may call, and the role that serves the service. Operators (`admin`) may call every method. Clients may call all methods of some services. In other services, they may call only the methods that `OPERATIONS` marks as `isForClients`. */
+/**
+ * For each service of the public API: the methods that the role `client` may call, and the role that serves
+ * the service. Operators (`admin`) may call every method. Clients may call all methods of some services. In
+ * other services, they may call only the methods that `OPERATIONS` marks as `isForClients`.
+ */
 const API_GROUPS: Readonly<
   Record<ApiService, { readonly client: readonly string[]; readonly servedBy: ServingRole }>
 > = {
@@ -114,8 +130,14 @@ function methodsForClients(service: ApiService): string[] {
 
 type ServingRole = keyof typeof SERVICE_QUEUE;
 
-/** The permissions for each subject, keyed by the method or field of {@link Subjects} that builds the subject. A new subject needs a row here, or this table fails to compile. Unit tests compare the rows with the actual subjects. */
-const GRANTS: { readonly [Method in keyof Subjects]: (context: SubjectContext) => readonly PermissionGrant[] } = {
+/**
+ * The permissions for each subject, keyed by the method or field of {@link Subjects} that builds the subject.
+ * A new subject needs a row here, or this table fails to compile. Unit tests compare the rows with the actual
+ * subjects.
+ */
+const GRANTS: {
+  readonly [Method in keyof Subjects]: (context: SubjectContext) => readonly PermissionGrant[];
+} = {
   raft: ({ internal, self }) => [publish(["node"], `${internal}.raft.${self}.*`)],
   raftFromAny: ({ internal, self }) => [subscribe(["node"], `${internal}.raft.*.${self}`)],
   snapshot: ({ internal, self }) => [publish(["node"], `${internal}.snap.${self}.*`)],
@@ -128,7 +150,9 @@ const GRANTS: { readonly [Method in keyof Subjects]: (context: SubjectContext) =
     publish(["node"], `${internal}.founding.*`),
     subscribe(["node"], `${internal}.founding.${self}`),
   ],
-  // On this subject, an empty message asks who the leader is, and other messages announce the leader. The broker can't tell the two apart, so any role that may ask could also announce a wrong leader. A wrong announcement costs a retry, but can't cause a wrong write.
+  // On this subject, an empty message asks who the leader is, and other messages announce the leader. The
+  // broker can't tell the two apart, so any role that may ask could also announce a wrong leader. A wrong
+  // announcement costs a retry, but can't cause a wrong write.
   leader: ({ internal }) => [
     publish(["node", ...NODE_CLIENT_ROLES, "backup"], `${internal}.leader`),
     subscribe(["node", ...NODE_CLIENT_ROLES, "backup"], `${internal}.leader`),
@@ -204,7 +228,8 @@ const GRANTS: { readonly [Method in keyof Subjects]: (context: SubjectContext) =
     publish(["node", ...NODE_CLIENT_ROLES], `${internal}.ext.all.*`),
     subscribe(["node", ...NODE_CLIENT_ROLES], `${internal}.ext.all.*`),
   ],
-  // The second-to-last token of an inbox subject gives the kind of message: `r` for responses, `i` for event feeds, and `s` for the parts of a large request that was accepted.
+  // The second-to-last token of an inbox subject gives the kind of message: `r` for responses, `i` for event
+  // feeds, and `s` for the parts of a large request that was accepted.
   inbox: ({ api, user }) => [
     subscribe(
       [...NODE_CLIENT_ROLES, ...APPLICATION_ROLES, "backup"],
@@ -247,9 +272,10 @@ export function brokerPermissions(cluster: ClusterName, brokerUser: BrokerUser):
       subjects.anyEvent,
     ],
   };
-  const userGrants = [...Object.values(GRANTS).flatMap((grants) => grants(context)), ...SERVICE_DISCOVERY_GRANTS].filter(
-    ({ roles }) => roles.some((role) => brokerUser.roles.includes(role)),
-  );
+  const userGrants = [
+    ...Object.values(GRANTS).flatMap((grants) => grants(context)),
+    ...SERVICE_DISCOVERY_GRANTS,
+  ].filter(({ roles }) => roles.some((role) => brokerUser.roles.includes(role)));
   const publishSubjects = userGrants.flatMap(({ subject, queue }) => (queue === undefined ? [subject] : []));
   const subscribePermissionsBySubject = new Map(
     userGrants.flatMap(({ subject, queue }) =>
@@ -273,13 +299,20 @@ export interface BrokerUserOptions {
   };
 }
 
-/** Matches the subjects whose names clients control: their inboxes, and event subjects, which contain keys. If the broker denies a publish to such a subject, the process must not exit. Permission probes still check the inboxes. */
+/**
+ * Matches the subjects whose names clients control: their inboxes, and event subjects, which contain keys. If
+ * the broker denies a publish to such a subject, the process must not exit. Permission probes still check the
+ * inboxes.
+ */
 const CLIENT_CHOSEN_SUBJECT_PATTERN = new RegExp(
   `^(?:${ANONYMOUS_INBOX}|_R_|(?:q|quorate)\\.[^.]+\\.(?:inbox|event))\\.`,
 );
 
 export function brokerUserOptions(cluster: ClusterName, brokerUser: BrokerUser): BrokerUserOptions {
-  const { publish: publishSubjects, subscribe: subscribePermissions } = brokerPermissions(cluster, brokerUser);
+  const { publish: publishSubjects, subscribe: subscribePermissions } = brokerPermissions(
+    cluster,
+    brokerUser,
+  );
   const subjects = new Subjects(cluster);
   let inboxPrefix: string = ANONYMOUS_INBOX;
   if (brokerUser.user !== undefined)
@@ -298,7 +331,12 @@ export function brokerUserOptions(cluster: ClusterName, brokerUser: BrokerUser):
   };
 }
 
-/** Returns harmless subjects for testing publish permissions. Each wildcard in a pattern is replaced by 0, which gives a subject without subscribers, because no member has the id 0. Patterns without wildcards are skipped, because they name subjects that are in use. Event subjects are skipped too, because their subscribers use wildcards. */
+/**
+ * Returns harmless subjects for testing publish permissions. Each wildcard in a pattern is replaced by 0,
+ * which gives a subject without subscribers, because no member has the id 0. Patterns without wildcards are
+ * skipped, because they name subjects that are in use. Event subjects are skipped too, because their
+ * subscribers use wildcards.
+ */
 function probeSubjects(patterns: readonly string[]): string[] {
   return patterns
     .filter((pattern) => /[*>]/.test(pattern) && !pattern.includes(".event."))
@@ -309,7 +347,11 @@ function publish(roles: readonly BrokerRole[], subject: string): PermissionGrant
   return { roles, subject, queue: undefined };
 }
 
-function subscribe(roles: readonly BrokerRole[], subject: string, queue: QueueRule = "none"): PermissionGrant {
+function subscribe(
+  roles: readonly BrokerRole[],
+  subject: string,
+  queue: QueueRule = "none",
+): PermissionGrant {
   return { roles, subject, queue };
 }
 

@@ -9,7 +9,10 @@ const announcementSchema = z.object({
   startedAt: z.number().int().nonnegative(),
 });
 
-/** The periodic heartbeat by which a backup agent tells the other agents that it is running. `startedAt` is in milliseconds since 1970. */
+/**
+ * The periodic heartbeat by which a backup agent tells the other agents that it is running. `startedAt` is in
+ * milliseconds since 1970.
+ */
 export type AgentAnnouncement = z.infer<typeof announcementSchema>;
 
 export interface AgentElectionOptions {
@@ -26,17 +29,26 @@ export interface AgentElectionDependencies {
 
 /** An agent counts as gone after this many intervals without an announcement. */
 const MISSED_INTERVALS_MAX = 3;
-/** The maximum number of other agents that are tracked, which limits the memory that forged announcements could consume. */
+/**
+ * The maximum number of other agents that are tracked, which limits the memory that forged announcements
+ * could consume.
+ */
 const AGENTS_MAX = 64;
 const ANNOUNCEMENT_BYTES_MAX = 1024;
 
 /**
- * Decides which backup agent of a cluster is the active one. The agent that started first wins, and the lowest id breaks a tie.
+ * Decides which backup agent of a cluster is the active one. The agent that started first wins, and the
+ * lowest id breaks a tie.
  *
- * The agents only announce themselves. There is no vote and no write to the cluster, so backups work without a quorum. Two agents may be active for a moment, which is harmless, because their backups have different names.
+ * The agents only announce themselves. There is no vote and no write to the cluster, so backups work without
+ * a quorum. Two agents may be active for a moment, which is harmless, because their backups have different
+ * names.
  */
 export class AgentElection {
-  readonly #otherAgentsById = new Map<string, { readonly agent: AgentAnnouncement; readonly lastSeenAt: number }>();
+  readonly #otherAgentsById = new Map<
+    string,
+    { readonly agent: AgentAnnouncement; readonly lastSeenAt: number }
+  >();
   /** Time of the last connect to the broker. */
   #connectedAt: number;
   readonly #subscriptions: Subscription[] = [];
@@ -65,7 +77,10 @@ export class AgentElection {
     this.#timer?.cancel();
   }
 
-  /** This agent's role. It is "undecided" while the agent has no broker connection, or has not been connected long enough to have heard from all other agents. */
+  /**
+   * This agent's role. It is "undecided" while the agent has no broker connection, or has not been connected
+   * long enough to have heard from all other agents.
+   */
   get role(): "active" | "standby" | "undecided" {
     const { transport, clock } = this.dependencies;
     const { self, intervalMs } = this.options;
@@ -78,8 +93,10 @@ export class AgentElection {
 
   /** The other backup agents that have announced themselves recently. */
   get others(): readonly AgentAnnouncement[] {
-    const oldestLiveAnnouncementAt = this.dependencies.clock.now() - MISSED_INTERVALS_MAX * this.options.intervalMs;
-    for (const [id, { lastSeenAt }] of this.#otherAgentsById) if (lastSeenAt < oldestLiveAnnouncementAt) this.#otherAgentsById.delete(id);
+    const oldestLiveAnnouncementAt =
+      this.dependencies.clock.now() - MISSED_INTERVALS_MAX * this.options.intervalMs;
+    for (const [id, { lastSeenAt }] of this.#otherAgentsById)
+      if (lastSeenAt < oldestLiveAnnouncementAt) this.#otherAgentsById.delete(id);
     return [...this.#otherAgentsById.values()].map(({ agent }) => agent);
   }
 

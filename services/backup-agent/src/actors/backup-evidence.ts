@@ -1,7 +1,11 @@
 /**
- * Decides whether the cluster counts as backed up, and computes the backup lag: the age of the oldest write that is in no restorable backup.
+ * Decides whether the cluster counts as backed up, and computes the backup lag: the age of the oldest write
+ * that is in no restorable backup.
  *
- * The absence of errors is not enough. Two pieces of evidence are needed. The first is a recent view of the cluster (a survey of the members' status) that shows a leader and all acknowledged writes. The second is a recent listing of the backup target that shows a complete backup chain for this cluster. Writes carry no timestamp. But any write that is not backed up came after the last view whose revision is in that chain.
+ * The absence of errors is not enough. Two pieces of evidence are needed. The first is a recent view of the
+ * cluster (a survey of the members' status) that shows a leader and all acknowledged writes. The second is a
+ * recent listing of the backup target that shows a complete backup chain for this cluster. Writes carry no
+ * timestamp. But any write that is not backed up came after the last view whose revision is in that chain.
  */
 import type { BackupCatalog, BackupRecord } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
@@ -14,7 +18,9 @@ export interface BackupEvidenceDependencies {
   readonly catalog: BackupCatalog;
   readonly clock: Clock;
   readonly wall: WallClock;
-  /** Returns why there is no recent listing of the backup target, or `undefined` if there is such a listing. */
+  /**
+   * Returns why there is no recent listing of the backup target, or `undefined` if there is such a listing.
+   */
   readonly listingFault: () => string | undefined;
   /** Returns why the last backup couldn't be written to the target, or `undefined` if it was written. */
   readonly targetFault: () => string | undefined;
@@ -22,9 +28,15 @@ export interface BackupEvidenceDependencies {
 
 type BackupPosition = Pick<BackupRecord, "revision" | "appliedIndex">;
 
-/** If the backup agent has seen no leader for this long, it must assume that the cluster is accepting writes that the agent can't see. */
+/**
+ * If the backup agent has seen no leader for this long, it must assume that the cluster is accepting writes
+ * that the agent can't see.
+ */
 const LEADER_UNSEEN_MS = 10_000;
-/** The maximum number of recorded revision observations: five hours at one per second. Beyond this number, every second observation is dropped. */
+/**
+ * The maximum number of recorded revision observations: five hours at one per second. Beyond this number,
+ * every second observation is dropped.
+ */
 const OBSERVATIONS_MAX = 18_000;
 
 /** Tracks the evidence that the cluster is backed up. All times are monotonic. */
@@ -32,9 +44,15 @@ export class BackupEvidence {
   #trackingStartedAt: number;
   #lastResponseAt = -Infinity;
   #leaderSeenAt = -Infinity;
-  /** The revisions that up-to-date surveys of the cluster have shown, oldest first. At most one of these revisions is already in a backup. */
+  /**
+   * The revisions that up-to-date surveys of the cluster have shown, oldest first. At most one of these
+   * revisions is already in a backup.
+   */
   #observations: { readonly at: number; readonly revision: number }[] = [];
-  /** The backup history (the backups of one cluster in the target) to which the observations belong. `reached` is the furthest position to which that history was ever restorable. */
+  /**
+   * The backup history (the backups of one cluster in the target) to which the observations belong. `reached`
+   * is the furthest position to which that history was ever restorable.
+   */
   #history: { readonly id: string | undefined; reached: BackupPosition | undefined } | undefined;
   #clusterMatchesBackupHistory = false;
   #lastViewHadLeader = false;
@@ -43,7 +61,9 @@ export class BackupEvidence {
     this.#trackingStartedAt = dependencies.clock.now();
   }
 
-  /** Discards all observations of the cluster, for example while another agent is responsible for the backups. */
+  /**
+   * Discards all observations of the cluster, for example while another agent is responsible for the backups.
+   */
   reset(): void {
     this.#trackingStartedAt = this.dependencies.clock.now();
     this.#lastResponseAt = -Infinity;
@@ -53,12 +73,18 @@ export class BackupEvidence {
     this.#clusterMatchesBackupHistory = false;
   }
 
-  /** True if the cluster, as last seen with a leader, may not be the cluster whose backups the catalog follows. */
+  /**
+   * True if the cluster, as last seen with a leader, may not be the cluster whose backups the catalog
+   * follows.
+   */
   get isHistoryMismatch(): boolean {
     return this.#leaderSeenAt > -Infinity && !this.#clusterMatchesBackupHistory;
   }
 
-  /** True if this cluster has had backups: it was once restorable, or the target contains backups of it. A broken backup chain then means that backups were lost. */
+  /**
+   * True if this cluster has had backups: it was once restorable, or the target contains backups of it. A
+   * broken backup chain then means that backups were lost.
+   */
   get hadBackups(): boolean {
     return (
       this.#syncHistory().reached !== undefined ||
@@ -82,7 +108,9 @@ export class BackupEvidence {
     const history = this.#syncHistory();
     if (newestRestorable && !isBefore(newestRestorable, history.reached)) history.reached = newestRestorable;
     this.#clusterMatchesBackupHistory =
-      runningCluster !== undefined && isSameCluster(runningCluster.lineage, view.lineage) && !isBefore(view, lastBackup);
+      runningCluster !== undefined &&
+      isSameCluster(runningCluster.lineage, view.lineage) &&
+      !isBefore(view, lastBackup);
     if (!this.#clusterMatchesBackupHistory || listingFault() !== undefined) return;
     this.#observations.push({ at: observedAt, revision: view.revision });
     this.#observations.splice(0, Math.max(0, this.#lastSavedIndex()));
@@ -112,7 +140,10 @@ export class BackupEvidence {
     return text === undefined ? undefined : { reason: "chain", text };
   }
 
-  /** True if some writes are not backed up and their age is unknown. This happens if the last backup came from a member without a leader, because the date of such a backup doesn't show how current its data are. */
+  /**
+   * True if some writes are not backed up and their age is unknown. This happens if the last backup came from
+   * a member without a leader, because the date of such a backup doesn't show how current its data are.
+   */
   get isLagUnknown(): boolean {
     const { newestRestorable } = this.dependencies.catalog;
     return (
@@ -120,11 +151,15 @@ export class BackupEvidence {
     );
   }
 
-  /** Why this cluster's backups can't be restored up to the newest state that was backed up, or `undefined` if they can. */
+  /**
+   * Why this cluster's backups can't be restored up to the newest state that was backed up, or `undefined` if
+   * they can.
+   */
   get chainFault(): string | undefined {
     const { ownHistory, newestRestorable, problems } = this.dependencies.catalog;
     const backedUpPositions = [ownHistory?.ownBackups.at(-1), this.#syncHistory().reached];
-    if (newestRestorable && !backedUpPositions.some((position) => isBefore(newestRestorable, position))) return undefined;
+    if (newestRestorable && !backedUpPositions.some((position) => isBefore(newestRestorable, position)))
+      return undefined;
     const problem = problems.findLast(
       ({ manifest }) => manifest !== undefined && ownHistory?.ownBackups.includes(manifest),
     );
@@ -141,12 +176,20 @@ export class BackupEvidence {
   get lagMs(): number | undefined {
     const { catalog, clock, wall } = this.dependencies;
     const now = clock.now();
-    if (this.#leaderSeenAt === -Infinity && now - this.#trackingStartedAt < LEADER_UNSEEN_MS) return undefined;
+    if (this.#leaderSeenAt === -Infinity && now - this.#trackingStartedAt < LEADER_UNSEEN_MS)
+      return undefined;
     if (this.unconfirmedReason === undefined && this.#isLatestObservationBackedUp) return 0;
     const lastBackupAgeMs = wall.wallNow() - (catalog.newestRestorable?.createdAt ?? Infinity);
     const lastSavedObservationAt = this.#observations[this.#lastSavedIndex()]?.at;
     const firstObservationAt = this.#observations[0]?.at ?? this.#trackingStartedAt;
-    return Math.max(1, Math.round(lastSavedObservationAt === undefined ? Math.max(lastBackupAgeMs, now - firstObservationAt) : now - lastSavedObservationAt));
+    return Math.max(
+      1,
+      Math.round(
+        lastSavedObservationAt === undefined
+          ? Math.max(lastBackupAgeMs, now - firstObservationAt)
+          : now - lastSavedObservationAt,
+      ),
+    );
   }
 
   get #isLatestObservationBackedUp(): boolean {
@@ -154,14 +197,21 @@ export class BackupEvidence {
     return lastSavedIndex >= 0 && lastSavedIndex === this.#observations.length - 1;
   }
 
-  /** Returns the index of the last observation whose revision is contained in a restorable backup, or -1 if there is none. */
+  /**
+   * Returns the index of the last observation whose revision is contained in a restorable backup, or -1 if
+   * there is none.
+   */
   #lastSavedIndex(): number {
     const restorableRevision = this.dependencies.catalog.newestRestorable?.revision ?? 0;
     this.#syncHistory();
     return this.#observations.findLastIndex(({ revision }) => revision <= restorableRevision);
   }
 
-  /** Returns the tracking state for the catalog's current backup history (the backups of one cluster). The state is reset when the catalog switches to another history, because the revisions of different histories are not comparable. */
+  /**
+   * Returns the tracking state for the catalog's current backup history (the backups of one cluster). The
+   * state is reset when the catalog switches to another history, because the revisions of different histories
+   * are not comparable.
+   */
   #syncHistory(): { reached: BackupPosition | undefined } {
     const id = this.dependencies.catalog.ownHistory?.id;
     if (this.#history !== undefined && this.#history.id === id) return this.#history;

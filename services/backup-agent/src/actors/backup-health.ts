@@ -16,7 +16,11 @@ export interface BackupHealthDependencies {
   readonly failed: (text: string) => void;
 }
 
-/** How long failures must persist before they are reported. A single request, or one segment of a continuous backup, may fail harmlessly, for example when a member restarts. Persistent failures are then reported once a minute. */
+/**
+ * How long failures must persist before they are reported. A single request, or one segment of a continuous
+ * backup, may fail harmlessly, for example when a member restarts. Persistent failures are then reported once
+ * a minute.
+ */
 export const FAILURE_GRACE_MS = 10_000;
 export const FAILURE_REPORT_INTERVAL_MS = 60_000;
 
@@ -29,11 +33,18 @@ export class BackupHealth {
   targetFault: string | undefined;
   /** The time and the result of the last backup verification since this agent started. */
   verification: { readonly at: number; readonly hasPassed: boolean } | undefined;
-  /** Set while a request to the backup store is stuck, neither succeeding nor failing. The times are monotonic. */
+  /**
+   * Set while a request to the backup store is stuck, neither succeeding nor failing. The times are
+   * monotonic.
+   */
   #stalledStoreRequest: { readonly since: number; reportAt: number; readonly reason: string } | undefined;
   /** Monotonic time of the last backup, or of the moment at which this agent became active. */
   #latenessMeasuredFrom: number;
-  /** The monotonic time of the newest backup that was already in the store when this agent started. Lateness is measured from this time only after a backup run has failed. Until then, the backup may be old simply because the cluster has not changed. */
+  /**
+   * The monotonic time of the newest backup that was already in the store when this agent started. Lateness
+   * is measured from this time only after a backup run has failed. Until then, the backup may be old simply
+   * because the cluster has not changed.
+   */
   #existingBackupAt = Infinity;
   #isLateReported = false;
 
@@ -56,12 +67,15 @@ export class BackupHealth {
   /** Why the backup store can't be used now, or `undefined` if no problem is known. */
   get targetProblem(): string | undefined {
     const stall = this.#stalledStoreRequest;
-    const hasStallOutlastedGrace = stall !== undefined && this.dependencies.clock.now() - stall.since >= FAILURE_GRACE_MS;
+    const hasStallOutlastedGrace =
+      stall !== undefined && this.dependencies.clock.now() - stall.since >= FAILURE_GRACE_MS;
     return hasStallOutlastedGrace ? stall.reason : this.targetFault;
   }
 
   /**
-   * Records whether a request to the backup store is stuck, and reports a failure if the stall persists. Called regularly. This check is needed because a store client retries for a minute before it fails, and a network share may hang forever.
+   * Records whether a request to the backup store is stuck, and reports a failure if the stall persists.
+   * Called regularly. This check is needed because a store client retries for a minute before it fails, and a
+   * network share may hang forever.
    *
    * @param reason Why a request is stuck, or `undefined` if no request is stuck.
    * @returns True if a failure was reported.
@@ -69,7 +83,13 @@ export class BackupHealth {
   checkStall(reason: string | undefined): boolean {
     const now = this.dependencies.clock.now();
     if (reason === undefined) this.#stalledStoreRequest = undefined;
-    else this.#stalledStoreRequest = { since: now, reportAt: now + FAILURE_GRACE_MS, ...this.#stalledStoreRequest, reason };
+    else
+      this.#stalledStoreRequest = {
+        since: now,
+        reportAt: now + FAILURE_GRACE_MS,
+        ...this.#stalledStoreRequest,
+        reason,
+      };
     if (this.#stalledStoreRequest === undefined || now < this.#stalledStoreRequest.reportAt) return false;
     this.#stalledStoreRequest.reportAt = now + FAILURE_REPORT_INTERVAL_MS;
     this.fail("the target doesn't answer", new Error(reason));
@@ -98,7 +118,8 @@ export class BackupHealth {
   /** Records that the backups have everything that the cluster had `agoMs` milliseconds ago. */
   recordSuccess(agoMs: number): void {
     const { clock, wall } = this.dependencies;
-    // The segments of a continuous backup are still written while a full backup runs, so a later success may already be recorded.
+    // The segments of a continuous backup are still written while a full backup runs, so a later success may
+    // already be recorded.
     if (clock.now() - agoMs >= this.#latenessMeasuredFrom || this.successAt === undefined)
       this.successAt = wall.wallNow() - Math.round(agoMs);
     this.#latenessMeasuredFrom = Math.max(this.#latenessMeasuredFrom, clock.now() - agoMs);
@@ -133,7 +154,9 @@ export class BackupHealth {
     return reason;
   }
 
-  /** Reports that backups are late, if they are. The report is not repeated until a new backup has been made. */
+  /**
+   * Reports that backups are late, if they are. The report is not repeated until a new backup has been made.
+   */
   reportLateness(): void {
     const { logger, publish } = this.dependencies;
     const { lateness } = this;

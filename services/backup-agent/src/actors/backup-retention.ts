@@ -25,7 +25,10 @@ export interface BackupRetentionDependencies {
 
 const SWEEP_INTERVAL_MS = 60 * 60 * 1000;
 
-/** Removes the backups that have expired under the retention policy, and the leftover data of unfinished backups. If a removal fails, the only cost is storage space. */
+/**
+ * Removes the backups that have expired under the retention policy, and the leftover data of unfinished
+ * backups. If a removal fails, the only cost is storage space.
+ */
 export class BackupRetention {
   #sweptAt = -Infinity;
 
@@ -34,7 +37,10 @@ export class BackupRetention {
     private readonly dependencies: BackupRetentionDependencies,
   ) {}
 
-  /** The backups that have expired under the retention policy, oldest first. Empty while it is unknown which backups belong to the running cluster. */
+  /**
+   * The backups that have expired under the retention policy, oldest first. Empty while it is unknown which
+   * backups belong to the running cluster.
+   */
   get expired(): readonly BackupRecord[] {
     const { catalog, wall } = this.dependencies;
     const { runningCluster, ownHistory } = catalog;
@@ -44,7 +50,8 @@ export class BackupRetention {
   async remove(onProgress: () => void, trace?: TraceContext): Promise<void> {
     const { catalog, monitor, logger, tracer, metrics } = this.dependencies;
     try {
-      // The target is listed again before anything is removed. Another program may have made an incremental backup on top of an expired backup, or a backup that the policy keeps may have been lost.
+      // The target is listed again before anything is removed. Another program may have made an incremental
+      // backup on top of an expired backup, or a backup that the policy keeps may have been lost.
       if (this.expired.length > 0) await monitor.list();
       for (const backup of this.expired.toReversed()) {
         const span = tracer.startRequest("backup-agent remove", trace, undefined, { kind: "internal" });
@@ -60,7 +67,10 @@ export class BackupRetention {
     await this.sweep();
   }
 
-  /** Deletes the leftover data of unfinished backups, at most once an hour. A failure is only logged: many bucket policies forbid this cleanup, and backups work without it. */
+  /**
+   * Deletes the leftover data of unfinished backups, at most once an hour. A failure is only logged: many
+   * bucket policies forbid this cleanup, and backups work without it.
+   */
   async sweep(): Promise<void> {
     const { repository, clock, wall, logger } = this.dependencies;
     if (clock.now() - this.#sweptAt < SWEEP_INTERVAL_MS) return;

@@ -31,7 +31,12 @@ import { hasOutgrownBase, KEPT_IN_PLACE_REASON, lastRankChangeTime } from "./str
 import type { TargetGuard } from "./target-guard";
 
 export interface BackupRunOptions extends EncryptionChoice {
-  /** Set if the agent has previously backed up another cluster, and the current cluster doesn't descend from it. Such a cluster arises when a member starts on an empty disk, and a restore would then choose the new cluster's backup. So the current cluster is not backed up while its revision is lower than that of every backup of the other cluster. */
+  /**
+   * Set if the agent has previously backed up another cluster, and the current cluster doesn't descend from
+   * it. Such a cluster arises when a member starts on an empty disk, and a restore would then choose the new
+   * cluster's backup. So the current cluster is not backed up while its revision is lower than that of every
+   * backup of the other cluster.
+   */
   readonly isUnrelated?: boolean | undefined;
 }
 
@@ -50,10 +55,16 @@ export interface BackupRunDependencies {
   readonly prepareStreamChoice?: (() => ChooseStream) | undefined;
 }
 
-/** Returns the id of the continuous backup stream (a sequence of small incremental backups) to which a new full backup belongs. */
+/**
+ * Returns the id of the continuous backup stream (a sequence of small incremental backups) to which a new
+ * full backup belongs.
+ */
 type ChooseStream = (view: ClusterView, reading: MemberStateReader, branch: Branch) => string;
 
-/** The result of a backup run. If `isCurrent` is false, the cluster may have acknowledged writes that the backups lack. */
+/**
+ * The result of a backup run. If `isCurrent` is false, the cluster may have acknowledged writes that the
+ * backups lack.
+ */
 export type BackupOutcome = Pick<ClusterView, "isCurrent"> &
   (
     | { readonly kind: "made"; readonly manifest: Manifest }
@@ -63,21 +74,39 @@ export type BackupOutcome = Pick<ClusterView, "isCurrent"> &
 
 /** The maximum number of attempts to make one backup. Each attempt reads from another member. */
 const ATTEMPTS_MAX = 3;
-/** The maximum waits of a backup run, in milliseconds. `member` is the wait for a member that has all acknowledged writes and is not busy. `leader` is the wait for a leader, after which a quorum loss is assumed. During a quorum loss, every backup waits for this time. */
+/**
+ * The maximum waits of a backup run, in milliseconds. `member` is the wait for a member that has all
+ * acknowledged writes and is not busy. `leader` is the wait for a leader, after which a quorum loss is
+ * assumed. During a quorum loss, every backup waits for this time.
+ */
 const WAIT_MS = { member: 60_000, leader: 10_000 };
 const WAIT_STEP_MS = 500;
-/** The maximum number of incremental backups on top of one full backup: about two days, at one every five minutes. The limit bounds the duration of a restore. */
+/**
+ * The maximum number of incremental backups on top of one full backup: about two days, at one every five
+ * minutes. The limit bounds the duration of a restore.
+ */
 const INCREMENTAL_CHAIN_LENGTH_MAX = 600;
-/** An incremental backup records the member's state hash only if the store is at most this large, because the member must read its whole store to compute the hash. */
+/**
+ * An incremental backup records the member's state hash only if the store is at most this large, because the
+ * member must read its whole store to compute the hash.
+ */
 const HASHED_STORE_BYTES_MAX = 4 * 1024 * 1024;
 
-/** The running cluster lacks data that the existing backups contain. The cluster may have been created by accident. */
+/**
+ * The running cluster lacks data that the existing backups contain. The cluster may have been created by
+ * accident.
+ */
 class OtherClusterError extends Error {
   override readonly name = "OtherClusterError";
   readonly code = "backup-other-cluster";
 }
 
-/** Makes one backup: reads a member's state and writes it to the backup store. If the member fails, the run starts again with another member. If an incremental backup is not possible, the run makes a full backup. The run waits for a member that has all acknowledged writes. If no such member appears, the run backs up the state that is available, because a backup matters most during a quorum loss. */
+/**
+ * Makes one backup: reads a member's state and writes it to the backup store. If the member fails, the run
+ * starts again with another member. If an incremental backup is not possible, the run makes a full backup.
+ * The run waits for a member that has all acknowledged writes. If no such member appears, the run backs up
+ * the state that is available, because a backup matters most during a quorum loss.
+ */
 export class BackupRun {
   constructor(
     private readonly options: BackupRunOptions,
@@ -100,7 +129,10 @@ export class BackupRun {
     for (let attempt = 1; ;) {
       if (signal.aborted) throw new BackupAbortedError();
       try {
-        const { view, backupsBeforeView, chooseStream } = await this.#awaitUpToDateView(runStartedAt, control);
+        const { view, backupsBeforeView, chooseStream } = await this.#awaitUpToDateView(
+          runStartedAt,
+          control,
+        );
         const { isCurrent } = view;
         const { branch } = catalog.ownHistory!;
         const { newestRestorable } = catalog;
@@ -108,12 +140,14 @@ export class BackupRun {
           return { kind: "nothing-new", since: newestRestorable, isCurrent };
         this.#refuseUnrelatedCluster(view);
         const lastBackup = isFullWanted ? undefined : await this.#findParentBackup(view, backupsBeforeView);
-        const neededKind = lastBackup === undefined ? "full" : await this.#neededKindAfter(lastBackup, view, trace);
+        const neededKind =
+          lastBackup === undefined ? "full" : await this.#neededKindAfter(lastBackup, view, trace);
         if (lastBackup !== undefined && neededKind === undefined)
           return { kind: "nothing-new", since: lastBackup, isCurrent };
         const parent = neededKind === "incremental" ? lastBackup : undefined;
         if (parent === undefined) {
-          // The target is listed and checked again first. If it was emptied since the last listing, a new full backup would hide that loss.
+          // The target is listed and checked again first. If it was emptied since the last listing, a new
+          // full backup would hide that loss.
           await catalog.refresh();
           guard.check(view);
           checkEncryption(this.options, catalog);
@@ -153,7 +187,8 @@ export class BackupRun {
   }
 
   /**
-   * Surveys the cluster's members until one of them has applied all writes that were acknowledged when the run began, or until the wait times out.
+   * Surveys the cluster's members until one of them has applied all writes that were acknowledged when the
+   * run began, or until the wait times out.
    *
    * @returns The last survey's result (`view`), and the backups that existed before that survey.
    */
@@ -166,7 +201,9 @@ export class BackupRun {
     chooseStream: ChooseStream | undefined;
   }> {
     const { catalog, tracker, clock } = this.dependencies;
-    // The target is the acknowledged index of the first survey, because under load the followers never catch up with the index of the current survey. A target is kept for each voter set, because a member that is replaying its log may report an earlier voter set.
+    // The target is the acknowledged index of the first survey, because under load the followers never catch
+    // up with the index of the current survey. A target is kept for each voter set, because a member that is
+    // replaying its log may report an earlier voter set.
     const targetIndexByVoters = new Map<string, number>();
     for (;;) {
       const backupsBeforeView = new Set(catalog.backups);
@@ -201,8 +238,11 @@ export class BackupRun {
   #refuseUnrelatedCluster({ clusterId, revision }: ClusterView): void {
     const backups = this.dependencies.catalog.histories.flatMap(({ ownBackups }) => ownBackups);
     const lastBackup = backups.at(-1);
-    // A cluster that was restored from a backup, or created with force-new-cluster, has a revision at least as high as the oldest backup.
-    const isBehindAllBackups = backups.every((backup) => backup.clusterId !== clusterId && backup.revision > revision);
+    // A cluster that was restored from a backup, or created with force-new-cluster, has a revision at least
+    // as high as the oldest backup.
+    const isBehindAllBackups = backups.every(
+      (backup) => backup.clusterId !== clusterId && backup.revision > revision,
+    );
     if (this.options.isUnrelated === true && lastBackup !== undefined && isBehindAllBackups)
       throw new OtherClusterError(
         `Cluster ${hexId(clusterId)} is at revision ${revision}, but the last backup has revision ${lastBackup.revision} of cluster ` +
@@ -212,7 +252,8 @@ export class BackupRun {
   }
 
   /**
-   * Returns the newest backup if an incremental backup can be made on top of it, or `undefined` if a full backup is needed.
+   * Returns the newest backup if an incremental backup can be made on top of it, or `undefined` if a full
+   * backup is needed.
    *
    * @param backupsBeforeView The backups that existed before the survey `view` was taken.
    */
@@ -221,7 +262,8 @@ export class BackupRun {
     backupsBeforeView: ReadonlySet<BackupRecord>,
   ): Promise<BackupRecord | undefined> {
     const { catalog } = this.dependencies;
-    // Continuous-backup segments that were written after the survey are skipped. They would make the cluster seem older than its backups.
+    // Continuous-backup segments that were written after the survey are skipped. They would make the cluster
+    // seem older than its backups.
     let parent = catalog.backups.findLast(
       (backup) => backup.stream === undefined || backupsBeforeView.has(backup),
     );
@@ -236,22 +278,27 @@ export class BackupRun {
       return this.#logFallbackToFullBackup("the cluster's revision is older than the last backup");
     if (parent.encryption?.keyId !== this.dependencies.repository.key?.id)
       return this.#logFallbackToFullBackup("the last backup has another encryption key");
-    // Without the parent's end digest, a rollback of the cluster since that backup would go unnoticed, and the backup chain would mix two diverged histories.
+    // Without the parent's end digest, a rollback of the cluster since that backup would go unnoticed, and
+    // the backup chain would mix two diverged histories.
     if (parent.label !== undefined && parent.endDigest === undefined)
       return this.#logFallbackToFullBackup("the lineage of the last backup is lost");
     if (lastRankChangeTime(view.lineage) > lastRankChangeTime(parent.lineage))
       return this.#logFallbackToFullBackup(KEPT_IN_PLACE_REASON);
     const parentChainLink = chainLinksById(catalog.backups).get(parent.id);
-    if (parentChainLink === undefined) return this.#logFallbackToFullBackup("a backup that the last one continues is missing");
+    if (parentChainLink === undefined)
+      return this.#logFallbackToFullBackup("a backup that the last one continues is missing");
     const isChainTooLong = parent.stream
       ? hasOutgrownBase(requireChain(catalog.backups, parent.id).chain)
       : parentChainLink.length > INCREMENTAL_CHAIN_LENGTH_MAX;
-    if (isChainTooLong) return this.#logFallbackToFullBackup("the last full backup has too many incremental ones");
+    if (isChainTooLong)
+      return this.#logFallbackToFullBackup("the last full backup has too many incremental ones");
     return parent;
   }
 
   /**
-   * Determines which kind of backup the cluster needs after `lastBackup`. Users, leases and other metadata change without a new revision, and the applied index also rises with mere elections. So neither number is conclusive, and the stored rows are compared.
+   * Determines which kind of backup the cluster needs after `lastBackup`. Users, leases and other metadata
+   * change without a new revision, and the applied index also rises with mere elections. So neither number is
+   * conclusive, and the stored rows are compared.
    *
    * @returns `undefined` if nothing has changed.
    */
@@ -262,14 +309,17 @@ export class BackupRun {
   ): Promise<BackupKind | undefined> {
     if (view.revision > lastBackup.revision) return "incremental";
     if (view.appliedIndex === lastBackup.appliedIndex) return undefined;
-    // A segment of a continuous backup doesn't contain all leases, so its rows can't be compared with the member's.
+    // A segment of a continuous backup doesn't contain all leases, so its rows can't be compared with the
+    // member's.
     if (lastBackup.stream !== undefined && view.appliedIndex > lastBackup.appliedIndex) return "incremental";
     const backupDigest = await this.#computeBackupDigest(lastBackup);
     if (backupDigest === undefined) {
       this.#logFallbackToFullBackup("the last backup is corrupt");
       return "full";
     }
-    using stateReader = await this.#traced("open", trace, () => this.dependencies.source.open(view, lastBackup));
+    using stateReader = await this.#traced("open", trace, () =>
+      this.dependencies.source.open(view, lastBackup),
+    );
     if (stateReader.revision > lastBackup.revision) return "incremental";
     const memberDigest = await this.#traced("transfer", trace, () => stateReader.digest());
     if (memberDigest === backupDigest) return undefined;
@@ -278,7 +328,9 @@ export class BackupRun {
     return "full";
   }
 
-  /** Computes the digest of the state in a backup. Returns `undefined` if the backup is corrupt or unreadable. */
+  /**
+   * Computes the digest of the state in a backup. Returns `undefined` if the backup is corrupt or unreadable.
+   */
   async #computeBackupDigest(backup: BackupRecord): Promise<string | undefined> {
     try {
       return await stateDigest(this.dependencies.repository.read(backup));
@@ -308,7 +360,8 @@ function buildWriteOptions(
   branch: Branch,
   chooseStreamForFullBackup: () => string | undefined,
 ): BackupWriteOptions {
-  if (parent === undefined) return { since: undefined, stream: chooseStreamForFullBackup(), branch, isHashed: true };
+  if (parent === undefined)
+    return { since: undefined, stream: chooseStreamForFullBackup(), branch, isHashed: true };
   return {
     since: parent,
     parent,

@@ -70,21 +70,35 @@ export interface BackupRequest {
   readonly acceptsLoss?: boolean;
 }
 
-/** The maximum number of backup requests that may wait for the running backup. Further requests are refused. */
+/**
+ * The maximum number of backup requests that may wait for the running backup. Further requests are refused.
+ */
 const QUEUED_REQUESTS_MAX = 8;
 const WAITING_NOTICE: BackupNotice = { kind: "progress", phase: "wait", bytes: 0 };
-/** How long a stopping agent waits for the current run to end, in milliseconds. A hanging backup store must not block the shutdown. */
+/**
+ * How long a stopping agent waits for the current run to end, in milliseconds. A hanging backup store must
+ * not block the shutdown.
+ */
 const STOP_TIMEOUT_MS = 3000;
 /** Time between two notices to clients that wait, in milliseconds. */
 const WAITING_NOTICE_INTERVAL_MS = 30_000;
-/** The minimum interval between two unscheduled runs of the same kind, in milliseconds. Such a run either repairs a broken backup chain, or removes old backups to free space in a failing target. */
+/**
+ * The minimum interval between two unscheduled runs of the same kind, in milliseconds. Such a run either
+ * repairs a broken backup chain, or removes old backups to free space in a failing target.
+ */
 const EXTRA_RUN_INTERVAL_MS = 60_000;
 
 type RunKind = DueRun | "opening" | "remove";
 
-/** Runs the active agent's backups one at a time, both scheduled and requested backups. After each backup, the scheduler removes expired backups. */
+/**
+ * Runs the active agent's backups one at a time, both scheduled and requested backups. After each backup, the
+ * scheduler removes expired backups.
+ */
 export class BackupScheduler {
-  /** The encryption key that takes effect before the next run. The key can't change during a run, because a run must write and verify with the same key. */
+  /**
+   * The encryption key that takes effect before the next run. The key can't change during a run, because a
+   * run must write and verify with the same key.
+   */
   nextKey: BackupKey | undefined;
   readonly #queuedRequests: BackupRequest[] = [];
   #currentRunKind: RunKind | undefined;
@@ -100,7 +114,10 @@ export class BackupScheduler {
     private readonly dependencies: BackupSchedulerDependencies,
   ) {}
 
-  /** True if the continuous backup may write segments: the backups in the store have been listed, none is known to be lost, and no change of the encryption key is due. */
+  /**
+   * True if the continuous backup may write segments: the backups in the store have been listed, none is
+   * known to be lost, and no change of the encryption key is due.
+   */
   get isOpen(): boolean {
     return (
       this.#isTargetListed &&
@@ -140,7 +157,8 @@ export class BackupScheduler {
     }
     const request = this.#queuedRequests.shift();
     if (request !== undefined) return this.#startRun(request.kind, () => this.#backUp(request, true));
-    // A target that is out of space accepts no backup, but expired backups are normally removed only after a new backup. To break this deadlock, they are removed here.
+    // A target that is out of space accepts no backup, but expired backups are normally removed only after a
+    // new backup. To break this deadlock, they are removed here.
     if (
       health.targetFault !== undefined &&
       this.#tryReserveExtraRun("remove") &&
@@ -149,7 +167,8 @@ export class BackupScheduler {
       return this.#startRun("remove", () => this.#removeExpiredBackups());
     const run = this.#nextRun();
     if (run === "verify") this.#startRun(run, () => this.#verify());
-    else if (run !== undefined) this.#startRun(run, () => this.#backUp({ kind: run, notify: () => undefined }));
+    else if (run !== undefined)
+      this.#startRun(run, () => this.#backUp({ kind: run, notify: () => undefined }));
   }
 
   /** Called instead of `tick` while another agent is active. The current run still finishes. */
@@ -162,7 +181,10 @@ export class BackupScheduler {
       notify({ kind: "failed", reason: "another agent took over" });
   }
 
-  /** Called instead of `tick` while it is unknown which agent is active. Another agent may be making backups meanwhile. */
+  /**
+   * Called instead of `tick` while it is unknown which agent is active. Another agent may be making backups
+   * meanwhile.
+   */
   tickUndecided(): void {
     this.dependencies.health.reportLateness();
   }
@@ -185,7 +207,8 @@ export class BackupScheduler {
   async stop(): Promise<void> {
     const { abort, continuous, merger } = this.dependencies;
     abort.abort();
-    for (const { notify } of this.#queuedRequests.splice(0)) notify({ kind: "failed", reason: "the agent stops" });
+    for (const { notify } of this.#queuedRequests.splice(0))
+      notify({ kind: "failed", reason: "the agent stops" });
     await new Promise<void>((resolve) => {
       const timer = this.dependencies.clock.setTimer(STOP_TIMEOUT_MS, resolve);
       void Promise.all([this.#currentRunPromise, continuous?.work, merger.work]).finally(() => {
@@ -203,7 +226,9 @@ export class BackupScheduler {
         ? "another cluster has begun backups in the target"
         : continuous?.takeFullBackupReason();
     if (fullBackupReason !== undefined) {
-      logger.info(`making a full backup${continuous ? " for the continuous one" : ""}`, { because: fullBackupReason });
+      logger.info(`making a full backup${continuous ? " for the continuous one" : ""}`, {
+        because: fullBackupReason,
+      });
       return "full";
     }
     const run = dueRuns.due(wall.wallNow());
@@ -213,7 +238,10 @@ export class BackupScheduler {
     return undefined;
   }
 
-  /** Returns an unscheduled run if the newest backups can't be restored. The run is requested as incremental, and falls back to a full backup if there is no intact backup to build on. */
+  /**
+   * Returns an unscheduled run if the newest backups can't be restored. The run is requested as incremental,
+   * and falls back to a full backup if there is no intact backup to build on.
+   */
   #repairRun(): DueRun | undefined {
     const { catalog, evidence, health, metrics } = this.dependencies;
     const chainFault = catalog.runningCluster && evidence.chainFault;
@@ -240,7 +268,9 @@ export class BackupScheduler {
   }
 
   /**
-   * Switches to the new encryption key, if there is one. The backup store is then listed again, as if the agent had started with the new key file. No incremental backup builds on a backup with a former key. Such a backup is removed only if the key file still contains its key.
+   * Switches to the new encryption key, if there is one. The backup store is then listed again, as if the
+   * agent had started with the new key file. No incremental backup builds on a backup with a former key. Such
+   * a backup is removed only if the key file still contains its key.
    *
    * @returns False while a continuous-backup segment or a merge of segments still uses the old key.
    */
@@ -263,7 +293,10 @@ export class BackupScheduler {
     return true;
   }
 
-  /** Tells waiting clients that their backup request is still queued. A client gives up if it gets no message for a while, and the current run may take hours. */
+  /**
+   * Tells waiting clients that their backup request is still queued. A client gives up if it gets no message
+   * for a while, and the current run may take hours.
+   */
   #notifyWaiting(): void {
     const now = this.dependencies.clock.now();
     if (now - this.#lastWaitingNoticeAt < WAITING_NOTICE_INTERVAL_MS) return;
@@ -279,17 +312,8 @@ export class BackupScheduler {
 
   /** Lists the backups in the store, and derives from their dates which scheduled runs were missed. */
   async #loadExistingBackups(): Promise<void> {
-    const {
-      catalog,
-      continuous,
-      monitor,
-      retention,
-      health,
-      clock,
-      wall,
-      logger,
-      dueRuns,
-    } = this.dependencies;
+    const { catalog, continuous, monitor, retention, health, clock, wall, logger, dueRuns } =
+      this.dependencies;
     try {
       await monitor.listAndTrack();
       await retention.sweep();
@@ -319,19 +343,8 @@ export class BackupScheduler {
   }
 
   async #backUp({ kind, notify, trace, bytesPerSecond }: BackupRequest, isRequested = false): Promise<void> {
-    const {
-      run,
-      monitor,
-      dueRuns,
-      timestamps,
-      health,
-      abort,
-      clock,
-      wall,
-      logger,
-      metrics,
-      publish,
-    } = this.dependencies;
+    const { run, monitor, dueRuns, timestamps, health, abort, clock, wall, logger, metrics, publish } =
+      this.dependencies;
     const startedAt = clock.now();
     const wallStartedAt = wall.wallNow();
     publish("started", { kind });
@@ -342,7 +355,8 @@ export class BackupScheduler {
         this.#lastProgressAt = clock.now();
         notify({ kind: "progress", ...step });
       };
-      // A client that has requested a backup relies on the result at once. So the target is listed again instead of trusting the last listing.
+      // A client that has requested a backup relies on the result at once. So the target is listed again
+      // instead of trusting the last listing.
       if (isRequested) await monitor.list();
       const outcome = await run.run(kind, {
         signal: abort.signal,

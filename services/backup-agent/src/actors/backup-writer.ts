@@ -27,17 +27,29 @@ export interface BackupWriterDependencies {
   readonly timestampsUpTo: (revision: number) => readonly RevisionTimestamp[];
 }
 
-/** Says how a new backup is written: which backup it builds on, and to which continuous-backup stream and branch of the cluster's history it belongs. */
+/**
+ * Says how a new backup is written: which backup it builds on, and to which continuous-backup stream and
+ * branch of the cluster's history it belongs.
+ */
 export interface BackupWriteOptions {
-  /** The position at which the previous backup ends, from which this incremental backup continues. `undefined` for a full backup. */
+  /**
+   * The position at which the previous backup ends, from which this incremental backup continues. `undefined`
+   * for a full backup.
+   */
   readonly since: Pick<BackupRecord, "revision" | "appliedIndex" | "keyCount"> | undefined;
-  /** The backup that the new backup builds on. Not used if the new backup is part of a continuous-backup stream. */
+  /**
+   * The backup that the new backup builds on. Not used if the new backup is part of a continuous-backup
+   * stream.
+   */
   readonly parent?: BackupRecord | undefined;
   readonly stream: string | undefined;
   readonly branch: Branch;
   /** Whether the member computes a hash of its whole state for this backup. */
   readonly isHashed: boolean;
-  /** Set for a segment of a continuous backup, whose write latency determines the RPO. The segment is not read back for verification now, but later, when segments are merged. */
+  /**
+   * Set for a segment of a continuous backup, whose write latency determines the RPO. The segment is not read
+   * back for verification now, but later, when segments are merged.
+   */
   readonly isUrgent?: boolean;
 }
 
@@ -51,7 +63,10 @@ export interface RunControl {
   readonly bytesPerSecond?: number | undefined;
 }
 
-/** The creation time of a continuous-backup segment already dates its last revision. So revision timestamps within this many milliseconds of the creation time are not stored in the segment. */
+/**
+ * The creation time of a continuous-backup segment already dates its last revision. So revision timestamps
+ * within this many milliseconds of the creation time are not stored in the segment.
+ */
 const REDUNDANT_TIMESTAMP_MS = 500;
 
 /** The agent or the command was stopped during the backup. */
@@ -117,7 +132,8 @@ export class BackupWriter {
     const progressUnlessAborted = (step: RepositoryProgress): void => {
       if (signal.aborted) throw new BackupAbortedError();
       if (step.phase === "write") writtenBytes = step.bytes;
-      // The size of an incremental backup is unknown until it is finished, so its write phase reports no percentage.
+      // The size of an incremental backup is unknown until it is finished, so its write phase reports no
+      // percentage.
       const [doneBytes, totalBytes] =
         step.phase === "verify"
           ? [step.bytes, writtenBytes]
@@ -178,10 +194,14 @@ export class BackupWriter {
     return memberHash;
   }
 
-  /** Removes the data of a failed backup. If the removal fails, a later cleanup deletes the data. Until then they do no harm, because data without a manifest don't count as a backup. */
+  /**
+   * Removes the data of a failed backup. If the removal fails, a later cleanup deletes the data. Until then
+   * they do no harm, because data without a manifest don't count as a backup.
+   */
   async #discard(head: BackupHead): Promise<void> {
     const { repository, logger } = this.dependencies;
-    // While the target is unreachable, a continuous backup fails to write one segment every second. Warnings for these would flood the log.
+    // While the target is unreachable, a continuous backup fails to write one segment every second. Warnings
+    // for these would flood the log.
     const level = head.stream && head.kind === "incremental" ? "debug" : "warn";
     await repository
       .remove(head)

@@ -1,7 +1,10 @@
 /**
- * Continuous backup: stores each second's changes as a small incremental backup, called a segment. Consecutive segments form a stream (see `stream.ts` of libs/backup).
+ * Continuous backup: stores each second's changes as a small incremental backup, called a segment.
+ * Consecutive segments form a stream (see `stream.ts` of libs/backup).
  *
- * The continuous backup runs alongside the scheduler, because a full backup or a verification takes minutes, and segments must not wait that long. No changes are kept in memory. The member's revision history serves as the buffer, so after a slow or failed write, the next segment is simply larger.
+ * The continuous backup runs alongside the scheduler, because a full backup or a verification takes minutes,
+ * and segments must not wait that long. No changes are kept in memory. The member's revision history serves
+ * as the buffer, so after a slow or failed write, the next segment is simply larger.
  */
 import type { BackupCatalog, BackupRecord, BackupRepository, Branch } from "@quorate/backup";
 import { messageOf, type Clock } from "@quorate/base";
@@ -38,17 +41,29 @@ export interface ContinuousBackupDependencies {
 
 /** The position up to which the current continuous-backup stream has been written. */
 interface ActiveStreamEnd extends StreamEnd {
-  /** The digest of the state at this position. Like `metaDigest`, it is filled in later, because a stream begins before its first full backup has been read. */
+  /**
+   * The digest of the state at this position. Like `metaDigest`, it is filled in later, because a stream
+   * begins before its first full backup has been read.
+   */
   endDigest?: string | undefined;
   /** A digest of users, roles, members and other metadata. `undefined` until it is known. */
   metaDigest?: string;
-  /** Up to this log index, nothing has changed that needs a new backup segment. For example, an election adds a log entry but needs no segment. */
+  /**
+   * Up to this log index, nothing has changed that needs a new backup segment. For example, an election adds
+   * a log entry but needs no segment.
+   */
   checkedIndex: number;
-  /** The net number of keys added since the full backup with which this agent began the continuous-backup stream. */
+  /**
+   * The net number of keys added since the full backup with which this agent began the continuous-backup
+   * stream.
+   */
   readonly addedKeys?: { readonly sinceRevision: number; readonly count: number } | undefined;
 }
 
-/** The backoff between consecutive full backups. A client that often compacts all history breaks each new continuous-backup stream, and each break needs a full backup. So the wait doubles each time. */
+/**
+ * The backoff between consecutive full backups. A client that often compacts all history breaks each new
+ * continuous-backup stream, and each break needs a full backup. So the wait doubles each time.
+ */
 const FULL_BACKOFF_MS = { min: 1000, max: 60_000 };
 
 const ROLLED_BACK_REASON = "the cluster was rolled back";
@@ -64,7 +79,10 @@ export class ContinuousBackup {
   #clusterLastSeenAt = -Infinity;
   #reportFailureAt: number | undefined;
   #lastFullBackupAttempt = { at: -Infinity, waitMs: 0 };
-  /** A cache of the backup chain that leads from a full backup to the stream's end. The chain is read at each tick, but changes only when the list of backups or the stream's end changes. */
+  /**
+   * A cache of the backup chain that leads from a full backup to the stream's end. The chain is read at each
+   * tick, but changes only when the list of backups or the stream's end changes.
+   */
   #cachedChain:
     { backups: readonly BackupRecord[]; end: StreamEnd; chain: BackupRecord[] | undefined } | undefined;
 
@@ -75,9 +93,14 @@ export class ContinuousBackup {
     return this.#segmentWriteInProgress;
   }
 
-  /** The time since the current segment write last made progress, in milliseconds. 0 if no write is in progress. */
+  /**
+   * The time since the current segment write last made progress, in milliseconds. 0 if no write is in
+   * progress.
+   */
   get msSinceProgress(): number {
-    return this.#segmentWriteInProgress === undefined ? 0 : this.dependencies.clock.now() - this.#lastProgressAt;
+    return this.#segmentWriteInProgress === undefined
+      ? 0
+      : this.dependencies.clock.now() - this.#lastProgressAt;
   }
 
   /** True if new writes can't be restored until a full backup is made. */
@@ -85,25 +108,47 @@ export class ContinuousBackup {
     return this.#backupChainToStreamEnd === undefined;
   }
 
-  /** True if the stream consists only of a full backup and nothing has changed since, so that another full backup would be identical. */
+  /**
+   * True if the stream consists only of a full backup and nothing has changed since, so that another full
+   * backup would be identical.
+   */
   get endsWithFull(): boolean {
-    return this.#backupChainToStreamEnd?.length === 1 && this.#segmentWriteInProgress === undefined && this.#reportFailureAt === undefined;
+    return (
+      this.#backupChainToStreamEnd?.length === 1 &&
+      this.#segmentWriteInProgress === undefined &&
+      this.#reportFailureAt === undefined
+    );
   }
 
-  /** Resumes the continuous-backup stream to which the newest backup belongs, if any. The catalog must have just been refreshed. */
+  /**
+   * Resumes the continuous-backup stream to which the newest backup belongs, if any. The catalog must have
+   * just been refreshed.
+   */
   async continueLastStream(): Promise<void> {
     const { catalog, repository } = this.dependencies;
     await this.#segmentWriteInProgress;
     this.#streamEnd = undefined;
     const lastBackup = catalog.backups.at(-1);
     const { ownHistory } = catalog;
-    if (ownHistory === undefined || lastBackup?.stream === undefined || lastBackup.encryption?.keyId !== repository.key?.id)
+    if (
+      ownHistory === undefined ||
+      lastBackup?.stream === undefined ||
+      lastBackup.encryption?.keyId !== repository.key?.id
+    )
       return;
     const { revision, appliedIndex, endDigest, starts } = lastBackup;
     const lineage = { ...ownHistory.lineage, ancestors: [], outlived: [], ...lastBackup.lineage };
     const streamIdentity = { stream: lastBackup.stream.id, lineage, branch: ownHistory.branch };
-    this.#streamEnd = { ...streamIdentity, revision, appliedIndex, endDigest, starts, checkedIndex: appliedIndex };
-    // The stream is marked as restorable now, because a verification may break the backup chain before the first `step` has seen it intact.
+    this.#streamEnd = {
+      ...streamIdentity,
+      revision,
+      appliedIndex,
+      endDigest,
+      starts,
+      checkedIndex: appliedIndex,
+    };
+    // The stream is marked as restorable now, because a verification may break the backup chain before the
+    // first `step` has seen it intact.
     if (chainToStreamEnd(catalog.backups, this.#streamEnd) !== undefined)
       this.#lastRestorableStreamId = streamIdentity.stream;
   }
@@ -115,7 +160,10 @@ export class ContinuousBackup {
     this.#noStreamReason = reason;
   }
 
-  /** Returns why a full backup is needed now, or `undefined` if none is needed. If a reason is returned, the caller must make the full backup. */
+  /**
+   * Returns why a full backup is needed now, or `undefined` if none is needed. If a reason is returned, the
+   * caller must make the full backup.
+   */
   takeFullBackupReason(): string | undefined {
     const now = this.dependencies.clock.now();
     const { at: lastFullBackupAt, waitMs } = this.#lastFullBackupAttempt;
@@ -137,12 +185,20 @@ export class ContinuousBackup {
       : "no full backup leads to the newest changes";
   }
 
-  /** Call this method before the cluster is surveyed for a full backup. The returned function gives the id of the continuous-backup stream for that backup. If no stream is active, a new stream begins at the backup's state. */
+  /**
+   * Call this method before the cluster is surveyed for a full backup. The returned function gives the id of
+   * the continuous-backup stream for that backup. If no stream is active, a new stream begins at the backup's
+   * state.
+   */
   prepareStreamChoice(): (view: ClusterView, reading: MemberStateReader, branch: Branch) => string {
-    // The stream's end is captured before the survey. Compared with segments written after the survey, the cluster would seem to have lost writes.
+    // The stream's end is captured before the survey. Compared with segments written after the survey, the
+    // cluster would seem to have lost writes.
     const streamEndBeforeSurvey = this.#streamEnd;
     return (view, { revision, appliedIndex }, branch) => {
-      this.#abandonIfBroken(view, streamEndBeforeSurvey?.stream === this.#streamEnd?.stream ? streamEndBeforeSurvey : this.#streamEnd);
+      this.#abandonIfBroken(
+        view,
+        streamEndBeforeSurvey?.stream === this.#streamEnd?.stream ? streamEndBeforeSurvey : this.#streamEnd,
+      );
       this.#streamEnd ??= {
         stream: this.dependencies.randomStreamId(),
         lineage: view.lineage,
@@ -163,16 +219,19 @@ export class ContinuousBackup {
   }
 
   /**
-   * Called once a second. Writes the cluster's changes as a new backup segment, unless the previous segment is still being written.
+   * Called once a second. Writes the cluster's changes as a new backup segment, unless the previous segment
+   * is still being written.
    *
-   * @param onUnchanged Called if the last segment already contains everything that the cluster had at the survey `view`, including users, roles and quotas.
+   * @param onUnchanged Called if the last segment already contains everything that the cluster had at the
+   *   survey `view`, including users, roles and quotas.
    */
   step(view: ClusterView, onUnchanged: () => void): void {
     const { catalog, clock, signal } = this.dependencies;
     this.#clusterLastSeenAt = clock.now();
     // Full backups report their own failures.
     if (this.#streamEnd === undefined) this.#reportFailureAt = undefined;
-    if (this.#segmentWriteInProgress !== undefined || signal.aborted || catalog.runningCluster === undefined) return;
+    if (this.#segmentWriteInProgress !== undefined || signal.aborted || catalog.runningCluster === undefined)
+      return;
     this.#abandonIfBroken(view);
     const streamEnd = this.#streamEnd;
     if (streamEnd === undefined || view.appliedIndex < streamEnd.appliedIndex) return;
@@ -181,11 +240,14 @@ export class ContinuousBackup {
       return this.#recordSuccess(view, clock.now());
     }
     this.#lastProgressAt = clock.now();
-    this.#segmentWriteInProgress = this.#backUp(view, streamEnd, onUnchanged).finally(() => (this.#segmentWriteInProgress = undefined));
+    this.#segmentWriteInProgress = this.#backUp(view, streamEnd, onUnchanged).finally(
+      () => (this.#segmentWriteInProgress = undefined),
+    );
   }
 
   /**
-   * Records that a backup segment could not be written, or that no member responded. Only persistent failures are reported.
+   * Records that a backup segment could not be written, or that no member responded. Only persistent failures
+   * are reported.
    *
    * @param attemptStartedAt When the attempt began.
    */
@@ -211,8 +273,10 @@ export class ContinuousBackup {
 
   #abandonIfBroken(view: ClusterView, streamEnd = this.#streamEnd): void {
     if (streamEnd === undefined) return;
-    const hasSameRollbackCount = streamEnd.branch.rollbacks === this.dependencies.catalog.ownHistory?.branch.rollbacks;
-    const breakReason = whyStreamBreaks(streamEnd, view) ?? (hasSameRollbackCount ? undefined : ROLLED_BACK_REASON);
+    const hasSameRollbackCount =
+      streamEnd.branch.rollbacks === this.dependencies.catalog.ownHistory?.branch.rollbacks;
+    const breakReason =
+      whyStreamBreaks(streamEnd, view) ?? (hasSameRollbackCount ? undefined : ROLLED_BACK_REASON);
     if (breakReason !== undefined) this.#abandonStream(breakReason);
   }
 
@@ -237,17 +301,23 @@ export class ContinuousBackup {
   #recordSuccess({ hasLeader, isCurrent }: ClusterView, startedAt: number): void {
     const { clock, health } = this.dependencies;
     this.#reportFailureAt = undefined;
-    if (hasLeader && isCurrent && this.#backupChainToStreamEnd !== undefined) health.recordSuccess(clock.now() - startedAt);
+    if (hasLeader && isCurrent && this.#backupChainToStreamEnd !== undefined)
+      health.recordSuccess(clock.now() - startedAt);
   }
 
   #openChangeReader(view: ClusterView, streamEnd: StreamEnd): Promise<MemberStateReader> {
     return this.dependencies.source.open(view, streamEnd, streamEnd.appliedIndex);
   }
 
-  /** True if something other than keys has changed since the stream's end. Users, leases and other metadata change without a new revision, but the log also grows in an idle cluster. So the stored rows are compared. */
+  /**
+   * True if something other than keys has changed since the stream's end. Users, leases and other metadata
+   * change without a new revision, but the log also grows in an idle cluster. So the stored rows are
+   * compared.
+   */
   async #hasMetadataChanges(view: ClusterView, streamEnd: ActiveStreamEnd): Promise<boolean> {
     using stateReader = await this.#openChangeReader(view, streamEnd);
-    if (stateReader.revision !== streamEnd.revision || stateReader.appliedIndex < streamEnd.appliedIndex) return true;
+    if (stateReader.revision !== streamEnd.revision || stateReader.appliedIndex < streamEnd.appliedIndex)
+      return true;
     const { metaDigest, changesLeases } = await stateReader.otherChanges(streamEnd.appliedIndex);
     streamEnd.endDigest ??= stateReader.total.endDigest;
     if (stateReader.appliedIndex === streamEnd.appliedIndex) streamEnd.metaDigest = metaDigest;
@@ -260,7 +330,8 @@ export class ContinuousBackup {
     const { guard, writer, catalog, timestamps, health, clock, logger, metrics, signal } = this.dependencies;
     await guard.checkMounted();
     using stateReader = await this.#openChangeReader(view, streamEnd);
-    if (stateReader.compactRevision > streamEnd.revision) return this.#reportGap(streamEnd, stateReader.compactRevision);
+    if (stateReader.compactRevision > streamEnd.revision)
+      return this.#reportGap(streamEnd, stateReader.compactRevision);
     const startedAt = clock.now();
     const progress = (): void => void (this.#lastProgressAt = clock.now());
     const writeOptions = {
@@ -287,7 +358,10 @@ export class ContinuousBackup {
         branch: segment.branch!,
         checkedIndex: appliedIndex,
         metaDigest: stateReader.metaDigest,
-        addedKeys: streamEnd.addedKeys && { ...streamEnd.addedKeys, count: streamEnd.addedKeys.count + stateReader.total.keys },
+        addedKeys: streamEnd.addedKeys && {
+          ...streamEnd.addedKeys,
+          count: streamEnd.addedKeys.count + stateReader.total.keys,
+        },
       };
     timestamps.removeUpTo(revision);
     health.targetFault = undefined;
@@ -302,8 +376,11 @@ export class ContinuousBackup {
    */
   #keyCountAt({ stream, revision, addedKeys }: ActiveStreamEnd): number | undefined {
     const { backups } = this.dependencies.catalog;
-    const backupAtStreamEnd = backups.findLast((backup) => backup.stream?.id === stream && backup.revision === revision);
-    if (backupAtStreamEnd?.keyCount !== undefined || addedKeys === undefined) return backupAtStreamEnd?.keyCount;
+    const backupAtStreamEnd = backups.findLast(
+      (backup) => backup.stream?.id === stream && backup.revision === revision,
+    );
+    if (backupAtStreamEnd?.keyCount !== undefined || addedKeys === undefined)
+      return backupAtStreamEnd?.keyCount;
     const baseFullBackup = backups.find(
       (backup) =>
         backup.kind === "full" && backup.stream?.id === stream && backup.revision === addedKeys.sinceRevision,

@@ -11,7 +11,11 @@ export interface DueRunsOptions {
 
 export type DueRun = BackupKind | "verify";
 
-/** Decides which backup or verification run is next. A run is due at the first scheduled time after the previous run, so a single run makes up for all missed runs. After a restart, the times of the previous runs are read from the backups. */
+/**
+ * Decides which backup or verification run is next. A run is due at the first scheduled time after the
+ * previous run, so a single run makes up for all missed runs. After a restart, the times of the previous runs
+ * are read from the backups.
+ */
 export class DueRuns {
   /** The times of the last runs, in milliseconds since 1970. 0 means never. */
   #lastFullBackupAt = 0;
@@ -62,19 +66,25 @@ export class DueRuns {
     };
     if (this.#lastFailedRun === undefined) return dueTimes;
     const { run, at: failedAt } = this.#lastFailedRun;
-    // A verification may make a member hash its whole store, so the retry delay doubles after each failed verification.
+    // A verification may make a member hash its whole store, so the retry delay doubles after each failed
+    // verification.
     const waitMs = run === "verify" ? retryMs * 2 ** (this.#failedVerificationCount - 1) : retryMs;
     return { ...dueTimes, [run]: Math.min(dueTimes[run] ?? Infinity, failedAt + waitMs) };
   }
 
-  /** True if an unscheduled backup may be made now: some backup schedule is enabled, and no backup has just failed. */
+  /**
+   * True if an unscheduled backup may be made now: some backup schedule is enabled, and no backup has just
+   * failed.
+   */
   allowsExtra(now: number): boolean {
     this.#clampTimesTo(now);
     const { full, incremental, retryMs } = this.options;
     const areSchedulesDisabled = full.after(now) === undefined && incremental.after(now) === undefined;
     return (
       !areSchedulesDisabled &&
-      (this.#lastFailedRun === undefined || this.#lastFailedRun.run === "verify" || now >= this.#lastFailedRun.at + retryMs)
+      (this.#lastFailedRun === undefined ||
+        this.#lastFailedRun.run === "verify" ||
+        now >= this.#lastFailedRun.at + retryMs)
     );
   }
 
@@ -87,11 +97,15 @@ export class DueRuns {
     return (["full", "incremental", "verify"] as const).find((run) => (dueTimes[run] ?? Infinity) <= now);
   }
 
-  /** Clamps the times of the last runs to `now`. A time in the future comes from a clock that was ahead and has been set back. Such a time would delay all runs until the clock reaches it. */
+  /**
+   * Clamps the times of the last runs to `now`. A time in the future comes from a clock that was ahead and
+   * has been set back. Such a time would delay all runs until the clock reaches it.
+   */
   #clampTimesTo(now: number): void {
     this.#lastFullBackupAt = Math.min(this.#lastFullBackupAt, now);
     this.#lastBackupAt = Math.min(this.#lastBackupAt, now);
     this.#lastVerificationAt = Math.min(this.#lastVerificationAt, now);
-    if (this.#lastFailedRun !== undefined && this.#lastFailedRun.at > now) this.#lastFailedRun = { ...this.#lastFailedRun, at: now };
+    if (this.#lastFailedRun !== undefined && this.#lastFailedRun.at > now)
+      this.#lastFailedRun = { ...this.#lastFailedRun, at: now };
   }
 }

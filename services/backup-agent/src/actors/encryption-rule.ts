@@ -1,4 +1,9 @@
-/** The settings that decide whether backups may be stored unencrypted. Backups hold all data, including Kubernetes Secrets, so they go to S3 without an encryption key only if the operator allows that. An unencrypted backup chain that already exists in the target is continued, because an upgrade must not stop the backups. */
+/**
+ * The settings that decide whether backups may be stored unencrypted. Backups hold all data, including
+ * Kubernetes Secrets, so they go to S3 without an encryption key only if the operator allows that. An
+ * unencrypted backup chain that already exists in the target is continued, because an upgrade must not stop
+ * the backups.
+ */
 import { isRemoteTarget, type BackupCatalog, type BackupKey } from "@quorate/backup";
 
 export interface EncryptionChoice {
@@ -13,13 +18,17 @@ export class EncryptionNeededError extends Error {
   readonly code = "backup-encryption-needed";
 }
 
-/** Returns true if the target is S3 and the operator gave neither a key nor `--unencrypted`. Backups are then allowed only if they continue an existing unencrypted backup chain. */
+/**
+ * Returns true if the target is S3 and the operator gave neither a key nor `--unencrypted`. Backups are then
+ * allowed only if they continue an existing unencrypted backup chain.
+ */
 export function requiresExistingChain({ targetAddress, key, isUnencrypted }: EncryptionChoice): boolean {
   return isRemoteTarget(targetAddress) && key === undefined && isUnencrypted !== true;
 }
 
 /**
- * Refuses to write unencrypted backups to S3, unless the operator allows that or the backups continue an existing unencrypted chain.
+ * Refuses to write unencrypted backups to S3, unless the operator allows that or the backups continue an
+ * existing unencrypted chain.
  *
  * @param catalog The catalog of the target's backups, which must already be loaded.
  * @throws {EncryptionNeededError}

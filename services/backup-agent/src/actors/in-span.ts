@@ -1,6 +1,9 @@
 import type { Span } from "@quorate/telemetry";
 
-/** Runs `work`, records any error in `span`, and ends the span. `span` is `undefined` if the trace is not sampled. */
+/**
+ * Runs `work`, records any error in `span`, and ends the span. `span` is `undefined` if the trace is not
+ * sampled.
+ */
 export async function inSpan<T>(span: Span | undefined, work: () => Promise<T>): Promise<T> {
   try {
     return await work();

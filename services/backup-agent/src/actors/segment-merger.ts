@@ -29,17 +29,26 @@ export interface SegmentMergerDependencies {
   readonly randomIdSuffix: () => string;
 }
 
-/** How long the segments of a continuous backup stay in the store after they were merged, in milliseconds. The delay is longer than a listing of the store takes. */
+/**
+ * How long the segments of a continuous backup stay in the store after they were merged, in milliseconds. The
+ * delay is longer than a listing of the store takes.
+ */
 const REMOVAL_DELAY_MS = 30_000;
 
 /**
- * Merges the segments (small incremental backups) of a continuous backup into larger backups, and removes the merged segments in the next round.
+ * Merges the segments (small incremental backups) of a continuous backup into larger backups, and removes the
+ * merged segments in the next round.
  *
- * The removal is delayed because a listing of the store is not atomic: a concurrent listing could otherwise miss both the segments and the merged backup. A segment is removed only if another stored backup contains its data, so the process may be killed at any step.
+ * The removal is delayed because a listing of the store is not atomic: a concurrent listing could otherwise
+ * miss both the segments and the merged backup. A segment is removed only if another stored backup contains
+ * its data, so the process may be killed at any step.
  */
 export class SegmentMerger {
   #runningRound: Promise<void> | undefined;
-  /** The ids of the backups that a merged backup had made redundant by the end of the last round, and the time of that round. The next round removes these backups. */
+  /**
+   * The ids of the backups that a merged backup had made redundant by the end of the last round, and the time
+   * of that round. The next round removes these backups.
+   */
   #redundantAtLastRound = { ids: new Set<string>(), at: -Infinity };
 
   constructor(private readonly dependencies: SegmentMergerDependencies) {}
@@ -49,7 +58,10 @@ export class SegmentMerger {
     return this.#runningRound;
   }
 
-  /** Starts a round of merges and removals if a round is due. Call this method right after listing the store, because the listing confirms that the merged backups still exist. */
+  /**
+   * Starts a round of merges and removals if a round is due. Call this method right after listing the store,
+   * because the listing confirms that the merged backups still exist.
+   */
   startRoundIfDue(): void {
     const { catalog, clock, signal } = this.dependencies;
     if (this.#runningRound !== undefined || signal.aborted || catalog.runningCluster === undefined) return;
@@ -67,21 +79,34 @@ export class SegmentMerger {
     const runAndReportFailure = (failureText: string, work: () => Promise<void>): Promise<void> =>
       work().catch((error: unknown) => {
         if (signal.aborted) return;
-        // The failure is reported as a failed backup run, because without merges and removals, small backups pile up in the store and in the agent's memory.
+        // The failure is reported as a failed backup run, because without merges and removals, small backups
+        // pile up in the store and in the agent's memory.
         metrics().runs.failed.value += 1;
         health.fail(failureText, error);
       });
     await runAndReportFailure("merged pieces could not be removed", () => this.#removeRedundantBackups());
     await runAndReportFailure("pieces could not be merged", async () => {
-      for (let backupsToMerge = this.#planNextMerge(); backupsToMerge.length > 0; backupsToMerge = this.#planNextMerge()) await this.#merge(backupsToMerge);
+      for (
+        let backupsToMerge = this.#planNextMerge();
+        backupsToMerge.length > 0;
+        backupsToMerge = this.#planNextMerge()
+      )
+        await this.#merge(backupsToMerge);
     });
-    this.#redundantAtLastRound = { ids: new Set([...catalog.mergedSegments].map(({ id }) => id)), at: clock.now() };
+    this.#redundantAtLastRound = {
+      ids: new Set([...catalog.mergedSegments].map(({ id }) => id)),
+      at: clock.now(),
+    };
   }
 
   async #removeRedundantBackups(): Promise<void> {
     const { repository, catalog, signal } = this.dependencies;
-    const backupsToRemove = [...catalog.mergedSegments].filter(({ id }) => this.#redundantAtLastRound.ids.has(id));
-    await inParallel(backupsToRemove, async (backup) => (signal.aborted ? undefined : await catalog.remove(backup)));
+    const backupsToRemove = [...catalog.mergedSegments].filter(({ id }) =>
+      this.#redundantAtLastRound.ids.has(id),
+    );
+    await inParallel(backupsToRemove, async (backup) =>
+      signal.aborted ? undefined : await catalog.remove(backup),
+    );
     if (!signal.aborted) await repository.updateMarkers();
   }
 

@@ -1,19 +1,30 @@
-/** The rules of a continuous backup: whether its stream (the unbroken sequence of small incremental backups) may be continued, and when a new full backup is needed. */
+/**
+ * The rules of a continuous backup: whether its stream (the unbroken sequence of small incremental backups)
+ * may be continued, and when a new full backup is needed.
+ */
 import { chainInStream, hasKeptEntries, type BackupRecord, type Branch } from "@quorate/backup";
 import { isSameCluster, recoveryConfirmedAt, type Lineage } from "@quorate/lineage";
 import type { ClusterView } from "../source/backup-source";
 
-/** The position that a continuous backup has reached. `stream` is the id of its unbroken sequence of backups. */
+/**
+ * The position that a continuous backup has reached. `stream` is the id of its unbroken sequence of backups.
+ */
 export interface StreamEnd extends Pick<BackupRecord, "revision" | "appliedIndex" | "endDigest" | "starts"> {
   readonly stream: string;
   readonly lineage: Lineage;
   readonly branch: Branch;
 }
 
-/** Below this total size, incremental changes never trigger a new full backup. Such changes are restored in seconds, even if they are larger than the full backup. */
+/**
+ * Below this total size, incremental changes never trigger a new full backup. Such changes are restored in
+ * seconds, even if they are larger than the full backup.
+ */
 const CHANGED_BYTES_MIN = 256 * 1024 * 1024;
 
-/** Returns why the cluster's next changes can't be appended to the continuous backup that ends at `end`, or `undefined` if they can be appended. */
+/**
+ * Returns why the cluster's next changes can't be appended to the continuous backup that ends at `end`, or
+ * `undefined` if they can be appended.
+ */
 export function whyStreamBreaks(
   end: StreamEnd,
   view: Pick<ClusterView, "lineage" | "revision" | "appliedIndex" | "statuses" | "startLists">,
@@ -38,7 +49,9 @@ export function hasLostWrites(
   backupEnd: Pick<BackupRecord, "revision" | "appliedIndex">,
   view: Pick<ClusterView, "revision" | "appliedIndex" | "statuses">,
 ): boolean {
-  // A low applied index alone proves nothing, because members may lag. Writes are lost if the leader's log is shorter than the backup, since a leader has every committed entry. Writes are also lost if the cluster has a lower revision at the same or a later index.
+  // A low applied index alone proves nothing, because members may lag. Writes are lost if the leader's log is
+  // shorter than the backup, since a leader has every committed entry. Writes are also lost if the cluster
+  // has a lower revision at the same or a later index.
   const hasLostEntries =
     view.appliedIndex < backupEnd.appliedIndex &&
     view.statuses.some(
@@ -48,10 +61,17 @@ export function hasLostWrites(
   return hasLostEntries || hasLostRevisions;
 }
 
-/** The reason that is given for a full backup after this cluster was chosen to stay in place of a competing cluster. A restore uses the newest backups to decide which cluster wins, so even an idle cluster must record that choice in a new backup. */
+/**
+ * The reason that is given for a full backup after this cluster was chosen to stay in place of a competing
+ * cluster. A restore uses the newest backups to decide which cluster wins, so even an idle cluster must
+ * record that choice in a new backup.
+ */
 export const KEPT_IN_PLACE_REASON = "the cluster was kept in place of another one since the last backup";
 
-/** Returns the time of the last recovery or failover that created this cluster, or that this cluster has survived. Returns 0 if there was none. */
+/**
+ * Returns the time of the last recovery or failover that created this cluster, or that this cluster has
+ * survived. Returns 0 if there was none.
+ */
 export function lastRankChangeTime(lineage: Lineage | undefined): number {
   if (lineage === undefined) return 0;
   return (lineage.outlived ?? []).reduce(
@@ -60,20 +80,31 @@ export function lastRankChangeTime(lineage: Lineage | undefined): number {
   );
 }
 
-/** Returns the backups that are needed to restore the latest state of a continuous backup, or `undefined` if no full backup leads to that state. */
+/**
+ * Returns the backups that are needed to restore the latest state of a continuous backup, or `undefined` if
+ * no full backup leads to that state.
+ */
 export function chainToStreamEnd(
   backups: readonly BackupRecord[],
   end: StreamEnd,
 ): BackupRecord[] | undefined {
   const baseFullBackup = backups.findLast(({ kind, stream }) => kind === "full" && stream?.id === end.stream);
-  // The full backup may have a higher log index than the last incremental backup, because elections add log entries even in an idle cluster.
-  return baseFullBackup && chainInStream(backups, baseFullBackup, Math.max(end.appliedIndex, baseFullBackup.appliedIndex));
+  // The full backup may have a higher log index than the last incremental backup, because elections add log
+  // entries even in an idle cluster.
+  return (
+    baseFullBackup &&
+    chainInStream(backups, baseFullBackup, Math.max(end.appliedIndex, baseFullBackup.appliedIndex))
+  );
 }
 
-/** Returns true if the incremental backups of a chain are larger than the chain's full backup. A new full backup then bounds the time and the disk space of a restore, and at most doubles the stored bytes. */
+/**
+ * Returns true if the incremental backups of a chain are larger than the chain's full backup. A new full
+ * backup then bounds the time and the disk space of a restore, and at most doubles the stored bytes.
+ */
 export function hasOutgrownBase([base, ...changes]: readonly BackupRecord[]): boolean {
   const changedBytes = changes.reduce((sum, { rowBytes, appliedIndex, stream }) => {
-    // A merged incremental backup may begin long before the full backup. Only the part after the full backup counts.
+    // A merged incremental backup may begin long before the full backup. Only the part after the full backup
+    // counts.
     const fractionAfterBase = (appliedIndex - base!.appliedIndex) / (appliedIndex - stream!.sinceIndex);
     return sum + rowBytes * Math.min(1, fractionAfterBase);
   }, 0);

@@ -1,7 +1,11 @@
 /**
- * Refuses to use a backup target whose backups have vanished, until the backups are back or an operator passes `--begin-anew`.
+ * Refuses to use a backup target whose backups have vanished, until the backups are back or an operator
+ * passes `--begin-anew`.
  *
- * The mount point of an unmounted network share is an empty directory. An agent that started over there would report that everything is backed up, although the backups are on the local disk whose loss they should cover. To detect this, the members remember which full backups each target has had: see `known-targets.ts` in libs/backup.
+ * The mount point of an unmounted network share is an empty directory. An agent that started over there would
+ * report that everything is backed up, although the backups are on the local disk whose loss they should
+ * cover. To detect this, the members remember which full backups each target has had: see `known-targets.ts`
+ * in libs/backup.
  */
 import { isDeepStrictEqual } from "node:util";
 import {
@@ -31,7 +35,10 @@ const LOST_BACKUPS_MESSAGE =
 export class TargetGuard {
   /** The error message if the target's backups have vanished, or `undefined` if no such loss is known. */
   loss: string | undefined;
-  /** The ids of the full backups that this process last saw in the target. Set only after the listing was checked against the backups that the members remember. */
+  /**
+   * The ids of the full backups that this process last saw in the target. Set only after the listing was
+   * checked against the backups that the members remember.
+   */
   #knownFullIds: readonly string[] | undefined;
   #lossPermitCount = 0;
 
@@ -49,7 +56,8 @@ export class TargetGuard {
   /**
    * Checks that the target still has the full backups that it is known to have had.
    *
-   * @param view The cluster's status, with the backups that the members remember. Without `view`, only the backups that this process has seen are checked.
+   * @param view The cluster's status, with the backups that the members remember. Without `view`, only the
+   *   backups that this process has seen are checked.
    * @throws {BlobStoreError} The target has lost its backups.
    */
   check(view?: ClusterView): void {
@@ -68,7 +76,10 @@ export class TargetGuard {
   }
 
   /**
-   * Checks that a target directory still has its last full backup. Call this before a write that doesn't follow a listing: a network share may have been unmounted since the last listing, and the write would recreate the directory locally. An S3 bucket is not checked, because the extra request isn't worth its cost.
+   * Checks that a target directory still has its last full backup. Call this before a write that doesn't
+   * follow a listing: a network share may have been unmounted since the last listing, and the write would
+   * recreate the directory locally. An S3 bucket is not checked, because the extra request isn't worth its
+   * cost.
    *
    * @throws {BlobStoreError}
    */
@@ -81,13 +92,18 @@ export class TargetGuard {
     this.check();
   }
 
-  /** Makes the members remember the target's full backups, so that a later loss of these backups is detected. Called after a backup is stored and before it is reported. */
+  /**
+   * Makes the members remember the target's full backups, so that a later loss of these backups is detected.
+   * Called after a backup is stored and before it is reported.
+   */
   rememberAfterBackup(view: ClusterView): Promise<void> {
     return this.#rememberFullBackups(this.#listBackupIds(), view);
   }
 
   /**
-   * Makes the members remember the backup target of a standby agent, which loads no catalog. A directory is known to be a network share only if the standby agent has seen backups in it. Otherwise the directory may be local to the machine, and legitimately empty when the agent becomes active.
+   * Makes the members remember the backup target of a standby agent, which loads no catalog. A directory is
+   * known to be a network share only if the standby agent has seen backups in it. Otherwise the directory may
+   * be local to the machine, and legitimately empty when the agent becomes active.
    *
    * @returns False if the directory has no full backups yet, so the caller should try again soon.
    * @throws {BlobStoreError}
@@ -110,10 +126,16 @@ export class TargetGuard {
     if (this.#knownFullIds !== undefined) return hasLostBackups(this.#knownFullIds, listedBackupIds);
     return [...(view?.knownTargets.values() ?? [])]
       .flat()
-      .some((knownTarget) => isSameTarget(knownTarget, this.access) && hasLostBackups(knownTarget.fulls, listedBackupIds));
+      .some(
+        (knownTarget) =>
+          isSameTarget(knownTarget, this.access) && hasLostBackups(knownTarget.fulls, listedBackupIds),
+      );
   }
 
-  async #rememberFullBackups(listedBackupIds: readonly string[], view: ClusterView | undefined): Promise<void> {
+  async #rememberFullBackups(
+    listedBackupIds: readonly string[],
+    view: ClusterView | undefined,
+  ): Promise<void> {
     const fullBackupIds = fullBackupIdsToRemember(listedBackupIds);
     if (fullBackupIds.length === 0) return;
     this.#knownFullIds = fullBackupIds;
@@ -123,14 +145,19 @@ export class TargetGuard {
         [remembered.agent, remembered.host, remembered.target, remembered.fulls],
         [agent, host, target, fullBackupIds],
       );
-    const outdatedMembers = [...(view?.knownTargets ?? [])].filter(([, knownTargets]) => !knownTargets.some(isUpToDate));
+    const outdatedMembers = [...(view?.knownTargets ?? [])].filter(
+      ([, knownTargets]) => !knownTargets.some(isUpToDate),
+    );
     await this.dependencies.source.remember(
       outdatedMembers.map(([member]) => member),
       { ...this.access, fulls: fullBackupIds },
     );
   }
 
-  /** Returns the ids of all backups in the target. Unreadable backups and backups with another encryption key are included, because they also prove that this is the known target. */
+  /**
+   * Returns the ids of all backups in the target. Unreadable backups and backups with another encryption key
+   * are included, because they also prove that this is the known target.
+   */
   #listBackupIds(): string[] {
     const { histories, problems } = this.dependencies.catalog;
     return [

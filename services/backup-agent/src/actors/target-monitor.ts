@@ -27,16 +27,28 @@ export interface TargetMonitorDependencies {
   readonly signal: AbortSignal;
 }
 
-/** The time between two listings of the backup target, in milliseconds. The manual states how soon lost backups are noticed. That time follows from this value and `LISTING_STALE_MS`. */
+/**
+ * The time between two listings of the backup target, in milliseconds. The manual states how soon lost
+ * backups are noticed. That time follows from this value and `LISTING_STALE_MS`.
+ */
 const LISTING_INTERVAL_MS = 60_000;
 const LISTING_STALE_MS = 2 * LISTING_INTERVAL_MS;
-/** The shorter time between listings that applies while the listing fails, or while the cluster doesn't match its backups. */
+/**
+ * The shorter time between listings that applies while the listing fails, or while the cluster doesn't match
+ * its backups.
+ */
 const URGENT_LISTING_INTERVAL_MS = 5000;
-/** The time between listings on a standby agent that has already seen backups in its target. The agent repeats the listing only so that new members learn about the target. */
+/**
+ * The time between listings on a standby agent that has already seen backups in its target. The agent repeats
+ * the listing only so that new members learn about the target.
+ */
 const STANDBY_LISTING_INTERVAL_MS = 60 * LISTING_INTERVAL_MS;
 const RETRY_UNREADABLE_MS = 60 * LISTING_INTERVAL_MS;
 
-/** Lists the backup target each minute, and compares the backups with the cluster. Other programs, operators and accidents may change the backups or the cluster at any time. */
+/**
+ * Lists the backup target each minute, and compares the backups with the cluster. Other programs, operators
+ * and accidents may change the backups or the cluster at any time.
+ */
 export class TargetMonitor {
   #runningCheck: Promise<void> | undefined;
   #lastCheckStartedAt = -Infinity;
@@ -46,7 +58,10 @@ export class TargetMonitor {
   #listingFailure: { readonly reason: string; readonly reportedAt: number } | undefined;
   /** The ids of other clusters' backup histories about which a warning has been logged. */
   readonly #loggedForeignIds = new Set<string>();
-  /** The ids of other clusters' backup histories that have already triggered an extra backup (see `takeNewerForeignCluster`). */
+  /**
+   * The ids of other clusters' backup histories that have already triggered an extra backup (see
+   * `takeNewerForeignCluster`).
+   */
   readonly #handledForeignIds = new Set<string>();
 
   constructor(private readonly dependencies: TargetMonitorDependencies) {
@@ -58,7 +73,10 @@ export class TargetMonitor {
     return this.#runningCheck;
   }
 
-  /** Why there is no recent successful listing of the backup target, or `undefined` if there is such a listing. */
+  /**
+   * Why there is no recent successful listing of the backup target, or `undefined` if there is such a
+   * listing.
+   */
   get fault(): string | undefined {
     const reason = this.dependencies.guard.loss ?? this.#listingFailure?.reason;
     if (reason !== undefined) return reason;
@@ -79,7 +97,11 @@ export class TargetMonitor {
     return allHistories.filter((history) => history !== ownHistory && !history.isReplaced);
   }
 
-  /** Returns true once for each other cluster whose backups in the target began after this cluster's last backup. This cluster must then make a new backup even if it is idle. Otherwise this cluster looks dead, and a restore would assume that the other cluster has replaced it. */
+  /**
+   * Returns true once for each other cluster whose backups in the target began after this cluster's last
+   * backup. This cluster must then make a new backup even if it is idle. Otherwise this cluster looks dead,
+   * and a restore would assume that the other cluster has replaced it.
+   */
   takeNewerForeignCluster(): boolean {
     const { ownHistory } = this.dependencies.catalog;
     const newerForeignHistories = this.foreign.filter(
@@ -91,12 +113,17 @@ export class TargetMonitor {
 
   tick(isUrgent: boolean): void {
     const { clock, signal } = this.dependencies;
-    const waitMs = isUrgent || this.#listingFailure !== undefined ? URGENT_LISTING_INTERVAL_MS : LISTING_INTERVAL_MS;
-    if (this.#runningCheck !== undefined || signal.aborted || clock.now() - this.#lastCheckStartedAt < waitMs) return;
+    const waitMs =
+      isUrgent || this.#listingFailure !== undefined ? URGENT_LISTING_INTERVAL_MS : LISTING_INTERVAL_MS;
+    if (this.#runningCheck !== undefined || signal.aborted || clock.now() - this.#lastCheckStartedAt < waitMs)
+      return;
     this.#runningCheck = this.#checkTarget().finally(() => (this.#runningCheck = undefined));
   }
 
-  /** Called while another agent is responsible for the backups. This agent's knowledge of the target would go stale, so it is dropped. */
+  /**
+   * Called while another agent is responsible for the backups. This agent's knowledge of the target would go
+   * stale, so it is dropped.
+   */
   standBy(): void {
     const { catalog, clock } = this.dependencies;
     this.#lastListedAt = this.#listingFailure = undefined;
@@ -109,11 +136,13 @@ export class TargetMonitor {
     this.#nextStandbyCheckAt = Infinity;
     // Errors are ignored: the active agent reports problems of the target and of the members.
     const isDone = await guard.registerStandbyTarget().catch(() => false);
-    this.#nextStandbyCheckAt = clock.now() + (isDone ? STANDBY_LISTING_INTERVAL_MS : URGENT_LISTING_INTERVAL_MS);
+    this.#nextStandbyCheckAt =
+      clock.now() + (isDone ? STANDBY_LISTING_INTERVAL_MS : URGENT_LISTING_INTERVAL_MS);
   }
 
   /**
-   * Lists the backup target. If a member responds, also determines which backup history the cluster continues.
+   * Lists the backup target. If a member responds, also determines which backup history the cluster
+   * continues.
    *
    * @throws {BlobStoreError}
    */
@@ -141,13 +170,17 @@ export class TargetMonitor {
     const shouldRetryUnreadable = now - this.#unreadableRetriedAt >= RETRY_UNREADABLE_MS;
     if (shouldRetryUnreadable) this.#unreadableRetriedAt = now;
     const problems = await catalog.refresh(shouldRetryUnreadable).catch((error: unknown) => {
-      this.#listingFailure = { reason: messageOf(error), reportedAt: this.#listingFailure?.reportedAt ?? -Infinity };
+      this.#listingFailure = {
+        reason: messageOf(error),
+        reportedAt: this.#listingFailure?.reportedAt ?? -Infinity,
+      };
       throw error;
     });
     guard.check();
     for (const { id, error } of problems)
       logger.error("backup cannot be used", { id, reason: error.message });
-    // A successful listing clears the target's fault only if the previous listing had failed. A fault from a failed write stays, because the target may still refuse writes.
+    // A successful listing clears the target's fault only if the previous listing had failed. A fault from a
+    // failed write stays, because the target may still refuse writes.
     if (this.#listingFailure !== undefined) health.targetFault = undefined;
     this.#lastListedAt = clock.now();
     this.#listingFailure = undefined;
@@ -159,7 +192,11 @@ export class TargetMonitor {
       await this.listAndTrack();
       merger.startRoundIfDue();
     } catch (error) {
-      if (signal.aborted || clock.now() - (this.#listingFailure?.reportedAt ?? -Infinity) < LISTING_INTERVAL_MS) return;
+      if (
+        signal.aborted ||
+        clock.now() - (this.#listingFailure?.reportedAt ?? -Infinity) < LISTING_INTERVAL_MS
+      )
+        return;
       this.#listingFailure = { reason: messageOf(error), reportedAt: clock.now() };
       metrics().runs.failed.value += 1;
       health.fail("the backups cannot be listed", error);

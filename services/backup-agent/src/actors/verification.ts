@@ -1,7 +1,10 @@
 /**
  * Verifies that the backups restore to the state that the cluster had.
  *
- * A member needs minutes to hash a large store, so only full backups and backups of small stores include the member's hash. The remaining incremental backups are checked here. The newest backup chain is compared with a hash that a member computes now, and each earlier chain is compared with the full backup that follows that chain.
+ * A member needs minutes to hash a large store, so only full backups and backups of small stores include the
+ * member's hash. The remaining incremental backups are checked here. The newest backup chain is compared with
+ * a hash that a member computes now, and each earlier chain is compared with the full backup that follows
+ * that chain.
  */
 import {
   BackupCorruptError,
@@ -32,9 +35,15 @@ export interface VerificationDependencies {
   readonly logger: Logger;
   /** Aborted when the agent stops. */
   readonly signal: AbortSignal;
-  /** Returns true if a full backup is urgent. The verification then stops after the backup chain that it is currently checking. */
+  /**
+   * Returns true if a full backup is urgent. The verification then stops after the backup chain that it is
+   * currently checking.
+   */
   readonly isFullBackupUrgent: () => boolean;
-  /** Restores a backup chain and returns the hash of the restored state. By default, the chain is restored into a temporary RocksDB database. */
+  /**
+   * Restores a backup chain and returns the hash of the restored state. By default, the chain is restored
+   * into a temporary RocksDB database.
+   */
   readonly restore?: typeof hashInScratchDirectory | undefined;
 }
 
@@ -51,9 +60,15 @@ export interface VerificationResult {
 
 type ChainToVerify = Pick<BackupChain<BackupRecord>, "chain" | "revision" | "index">;
 
-/** How far back an agent's first verification reaches: one day, plus a margin of an hour. A new agent can't know what was verified before, because verifications are not recorded in the backups. */
+/**
+ * How far back an agent's first verification reaches: one day, plus a margin of an hour. A new agent can't
+ * know what was verified before, because verifications are not recorded in the backups.
+ */
 const FIRST_VERIFICATION_LOOKBACK_MS = 25 * 60 * 60 * 1000;
-/** The error codes that mean that the backups are corrupt, as opposed to a failure of the backup store or the scratch directory. */
+/**
+ * The error codes that mean that the backups are corrupt, as opposed to a failure of the backup store or the
+ * scratch directory.
+ */
 export const CORRUPTION_CODES = [
   "backup-damaged",
   "hash-mismatch",
@@ -65,7 +80,10 @@ export const CORRUPTION_CODES = [
 export class Verification {
   /** Backup chains that ended before this time are not checked. In milliseconds since 1970. */
   #oldestTimeToCheck: number | undefined;
-  /** The ids of the full backups whose preceding backup chain was checked. A corrupt chain counts as checked too, so it is reported only once, since no later run can repair it. */
+  /**
+   * The ids of the full backups whose preceding backup chain was checked. A corrupt chain counts as checked
+   * too, so it is reported only once, since no later run can repair it.
+   */
   readonly #checkedFullBackupIds = new Set<string>();
 
   /** @param scratchDirectory The directory into which backups are temporarily restored. */
@@ -90,10 +108,17 @@ export class Verification {
       throw error;
     });
     const earlierChainsResult = await this.#checkEarlierChains(onProgress);
-    return { backups: newestChain.chain.map(({ id }) => id), isCompared: expectedHash !== undefined, ...earlierChainsResult };
+    return {
+      backups: newestChain.chain.map(({ id }) => id),
+      isCompared: expectedHash !== undefined,
+      ...earlierChainsResult,
+    };
   }
 
-  /** Marks a backup chain that failed verification as unusable, so that no new backup builds on the chain. If the error names no single backup, the chain's first and last backups are marked as corrupt. */
+  /**
+   * Marks a backup chain that failed verification as unusable, so that no new backup builds on the chain. If
+   * the error names no single backup, the chain's first and last backups are marked as corrupt.
+   */
   #markChainUnusable(chain: readonly BackupRecord[], error: unknown): void {
     const { catalog } = this.dependencies;
     if (error instanceof BackupCorruptError || error instanceof BackupUnreadableError) {
@@ -106,7 +131,8 @@ export class Verification {
       const backup =
         catalog.backups.find(({ id }) => id === endBackup.id) ??
         catalog.backups.find(
-          (candidate) => isSameStream(candidate, endBackup) && candidate.appliedIndex >= endBackup.appliedIndex,
+          (candidate) =>
+            isSameStream(candidate, endBackup) && candidate.appliedIndex >= endBackup.appliedIndex,
         );
       if (backup !== undefined)
         catalog.markUnusable(
@@ -135,11 +161,15 @@ export class Verification {
   ): Promise<Pick<VerificationResult, "earlierChains" | "isComplete">> {
     const { catalog, wall, isFullBackupUrgent } = this.dependencies;
     const since = (this.#oldestTimeToCheck ??= wall.wallNow() - FIRST_VERIFICATION_LOOKBACK_MS);
-    const recentFullBackups = catalog.backups.filter(({ kind, createdAt }) => kind === "full" && createdAt >= since);
-    for (const id of this.#checkedFullBackupIds) if (!recentFullBackups.some((full) => full.id === id)) this.#checkedFullBackupIds.delete(id);
+    const recentFullBackups = catalog.backups.filter(
+      ({ kind, createdAt }) => kind === "full" && createdAt >= since,
+    );
+    for (const id of this.#checkedFullBackupIds)
+      if (!recentFullBackups.some((full) => full.id === id)) this.#checkedFullBackupIds.delete(id);
     let checkedChainCount = 0;
     for (const full of recentFullBackups.filter(({ id }) => !this.#checkedFullBackupIds.has(id))) {
-      if (checkedChainCount > 0 && isFullBackupUrgent()) return { earlierChains: checkedChainCount, isComplete: false };
+      if (checkedChainCount > 0 && isFullBackupUrgent())
+        return { earlierChains: checkedChainCount, isComplete: false };
       try {
         if (await this.#checkChainBefore(full, onProgress)) checkedChainCount += 1;
       } catch (error) {
@@ -155,7 +185,8 @@ export class Verification {
   /**
    * Verifies the backup chain that ends just before the full backup `full`.
    *
-   * @returns False if nothing was restored, because there is no such chain or the chain already includes a member's hash.
+   * @returns False if nothing was restored, because there is no such chain or the chain already includes a
+   *   member's hash.
    */
   async #checkChainBefore(full: BackupRecord, onProgress: () => void): Promise<boolean> {
     const { backups } = this.dependencies.catalog;
@@ -175,8 +206,11 @@ export class Verification {
     );
     const previousBackup = earlierBackups.at(-1);
     const chainLinks = chainLinksById(backups);
-    // Looks for a gap in the continuous backup. Retention removes a chain's backups newest first, so incremental backups after a gap mean that a backup was lost.
-    const previousFullBackup = earlierBackups.findLast((backup) => backup.kind === "full" && isSameStream(backup, full));
+    // Looks for a gap in the continuous backup. Retention removes a chain's backups newest first, so
+    // incremental backups after a gap mean that a backup was lost.
+    const previousFullBackup = earlierBackups.findLast(
+      (backup) => backup.kind === "full" && isSameStream(backup, full),
+    );
     const firstBackupAfterGap =
       previousFullBackup &&
       earlierBackups
@@ -187,19 +221,34 @@ export class Verification {
         firstBackupAfterGap.id,
         `the changes before it, up to revision ${firstBackupAfterGap.sinceRevision}, are missing`,
       );
-    if (previousBackup?.clusterId !== full.clusterId || previousBackup.kind === "full" || previousBackup.hashKv !== undefined) return false;
+    if (
+      previousBackup?.clusterId !== full.clusterId ||
+      previousBackup.kind === "full" ||
+      previousBackup.hashKv !== undefined
+    )
+      return false;
     if (!chainLinks.has(previousBackup.id)) return false;
-    // The full backup contains the history back to its compact revision. So restoring the full backup yields the expected hash for the earlier chain's last revision.
+    // The full backup contains the history back to its compact revision. So restoring the full backup yields
+    // the expected hash for the earlier chain's last revision.
     const hash =
       compactRevision <= previousBackup.revision && previousBackup.revision <= revision
-        ? await this.#restore({ chain: [full], revision: previousBackup.revision, index }, undefined, onProgress)
+        ? await this.#restore(
+            { chain: [full], revision: previousBackup.revision, index },
+            undefined,
+            onProgress,
+          )
         : undefined;
-    const expected = hash === undefined ? undefined : { hash, revision: previousBackup.revision, compactRevision };
+    const expected =
+      hash === undefined ? undefined : { hash, revision: previousBackup.revision, compactRevision };
     await this.#restore(requireChain(backups, previousBackup.id), expected, onProgress);
     return true;
   }
 
-  #restore(chainToVerify: ChainToVerify, expected: MemberHash | undefined, onProgress: () => void): Promise<number> {
+  #restore(
+    chainToVerify: ChainToVerify,
+    expected: MemberHash | undefined,
+    onProgress: () => void,
+  ): Promise<number> {
     const { repository, signal, restore = hashInScratchDirectory } = this.dependencies;
     return restore({
       scratchDirectory: this.scratchDirectory,

@@ -19,11 +19,20 @@ export interface ClusterView {
   readonly effectHash: number;
   /** Whether a member that responded knows a leader. */
   readonly hasLeader: boolean;
-  /** An upper bound for the log index of all acknowledged writes (see `AcknowledgedIndex`). `undefined` if the responding members may be partitioned from other members that accept writes. */
+  /**
+   * An upper bound for the log index of all acknowledged writes (see `AcknowledgedIndex`). `undefined` if the
+   * responding members may be partitioned from other members that accept writes.
+   */
   readonly acknowledgedIndex: number | undefined;
-  /** True if `appliedIndex` provably includes every write that was acknowledged before the members were queried. */
+  /**
+   * True if `appliedIndex` provably includes every write that was acknowledged before the members were
+   * queried.
+   */
   readonly isCurrent: boolean;
-  /** Identifies the latest process start of each responding voter. A backup records these starts, so that a later rollback can be detected. */
+  /**
+   * Identifies the latest process start of each responding voter. A backup records these starts, so that a
+   * later rollback can be detected.
+   */
   readonly starts: readonly MemberStart[];
   /** Each member's list of its process starts, by hexadecimal member id. */
   readonly startLists: ReadonlyMap<string, readonly LoggedStart[]>;
@@ -34,7 +43,10 @@ export interface ClusterView {
 /** The position at which the previous backup ends, and from which an incremental backup continues. */
 export interface PreviousBackupEnd {
   readonly revision: number;
-  /** A hash of the events of the backup's last revision (see `BackupLineage`). Without this hash, the member's events are not compared with the backup. */
+  /**
+   * A hash of the events of the backup's last revision (see `BackupLineage`). Without this hash, the member's
+   * events are not compared with the backup.
+   */
   readonly endDigest?: string | undefined;
 }
 
@@ -45,7 +57,10 @@ export interface StateTotal {
   readonly appliedTerm: number;
   readonly rows: number;
   readonly rowBytes: number;
-  /** The number of keys at this revision. For an incremental backup, this is the difference from the previous backup. */
+  /**
+   * The number of keys at this revision. For an incremental backup, this is the difference from the previous
+   * backup.
+   */
   readonly keys: number;
   readonly endDigest: string;
 }
@@ -76,7 +91,10 @@ export class SourceError extends Error {
   }
 }
 
-/** An incremental backup can't continue the previous backup, because the member has different events at that backup's last revision. */
+/**
+ * An incremental backup can't continue the previous backup, because the member has different events at that
+ * backup's last revision.
+ */
 export class DivergedError extends SourceError {
   override readonly name = "DivergedError";
 

@@ -14,20 +14,35 @@ import {
   withSourceErrors,
 } from "./backup-source";
 
-/** How long a member may work on a hash before giving up, in milliseconds. The agent stops waiting for the hash much earlier. */
+/**
+ * How long a member may work on a hash before giving up, in milliseconds. The agent stops waiting for the
+ * hash much earlier.
+ */
 const HASH_TIMEOUT_MS = 6 * 60 * 60 * 1000;
-/** How long the agent waits for a member's hash when it needs the result, in milliseconds. Hashing a large store takes minutes. */
+/**
+ * How long the agent waits for a member's hash when it needs the result, in milliseconds. Hashing a large
+ * store takes minutes.
+ */
 const HASH_WAIT_MS = 300_000;
 const TIMELINE_TIMEOUT_MS = 1000;
-/** The default rate limit for reading a member's state. At this rate, 8 GiB (the default quota) take 17 minutes. A higher rate raises the p99 latency of writes. */
+/**
+ * The default rate limit for reading a member's state. At this rate, 8 GiB (the default quota) take 17
+ * minutes. A higher rate raises the p99 latency of writes.
+ */
 const BYTES_PER_SECOND_DEFAULT = 8 * 1024 * 1024;
 
-/** Reads a cluster's state from its members, for backups. Reading never changes that state, and needs no quorum. */
+/**
+ * Reads a cluster's state from its members, for backups. Reading never changes that state, and needs no
+ * quorum.
+ */
 export class MemberSource {
   readonly #stateSource: StateSource;
   readonly #acknowledgedIndex = new AcknowledgedIndex();
 
-  /** @param bytesPerSecondMax The rate limit that the user has configured, which applies to every read. If `undefined`, the default limit applies unless a read requests another rate. */
+  /**
+   * @param bytesPerSecondMax The rate limit that the user has configured, which applies to every read. If
+   *   `undefined`, the default limit applies unless a read requests another rate.
+   */
   constructor(
     private readonly bytesPerSecondMax: number | undefined,
     private readonly dependencies: ConstructorParameters<typeof StateSource>[1],
@@ -45,11 +60,20 @@ export class MemberSource {
    */
   async survey(): Promise<ClusterView> {
     const statuses = await withSourceErrors(this.#stateSource.survey());
-    // Corrupt members are ignored if possible. A corrupt member may be ahead of the others, but no backup is made from it.
+    // Corrupt members are ignored if possible. A corrupt member may be ahead of the others, but no backup is
+    // made from it.
     const readableStatuses = statuses.filter((status) => readableMembers([status]).length > 0);
     const relevantStatuses = readableStatuses.length > 0 ? readableStatuses : statuses;
-    const mostUpToDateStatus = relevantStatuses.reduce((best, other) => (best.appliedIndex >= other.appliedIndex ? best : other));
-    const { clusterId, lineage = { clusterId, ancestors: [] }, members, appliedIndex, effectHash } = mostUpToDateStatus;
+    const mostUpToDateStatus = relevantStatuses.reduce((best, other) =>
+      best.appliedIndex >= other.appliedIndex ? best : other,
+    );
+    const {
+      clusterId,
+      lineage = { clusterId, ancestors: [] },
+      members,
+      appliedIndex,
+      effectHash,
+    } = mostUpToDateStatus;
     const acknowledgedIndex = this.#acknowledgedIndex.compute(statuses);
     const voters = newestVoterSets(statuses);
     const backupInfoByMember = statuses.flatMap(({ memberId, backups }) => {
@@ -77,7 +101,10 @@ export class MemberSource {
     };
   }
 
-  /** Asks members to record a backup target and its full backups, so that a later loss of these backups can be detected. A member that doesn't respond is skipped. */
+  /**
+   * Asks members to record a backup target and its full backups, so that a later loss of these backups can be
+   * detected. A member that doesn't respond is skipped.
+   */
   async remember(members: readonly MemberId[], target: KnownTarget): Promise<void> {
     const query = JSON.stringify({ remember: target } satisfies BackupMemoryQuery);
     await Promise.all(members.map((member) => this.#stateSource.status(member, query)));
@@ -105,7 +132,8 @@ export class MemberSource {
   }
 
   /**
-   * Starts reading the state of a member that has applied at least the given `appliedIndex`. A follower is preferred.
+   * Starts reading the state of a member that has applied at least the given `appliedIndex`. A follower is
+   * preferred.
    *
    * @param previousBackup If set, only the changes after this backup are read.
    * @param sinceIndex If set, only the leases that have changed after this log index are read.
@@ -118,8 +146,12 @@ export class MemberSource {
     sinceIndex?: number,
     bytesPerSecond?: number,
   ): Promise<MemberStateReader> {
-    // The previous backup's last revision is read again, so that its events can be compared with the backup's hash. `since` is at least 1, because 0 would request the whole state and revision 1 has no events.
-    const filter = { since: previousBackup === undefined ? 0 : Math.max(1, previousBackup.revision - 1), sinceIndex };
+    // The previous backup's last revision is read again, so that its events can be compared with the backup's
+    // hash. `since` is at least 1, because 0 would request the whole state and revision 1 has no events.
+    const filter = {
+      since: previousBackup === undefined ? 0 : Math.max(1, previousBackup.revision - 1),
+      sinceIndex,
+    };
     const rate = bytesPerSecond && Math.min(bytesPerSecond, this.bytesPerSecondMax ?? Infinity);
     const { member, chunks } = await withSourceErrors(
       this.#stateSource.open(statuses, filter, appliedIndex, rate),
@@ -134,13 +166,15 @@ export class MemberSource {
   }
 
   /**
-   * Returns whether the cluster has the same events as a backup at that backup's last revision, or `undefined` if the events can't be compared.
+   * Returns whether the cluster has the same events as a backup at that backup's last revision, or
+   * `undefined` if the events can't be compared.
    *
    * @throws {SourceError}
    */
   async continues(view: ClusterView, backupEnd: PreviousBackupEnd): Promise<boolean | undefined> {
     const isCompacted = view.statuses.every(({ compactRevision }) => compactRevision > backupEnd.revision);
-    if (backupEnd.endDigest === undefined || view.revision < backupEnd.revision || isCompacted) return undefined;
+    if (backupEnd.endDigest === undefined || view.revision < backupEnd.revision || isCompacted)
+      return undefined;
     using reader = await this.open(view, backupEnd, view.appliedIndex);
     return await reader.continues();
   }
@@ -170,7 +204,8 @@ export class MemberSource {
       statuses.filter((status) => status.clusterId === clusterId && status.revision >= revision),
     );
     if (member === undefined) return undefined;
-    // A revision at or below the compact revision can be hashed only if it is still the member's newest revision.
+    // A revision at or below the compact revision can be hashed only if it is still the member's newest
+    // revision.
     const isCompacted = member.compactRevision >= revision;
     if (isCompacted && member.revision > revision) return undefined;
     const hash = await this.awaitHash(this.hashKv(member.memberId, isCompacted ? 0 : revision));

@@ -27,11 +27,16 @@ export class MemberStateReader implements Disposable {
   readonly member: MemberId;
   /** The size of the member's store. */
   readonly storedBytes: number;
-  /** The total size of the chunks read so far. At the end of a full backup, this is close to `storedBytes`. */
+  /**
+   * The total size of the chunks read so far. At the end of a full backup, this is close to `storedBytes`.
+   */
   bytesRead = 0;
   readonly #metadataChanges = new MetadataChanges();
   readonly #endDigest: RevisionDigest;
-  /** The hash of the events at the previous backup's last revision. Set only if the member resends that revision, so that the events can be compared with the backup. */
+  /**
+   * The hash of the events at the previous backup's last revision. Set only if the member resends that
+   * revision, so that the events can be compared with the backup.
+   */
   readonly #overlapDigest: RevisionDigest | undefined;
   readonly #skippedOverlap = { rows: 0, bytes: 0 };
   #keyCount = 0;
@@ -53,7 +58,8 @@ export class MemberStateReader implements Disposable {
     this.storedBytes = storedBytes;
     this.#endDigest = new RevisionDigest(this.revision);
     if (previousBackup?.endDigest === undefined) return;
-    const hasOverlap = this.compactRevision <= previousBackup.revision && previousBackup.revision <= this.revision;
+    const hasOverlap =
+      this.compactRevision <= previousBackup.revision && previousBackup.revision <= this.revision;
     this.#overlapDigest = hasOverlap ? new RevisionDigest(previousBackup.revision) : undefined;
   }
 
@@ -102,7 +108,8 @@ export class MemberStateReader implements Disposable {
   }
 
   /**
-   * Returns whether the member has the same events as the previous backup at that backup's last revision. Call this method instead of `chunks`. It reads only as much as the comparison needs.
+   * Returns whether the member has the same events as the previous backup at that backup's last revision.
+   * Call this method instead of `chunks`. It reads only as much as the comparison needs.
    *
    * @returns `undefined` if the member can't provide the events of that revision.
    */
@@ -125,7 +132,10 @@ export class MemberStateReader implements Disposable {
     return digest;
   }
 
-  /** Reads all rows, and reports the changes that don't concern keys: a hash of the metadata, and whether leases have changed. Call this method instead of `chunks`. */
+  /**
+   * Reads all rows, and reports the changes that don't concern keys: a hash of the metadata, and whether
+   * leases have changed. Call this method instead of `chunks`.
+   */
   async otherChanges(
     afterIndex: number,
   ): Promise<{ readonly metaDigest: string; readonly changesLeases: boolean }> {
@@ -133,7 +143,10 @@ export class MemberStateReader implements Disposable {
     return { metaDigest: this.metaDigest, changesLeases: this.#metadataChanges.changesLeases(afterIndex) };
   }
 
-  /** A hash of the state's metadata rows (see {@link MetadataChanges}). Available after the last chunk has been read. */
+  /**
+   * A hash of the state's metadata rows (see {@link MetadataChanges}). Available after the last chunk has
+   * been read.
+   */
   get metaDigest(): string {
     return this.#metadataChanges.metaDigest;
   }
@@ -166,7 +179,8 @@ export class MemberStateReader implements Disposable {
       for (const [index, key] of keys.entries()) {
         this.#endDigest.add(key, values[index]!);
         this.#overlapDigest?.add(key, values[index]!);
-        if (this.previousBackup) this.#keyCount += keysAddedAfter(this.previousBackup.revision, key, values[index]!);
+        if (this.previousBackup)
+          this.#keyCount += keysAddedAfter(this.previousBackup.revision, key, values[index]!);
       }
     }
   }
@@ -181,13 +195,19 @@ export class MemberStateReader implements Disposable {
     const events = columns.find(({ column }) => column === "event");
     if (previousBackup === undefined || events === undefined) return encoded;
     const { column, keys, values } = events;
-    const firstNewEventIndex = keys.findIndex((key, index) => hasEventAfter(previousBackup.revision, key, values[index]!));
+    const firstNewEventIndex = keys.findIndex((key, index) =>
+      hasEventAfter(previousBackup.revision, key, values[index]!),
+    );
     const overlapRowCount = firstNewEventIndex < 0 ? keys.length : firstNewEventIndex;
     if (overlapRowCount === 0) return encoded;
     this.#skippedOverlap.rows += overlapRowCount;
     for (let index = 0; index < overlapRowCount; index += 1)
       this.#skippedOverlap.bytes += keys[index]!.length + values[index]!.length;
-    const newRows: ColumnRows = { column, keys: keys.slice(overlapRowCount), values: values.slice(overlapRowCount) };
+    const newRows: ColumnRows = {
+      column,
+      keys: keys.slice(overlapRowCount),
+      values: values.slice(overlapRowCount),
+    };
     return encodeSnapshotRows(columns.map((rows) => (rows === events ? newRows : rows)));
   }
 }

@@ -29,12 +29,18 @@ export interface ApiCallsDependencies {
   readonly listener?: CallListener;
 }
 
-/** The size of the envelope that etcd adds to a request before it checks the size limit. The gateway adds the same size, so that both reject the same requests. */
+/**
+ * The size of the envelope that etcd adds to a request before it checks the size limit. The gateway adds the
+ * same size, so that both reject the same requests.
+ */
 export const PROPOSAL_OVERHEAD_BYTES = 24;
 
 const NOTHING_TO_ABANDON: Abandonable = { abandon: () => undefined };
 
-/** Turns the requests of all API services into calls that the gateway can route. Runs the common checks, and gives each call a deadline and a trace. */
+/**
+ * Turns the requests of all API services into calls that the gateway can route. Runs the common checks, and
+ * gives each call a deadline and a trace.
+ */
 export class ApiCalls {
   constructor(
     private readonly options: ApiCallsOptions,
@@ -42,9 +48,11 @@ export class ApiCalls {
   ) {}
 
   /**
-   * Runs `start`, unless the caller requires a leader and no leader is known. A `DecodeError` in `start` fails the call as `malformed`.
+   * Runs `start`, unless the caller requires a leader and no leader is known. A `DecodeError` in `start`
+   * fails the call as `malformed`.
    *
-   * @param start Starts the work. Returns the started call so that it can be cancelled, or a failure code, or nothing if there is nothing to cancel.
+   * @param start Starts the work. Returns the started call so that it can be cancelled, or a failure code, or
+   *   nothing if there is nothing to cancel.
    */
   runChecked(
     context: CallContext,
@@ -115,7 +123,10 @@ export class ApiCalls {
     return call;
   }
 
-  /** Creates a traced call. The call gets its own span if it is only one step of its request, such as one transaction of a lock request. */
+  /**
+   * Creates a traced call. The call gets its own span if it is only one step of its request, such as one
+   * transaction of a lock request.
+   */
   #createTraced<K extends CallKind>(fields: RoutedCallFields<K>, requestTrace: CallTrace): RoutedCall<K> {
     const { listener, tracer } = this.dependencies;
     const name = SPAN_NAMES[fields.kind];
@@ -127,7 +138,8 @@ export class ApiCalls {
       listener: {
         valuesRewritten: (write, values) => listener?.valuesRewritten?.(write, values),
         ended: (endedCall, outcome) => {
-          // Members record a batch of calls in only one call's trace. The traces of the other calls in the batch get a link to that trace.
+          // Members record a batch of calls in only one call's trace. The traces of the other calls in the
+          // batch get a link to that trace.
           const batchContext = endedCall.attempt?.trace ?? context;
           if (batchContext !== context)
             tracer.startSpan("shared batch", context, undefined, { links: [batchContext] })?.end();
@@ -163,7 +175,10 @@ const SPAN_NAMES: Readonly<Record<CallKind, string>> = {
   quotas: "quota.list",
 };
 
-/** Returns whether `request` can be decoded as the protobuf message `type`. If not, the call is failed through `done`. */
+/**
+ * Returns whether `request` can be decoded as the protobuf message `type`. If not, the call is failed through
+ * `done`.
+ */
 export function checkDecodable(
   type: { decode(bytes: Uint8Array): unknown },
   request: Uint8Array,
@@ -178,7 +193,10 @@ export function checkDecodable(
   }
 }
 
-/** Fails the call through `done` if the caller requires a leader and no leader is known. Returns true if the call was failed. */
+/**
+ * Fails the call through `done` if the caller requires a leader and no leader is known. Returns true if the
+ * call was failed.
+ */
 export function failIfNoLeader(
   context: CallContext,
   tracker: LeaderTracker,

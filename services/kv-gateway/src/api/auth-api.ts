@@ -28,14 +28,20 @@ export interface AuthApiDependencies {
 }
 
 const BCRYPT_HASH = /^\$2[abxy]\$\d\d\$[./A-Za-z0-9]{53}$/;
-/** The permission that is reported for the role root: read and write access to all keys. It is reported even if the role doesn't exist. */
+/**
+ * The permission that is reported for the role root: read and write access to all keys. It is reported even
+ * if the role doesn't exist.
+ */
 const ROOT_PERMISSION: KeyPermission = {
   access: "read-write",
   key: new Uint8Array(0),
   rangeEnd: Uint8Array.of(0),
 };
 
-/** The auth changes that can invalidate a caller's login. The `Status` call learns of such changes from the member that it queries, so the response to the change is delayed until all members have applied the change. */
+/**
+ * The auth changes that can invalidate a caller's login. The `Status` call learns of such changes from the
+ * member that it queries, so the response to the change is delayed until all members have applied the change.
+ */
 const LOGIN_INVALIDATING_ACTIONS: ReadonlySet<AuthCommand["action"]> = new Set([
   "enable",
   "user-delete",
@@ -45,7 +51,10 @@ const LOGIN_INVALIDATING_ACTIONS: ReadonlySet<AuthCommand["action"]> = new Set([
 
 type Decoder<T> = { decode(bytes: Uint8Array): T };
 
-/** Implements etcd's Auth service. Changes go through the Raft log, and the members check whether the caller may make the change. */
+/**
+ * Implements etcd's Auth service. Changes go through the Raft log, and the members check whether the caller
+ * may make the change.
+ */
 export class AuthApi {
   constructor(private readonly dependencies: AuthApiDependencies) {}
 
@@ -138,7 +147,10 @@ export class AuthApi {
         const user = tokens.callerOf(state, token)?.user;
         if (user !== undefined) context.observer?.identified(user);
         const wasTokenRevoked = tokens.revoke?.(state, token) ?? false;
-        done({ kind: "ok", bytes: quorate.api.v1.LogOutResponse.encode({ ended: wasTokenRevoked }).finish() });
+        done({
+          kind: "ok",
+          bytes: quorate.api.v1.LogOutResponse.encode({ ended: wasTokenRevoked }).finish(),
+        });
       });
     });
 
@@ -153,7 +165,8 @@ export class AuthApi {
       const clientHost = hostOf(context);
       const deadline = clock.now() + context.timeoutMs;
       let isAbandoned = false;
-      // The rate limit for failed logins is checked on arrival, and again before and after the password comparison. With only the first check, many concurrent login attempts would all pass.
+      // The rate limit for failed logins is checked on arrival, and again before and after the password
+      // comparison. With only the first check, many concurrent login attempts would all pass.
       const rejectIfRateLimited = (): boolean => {
         const waitMs = attempts.waitMs(name, clientHost);
         if (waitMs === 0) return false;
@@ -256,7 +269,11 @@ export class AuthApi {
       });
   }
 
-  /** Issues an auth token. A restored cluster has no key for signing tokens yet, because its members must start with identical states and so can't each generate a random key. The first login then sets a key through the Raft log. */
+  /**
+   * Issues an auth token. A restored cluster has no key for signing tokens yet, because its members must
+   * start with identical states and so can't each generate a random key. The first login then sets a key
+   * through the Raft log.
+   */
   #issueToken(
     { access, header }: AuthSnapshot,
     user: User,
@@ -265,7 +282,8 @@ export class AuthApi {
   ): void {
     const { view, tokens, randomTokenKey } = this.dependencies;
     if (access.state.tokenKey !== "") {
-      // Detects a login of the web UI, which gets a session token. A session token must stay invalid after a logout, even if all gateways restart.
+      // Detects a login of the web UI, which gets a session token. A session token must stay invalid after a
+      // logout, even if all gateways restart.
       const isSession = context.token === HEALTH_IS_ENOUGH && context.client?.protocol === "http";
       const tokenOrFailureCode = tokens.issue(access.state, user, { isSession });
       if (typeof tokenOrFailureCode === "string") return fail(done, tokenOrFailureCode);
@@ -294,7 +312,8 @@ export class AuthApi {
     calls.send(proposer, "auth", encodeAuthCommand(command), context, (outcome) => {
       if (outcome.kind === "failed") return done(outcome);
       const bytes = new Uint8Array(outcome.bytes);
-      // Refreshes the gateway's cached auth state before responding, so that the caller's next request sees the change.
+      // Refreshes the gateway's cached auth state before responding, so that the caller's next request sees
+      // the change.
       view.current(() => {
         const respond = (): void => done({ kind: "ok", bytes });
         if (LOGIN_INVALIDATING_ACTIONS.has(command.action)) view.whenAllApplied(respond);
@@ -303,7 +322,10 @@ export class AuthApi {
     });
   }
 
-  /** Passes the bcrypt hash of a request's password to `onHash`. As in etcd, `hashedPassword` is used only if `password` is empty. */
+  /**
+   * Passes the bcrypt hash of a request's password to `onHash`. As in etcd, `hashedPassword` is used only if
+   * `password` is empty.
+   */
   #resolvePasswordHash(
     { password, hashedPassword }: { readonly password: string; readonly hashedPassword: string },
     context: CallContext,
@@ -331,7 +353,10 @@ export class AuthApi {
   }
 }
 
-/** Returns the client's address without the port, as a key for rate limits. All NATS clients share one key, because a NATS client could use a new inbox for each login attempt. */
+/**
+ * Returns the client's address without the port, as a key for rate limits. All NATS clients share one key,
+ * because a NATS client could use a new inbox for each login attempt.
+ */
 function hostOf({ client }: CallContext): string {
   return client === undefined || client.protocol === "nats" ? "nats" : client.address.replace(/:\d+$/, "");
 }

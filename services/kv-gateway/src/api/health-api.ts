@@ -5,12 +5,19 @@ import type { StreamMethod, StreamSink } from "../call/stream-method";
 const { HealthCheckRequest, HealthCheckResponse } = grpc.health.v1;
 const { ServingStatus } = HealthCheckResponse;
 
-/** Implements `grpc.health.v1.Health`. As in etcd, only the empty service name is known. The status describes this process, not the cluster. Otherwise a load balancer would drop all gateways while there is no leader, which would also block serializable reads. */
+/**
+ * Implements `grpc.health.v1.Health`. As in etcd, only the empty service name is known. The status describes
+ * this process, not the cluster. Otherwise a load balancer would drop all gateways while there is no leader,
+ * which would also block serializable reads.
+ */
 export class HealthService {
   readonly #watchStreams = new Set<StreamSink>();
   #isServing = true;
 
-  /** Sends NOT_SERVING on all health watch streams, and ends the streams. Open streams would delay the server's shutdown. */
+  /**
+   * Sends NOT_SERVING on all health watch streams, and ends the streams. Open streams would delay the
+   * server's shutdown.
+   */
   stop(): void {
     this.#isServing = false;
     for (const watcher of this.#watchStreams) {
@@ -27,7 +34,8 @@ export class HealthService {
 
   readonly watch: StreamMethod = (_context, sink) => ({
     receive: (request) => {
-      // The gRPC health protocol requires the stream to stay open for an unknown service, because the service might be registered later. In this server that never happens.
+      // The gRPC health protocol requires the stream to stay open for an unknown service, because the service
+      // might be registered later. In this server that never happens.
       if (decodeServiceName(request) !== "") sink.send(encodeStatus(ServingStatus.SERVICE_UNKNOWN));
       else {
         sink.send(this.#currentStatus());

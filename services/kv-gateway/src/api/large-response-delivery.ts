@@ -7,7 +7,9 @@ import { flowOfCall } from "../call/flows";
 import { ResponseBudget, respondWithReservation, type MemoryReservation } from "./response-budget";
 import { PREFETCH_BYTES, StreamingSlots } from "./streaming-slots";
 
-/** The maximum number of multi-part responses that are fetched at the same time to be joined into one buffer. */
+/**
+ * The maximum number of multi-part responses that are fetched at the same time to be joined into one buffer.
+ */
 export const CONCURRENT_JOINS_MAX = 8;
 
 const NO_MEMORY_MESSAGE =
@@ -15,9 +17,12 @@ const NO_MEMORY_MESSAGE =
   "Use gRPC for such requests, or raise --memory-limit";
 
 /**
- * Schedules multi-part responses so that they share memory fairly. A member reads a response only when its parts are fetched, so a waiting response costs little. A response waits without a time limit, because it may belong to a write that has already taken effect.
+ * Schedules multi-part responses so that they share memory fairly. A member reads a response only when its
+ * parts are fetched, so a waiting response costs little. A response waits without a time limit, because it
+ * may belong to a write that has already taken effect.
  *
- * Clients that read large ranges slowly may hold all of `budget`. So streamed parts and the responses to writes each have separate memory.
+ * Clients that read large ranges slowly may hold all of `budget`. So streamed parts and the responses to
+ * writes each have separate memory.
  */
 export class LargeResponseDelivery {
   /**
@@ -47,7 +52,8 @@ export class LargeResponseDelivery {
   }
 
   /**
-   * Delivers a multi-part response. The parts are streamed if the caller accepts parts. For a client's batch request only their total size is determined here. Otherwise the parts are joined into one buffer.
+   * Delivers a multi-part response. The parts are streamed if the caller accepts parts. For a client's batch
+   * request only their total size is determined here. Otherwise the parts are joined into one buffer.
    *
    * @param borrowedHeader The beginning of the response. It is copied.
    */
@@ -58,7 +64,8 @@ export class LargeResponseDelivery {
     done: ResponseCallback,
   ): void {
     const header = new Uint8Array(borrowedHeader);
-    // Streamed parts become garbage. Report their sizes to the budget, so that garbage collection keeps up with them.
+    // Streamed parts become garbage. Report their sizes to the budget, so that garbage collection keeps up
+    // with them.
     parts.sizeListeners.push((bytes) => void this.budget.recordArrival(bytes));
     const flow = flowOfCall(context);
     if (context.takesParts === true)
@@ -110,7 +117,8 @@ export class LargeResponseDelivery {
   #measureForBatch(header: Uint8Array, parts: PartFetcher, done: ResponseCallback): void {
     parts.measure((failure) => {
       if (failure !== undefined) done({ kind: "failed", failure });
-      else if (this.#checkJoinableSize(parts, parts.totalBytes, done)) done({ kind: "ok", bytes: header, parts });
+      else if (this.#checkJoinableSize(parts, parts.totalBytes, done))
+        done({ kind: "ok", bytes: header, parts });
     });
   }
 
@@ -118,7 +126,8 @@ export class LargeResponseDelivery {
   #checkJoinableSize(parts: PartFetcher, totalBytes: number, done: ResponseCallback): boolean {
     if (totalBytes <= Math.max(this.joinedBytesMax, this.budget.bytesMax)) return true;
     parts.close();
-    // The write has taken effect, so report an unknown outcome. A definite failure would tell the client that it is safe to repeat the write.
+    // The write has taken effect, so report an unknown outcome. A definite failure would tell the client that
+    // it is safe to repeat the write.
     if (parts.isOfWrite)
       done({ kind: "failed", failure: { ...unknownOutcome("internal"), detail: NO_MEMORY_MESSAGE } });
     else fail(done, "answer-too-large");
@@ -153,7 +162,8 @@ export function joinParts(
 ): void {
   if (firstPart.kind === "lost") return done(firstPart.failure);
   const joined = new Uint8Array(header.length + firstPart.totalBytes);
-  // Free the buffer as soon as the response is sent. Its share of the memory budget goes to the next response at once, and the garbage collector may run much later.
+  // Free the buffer as soon as the response is sent. Its share of the memory budget goes to the next response
+  // at once, and the garbage collector may run much later.
   recycleOnRelease(joined, (memory) => void memory.transfer(0));
   joined.set(header);
   let { length } = header;

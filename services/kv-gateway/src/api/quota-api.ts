@@ -15,11 +15,17 @@ export interface QuotaApiDependencies {
   readonly view: QuotaView;
 }
 
-/** When a quota is set, the response waits at most this long for the members to count the keys under the quota's prefix. */
+/**
+ * When a quota is set, the response waits at most this long for the members to count the keys under the
+ * quota's prefix.
+ */
 const KEY_COUNT_WAIT_MS_MAX = 3000;
 const KEY_COUNT_POLL_MS = 50;
 
-/** Implements the Quotas service. Changes go through the Raft log, and the members check the caller's permission. */
+/**
+ * Implements the Quotas service. Changes go through the Raft log, and the members check the caller's
+ * permission.
+ */
 export class QuotaApi {
   constructor(private readonly dependencies: QuotaApiDependencies) {}
 
@@ -62,11 +68,13 @@ export class QuotaApi {
     const { calls, proposer, view } = this.dependencies;
     const quota = { ...definition, prefix: copyBytes(definition.prefix) };
     const invalidReason = validateQuotaCommand({ action, ...quota });
-    if (invalidReason !== undefined) return fail(done, "quota-invalid", quotaErrorText({ code: "quota-invalid", why: invalidReason }));
+    if (invalidReason !== undefined)
+      return fail(done, "quota-invalid", quotaErrorText({ code: "quota-invalid", why: invalidReason }));
     const command = encodeQuotaCommand({ action, ...quota });
     if (calls.isTooLarge(command)) return fail(done, "too-large");
     calls.send(proposer, "quota", command, context, (outcome) => {
-      // Update this gateway's cached quotas before responding, so that the caller's next request already sees the change.
+      // Update this gateway's cached quotas before responding, so that the caller's next request already sees
+      // the change.
       if (outcome.kind === "ok") view.applyChange({ ...quota, limits: withDefaultLimits(quota.limits) });
       done(outcome);
     });
@@ -92,7 +100,8 @@ export class QuotaApi {
       calls.send(readers.linearizable, "quotas", query, pollContext, (outcome) => {
         const page =
           outcome.kind === "ok" ? quorate.api.v1.QuotaListResponse.decode(outcome.bytes) : undefined;
-        // If the quota was removed meanwhile, the first listed quota may belong to a longer prefix. So compare the prefix lengths.
+        // If the quota was removed meanwhile, the first listed quota may belong to a longer prefix. So
+        // compare the prefix lengths.
         const currentUsage = page?.quotas.find((quota) => quota.prefix?.length === prefix!.length)?.use;
         const quota = { ...response.quota, use: currentUsage ?? use };
         this.#respondWhenCounted({ ...response, quota }, currentUsage == null ? 0 : deadline, context, done);

@@ -1,11 +1,22 @@
 /**
  * Limits the memory that a gateway uses for large responses.
  *
- * A large response is joined from slices, and its size is known only when it is complete. So its memory can't be reserved in advance. Granting memory on request, until none is left, ends in a deadlock: with a budget of 100 MiB, two responses of 80 MiB get 50 MiB each, and each waits for the other. Joining only one response at a time avoids that, but makes every response wait for the largest.
+ * A large response is joined from slices, and its size is known only when it is complete. So its memory can't
+ * be reserved in advance. Granting memory on request, until none is left, ends in a deadlock: with a budget
+ * of 100 MiB, two responses of 80 MiB get 50 MiB each, and each waits for the other. Joining only one
+ * response at a time avoids that, but makes every response wait for the largest.
  *
- * So one incomplete response has *priority*. It may grow to the whole budget, and therefore always completes. The other incomplete responses, which are *behind* it, share a part of the budget, by default a quarter, and then wait. If the priority response needs their memory as well, the youngest waiting response is *preempted*: it loses its memory, and must be read again. In the example, the second response stops at 25 MiB, and is preempted when the priority response grows beyond 75 MiB. The small share limits how much work is lost like this.
+ * So one incomplete response has *priority*. It may grow to the whole budget, and therefore always completes.
+ * The other incomplete responses, which are *behind* it, share a part of the budget, by default a quarter,
+ * and then wait. If the priority response needs their memory as well, the youngest waiting response is
+ * *preempted*: it loses its memory, and must be read again. In the example, the second response stops at 25
+ * MiB, and is preempted when the priority response grows beyond 75 MiB. The small share limits how much work
+ * is lost like this.
  *
- * A complete response holds its memory until it is sent. It is never preempted, and no other response is preempted while such memory will still be freed. *Small* responses have a small allowance on top of the budget, so that they don't wait for *large* responses. Waiting responses are queued fairly by client and bytes.
+ * A complete response holds its memory until it is sent. It is never preempted, and no other response is
+ * preempted while such memory will still be freed. *Small* responses have a small allowance on top of the
+ * budget, so that they don't wait for *large* responses. Waiting responses are queued fairly by client and
+ * bytes.
  */
 import { invariant, type JoinedBytes } from "@quorate/base";
 import { FairQueue, type Ticket } from "@quorate/fair";
@@ -17,17 +28,26 @@ import type { ResponseCallback } from "../call/api-method";
 /** Why a response gets no memory: it exceeds the budget, or it was preempted by an earlier response. */
 export type ResponseRefusal = "answer-too-large" | "gave-way";
 
-/** Responses up to this size aren't counted against the memory budget. A larger response is counted until the client has received it. */
+/**
+ * Responses up to this size aren't counted against the memory budget. A larger response is counted until the
+ * client has received it.
+ */
 const UNCOUNTED_BYTES_MAX = 2 * 1024 * 1024;
 /** The size up to which responses aren't counted while the process is under memory pressure. */
 const UNCOUNTED_BYTES_MAX_UNDER_PRESSURE = 16 * 1024;
 
-/** A response counts as small if it takes at most the fraction `each` of the budget. All small responses together may use the fraction `all` of the budget as an extra allowance. */
+/**
+ * A response counts as small if it takes at most the fraction `each` of the budget. All small responses
+ * together may use the fraction `all` of the budget as an extra allowance.
+ */
 const SMALL_RESPONSE_FRACTION = { each: 1 / 32, all: 1 / 8 };
 
 export interface ResponseBudgetOptions {
   readonly bytesMax: number;
-  /** The fraction of the budget that is shared by all incomplete responses except the one with priority. These responses may be preempted, so a smaller fraction wastes less work. Default: a quarter. */
+  /**
+   * The fraction of the budget that is shared by all incomplete responses except the one with priority. These
+   * responses may be preempted, so a smaller fraction wastes less work. Default: a quarter.
+   */
   readonly behindFraction?: number;
 }
 
@@ -54,7 +74,10 @@ interface MemoryRequest {
 export class ResponseBudget {
   readonly #waitQueue = new FairQueue<BudgetedResponse>();
   #priorityResponse: BudgetedResponse | undefined;
-  /** The incomplete responses other than `#priorityResponse`, in the order in which they were granted memory. These may be preempted. */
+  /**
+   * The incomplete responses other than `#priorityResponse`, in the order in which they were granted memory.
+   * These may be preempted.
+   */
   readonly #preemptibleResponses = new Set<BudgetedResponse>();
   #preemptibleBytes = 0;
   #largeResponseBytes = 0;
@@ -92,7 +115,9 @@ export class ResponseBudget {
   hasCapacity(bytes: number, isLast: boolean): boolean {
     if (this.#fitsSmallAllowance(0, bytes)) return true;
     if (this.hasWaiting) return false;
-    return this.#priorityResponse === undefined ? this.#fitsAsPriority(0, bytes) : this.#fitsAsPreemptible(bytes, isLast);
+    return this.#priorityResponse === undefined
+      ? this.#fitsAsPriority(0, bytes)
+      : this.#fitsAsPreemptible(bytes, isLast);
   }
 
   get bytesMax(): number {
@@ -109,13 +134,22 @@ export class ResponseBudget {
     return this.#bytesByConnection.get(connectionKey(flow)) ?? 0;
   }
 
-  /** The number of times that memory was granted to a large response. If the number stops rising, slow readers hold all of the memory. */
+  /**
+   * The number of times that memory was granted to a large response. If the number stops rising, slow readers
+   * hold all of the memory.
+   */
   get grants(): number {
     return this.#grantCount;
   }
 
   open(flow: FlowKey): MemoryReservation {
-    const holder: BudgetedResponse = { flow, bytes: 0, isSmall: true, pendingRequest: undefined, ticket: undefined };
+    const holder: BudgetedResponse = {
+      flow,
+      bytes: 0,
+      isSmall: true,
+      pendingRequest: undefined,
+      ticket: undefined,
+    };
     let unusedReservedBytes = 0;
     return {
       grow: (bytes, onSettled, isLast = false) => {
@@ -152,7 +186,10 @@ export class ResponseBudget {
     this.#grantWaitingRequests();
   }
 
-  /** Grants memory to waiting responses. A response's callback may request more memory and so re-enter this method. The nested call returns at once, and the outer loop handles the new request. */
+  /**
+   * Grants memory to waiting responses. A response's callback may request more memory and so re-enter this
+   * method. The nested call returns at once, and the outer loop handles the new request.
+   */
   #grantWaitingRequests(): void {
     if (this.#isGranting) return;
     this.#isGranting = true;
@@ -170,14 +207,18 @@ export class ResponseBudget {
     const priorityResponse = this.#priorityResponse;
     if (priorityResponse?.pendingRequest !== undefined) {
       const ownBytes = priorityResponse.isSmall ? 0 : priorityResponse.bytes;
-      if (!this.#fitsAsPriority(ownBytes, addedLargeBytes(priorityResponse))) return this.#preemptYoungest(ownBytes);
+      if (!this.#fitsAsPriority(ownBytes, addedLargeBytes(priorityResponse)))
+        return this.#preemptYoungest(ownBytes);
       this.#grant(priorityResponse);
       return true;
     }
     const ticket = this.#waitQueue.next;
     if (ticket === undefined) return false;
     const nextResponse = ticket.item;
-    if (priorityResponse !== undefined && !this.#fitsAsPreemptible(addedLargeBytes(nextResponse), nextResponse.pendingRequest!.isLast))
+    if (
+      priorityResponse !== undefined &&
+      !this.#fitsAsPreemptible(addedLargeBytes(nextResponse), nextResponse.pendingRequest!.isLast)
+    )
       return false;
     this.#waitQueue.take(ticket);
     nextResponse.ticket = undefined;
@@ -203,10 +244,15 @@ export class ResponseBudget {
     onSettled(undefined);
   }
 
-  /** Frees memory for the priority response by preempting the youngest other incomplete response that is waiting. Does nothing if complete responses hold memory, because that memory is freed once they are sent. */
+  /**
+   * Frees memory for the priority response by preempting the youngest other incomplete response that is
+   * waiting. Does nothing if complete responses hold memory, because that memory is freed once they are sent.
+   */
   #preemptYoungest(priorityResponseBytes: number): boolean {
     if (this.#largeResponseBytes > priorityResponseBytes + this.#preemptibleBytes) return false;
-    const youngest = [...this.#preemptibleResponses].findLast(({ pendingRequest }) => pendingRequest !== undefined);
+    const youngest = [...this.#preemptibleResponses].findLast(
+      ({ pendingRequest }) => pendingRequest !== undefined,
+    );
     if (youngest === undefined) return false;
     const { onSettled } = youngest.pendingRequest!;
     this.#releaseMemory(youngest);
@@ -217,10 +263,17 @@ export class ResponseBudget {
   #fitsSmallAllowance(ownBytes: number, bytes: number): boolean {
     const { bytesMax } = this.options;
     const smallResponseBytesMax = Math.min(UNCOUNTED_BYTES_MAX, bytesMax * SMALL_RESPONSE_FRACTION.each);
-    return ownBytes + bytes <= smallResponseBytesMax && this.#smallResponseBytes + bytes <= bytesMax * SMALL_RESPONSE_FRACTION.all;
+    return (
+      ownBytes + bytes <= smallResponseBytesMax &&
+      this.#smallResponseBytes + bytes <= bytesMax * SMALL_RESPONSE_FRACTION.all
+    );
   }
 
-  /** Whether the priority response may take `bytes` more. A response that exceeds the budget fits only if no other large response holds memory. Under memory pressure, a new response also waits until most complete responses are sent. */
+  /**
+   * Whether the priority response may take `bytes` more. A response that exceeds the budget fits only if no
+   * other large response holds memory. Under memory pressure, a new response also waits until most complete
+   * responses are sent.
+   */
   #fitsAsPriority(ownBytes: number, bytes: number): boolean {
     const { bytesMax } = this.options;
     if (this.#largeResponseBytes === 0) return true;
@@ -273,7 +326,10 @@ export function connectionKey(flow: FlowKey): string {
   return flow.join(" ");
 }
 
-/** Returns how many bytes would be added to the total of large responses if this response's pending request were granted. A response that was small so far also brings the bytes that it already holds. */
+/**
+ * Returns how many bytes would be added to the total of large responses if this response's pending request
+ * were granted. A response that was small so far also brings the bytes that it already holds.
+ */
 function addedLargeBytes({ isSmall, bytes, pendingRequest }: BudgetedResponse): number {
   return pendingRequest!.bytes + (isSmall ? bytes : 0);
 }
@@ -290,7 +346,10 @@ export interface MemoryReservation {
   grow(bytes: number, onSettled: (refusal: ResponseRefusal | undefined) => void, isLast?: boolean): void;
   /** Reserves memory in advance, before the response is read. Later calls of `grow` use this memory first. */
   reserve(bytes: number, onSettled: () => void): void;
-  /** Requests the memory for a whole response in one step, as an alternative to `grow`. The request is never refused: a response that exceeds the budget waits until no other response holds memory. */
+  /**
+   * Requests the memory for a whole response in one step, as an alternative to `grow`. The request is never
+   * refused: a response that exceeds the budget waits until no other response holds memory.
+   */
   takeAll(bytes: number, onSettled: () => void): void;
   /** Frees the reserved memory and cancels any pending request. Idempotent. */
   release(): void;

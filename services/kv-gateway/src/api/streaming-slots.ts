@@ -1,7 +1,10 @@
 import type { FlowKey } from "@quorate/protocol";
 import { ResponseBudget, connectionKey, type MemoryReservation } from "./response-budget";
 
-/** The memory that is assumed for one multi-part response while it is being fetched. It covers the prefetched parts, both in the gateway and at the member. */
+/**
+ * The memory that is assumed for one multi-part response while it is being fetched. It covers the prefetched
+ * parts, both in the gateway and at the member.
+ */
 export const PREFETCH_BYTES = 4 * 1024 * 1024;
 
 /**

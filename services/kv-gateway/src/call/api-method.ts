@@ -10,7 +10,10 @@ import { type FailureCode, type RequestFailure, definiteFailure } from "./reques
 /** The largest response that fits into one NATS reply or one JSON text. */
 export const RESPONSE_BYTES_MAX = 48 * 1024 * 1024;
 
-/** Over NATS, a response below this size is sent without flow control, because flow control would cost more than the memory that it saves. */
+/**
+ * Over NATS, a response below this size is sent without flow control, because flow control would cost more
+ * than the memory that it saves.
+ */
 export const PACED_BYTES_MIN = 256 * 1024;
 
 /** The options of one call, from the headers of the request. */
@@ -21,11 +24,21 @@ export interface CallContext {
   readonly requireLeader: boolean;
   /** The largest response that the caller can receive, in bytes. Default {@link RESPONSE_BYTES_MAX}. */
   readonly responseBytesMax?: number | undefined;
-  /** If true, a serializable read may return an older revision than this gateway has already sent to a client. The header of such a response must therefore not reach a client. */
+  /**
+   * If true, a serializable read may return an older revision than this gateway has already sent to a client.
+   * The header of such a response must therefore not reach a client.
+   */
   readonly mayLag?: true;
-  /** If true, the caller accepts a large response in several parts (see `CallOutcome` and `StreamSink`). Otherwise the gateway joins the parts into one buffer first. */
+  /**
+   * If true, the caller accepts a large response in several parts (see `CallOutcome` and `StreamSink`).
+   * Otherwise the gateway joins the parts into one buffer first.
+   */
   readonly takesParts?: boolean;
-  /** Set if the call is part of a client's batch request. A large response then stays at its member, and only its size is fetched at first (see `BatchResponseCollector`). `isFull` means that batches use so much memory that smaller responses should stay at their members too. */
+  /**
+   * Set if the call is part of a client's batch request. A large response then stays at its member, and only
+   * its size is fetched at first (see `BatchResponseCollector`). `isFull` means that batches use so much
+   * memory that smaller responses should stay at their members too.
+   */
   readonly batch?: { readonly isFull: boolean };
   /** How a request in JSON is read, and its response written. Default: as in etcd. */
   readonly json?: (JsonInputOptions & JsonOutputOptions) | undefined;
@@ -35,14 +48,23 @@ export interface CallContext {
   readonly trace?: CallTrace;
   /** The caller's authentication token. */
   readonly token?: string | undefined;
-  /** The common name in the caller's TLS certificate. It is used as the user name if the caller sends no token. Set only over gRPC with `--client-cert-auth`, as in etcd. */
+  /**
+   * The common name in the caller's TLS certificate. It is used as the user name if the caller sends no
+   * token. Set only over gRPC with `--client-cert-auth`, as in etcd.
+   */
   readonly certifiedName?: string | undefined;
   /** Set while authentication is on, once the token is checked. Members check what this caller may do. */
   readonly caller?: Caller;
-  /** The permission checks for the ranges that the caller watches. Set for watch calls, because the gateway checks their permissions instead of a member. */
+  /**
+   * The permission checks for the ranges that the caller watches. Set for watch calls, because the gateway
+   * checks their permissions instead of a member.
+   */
   readonly watchable?: WatchableRanges;
   readonly client?: ClientOrigin;
-  /** The write sequence (epoch and sequence number) that the client library attaches to its writes. The leader uses it to reject late writes that the client has already given up on. */
+  /**
+   * The write sequence (epoch and sequence number) that the client library attaches to its writes. The leader
+   * uses it to reject late writes that the client has already given up on.
+   */
   readonly stamp?: WriteSequence | undefined;
   /** Set if the request is written to the audit log. */
   readonly observer?: CallObserver;
@@ -82,9 +104,15 @@ export interface WatchableRanges {
    * that cancels the wait.
    */
   whenCurrent(version: number | undefined, done: () => void): () => void;
-  /** Returns the name of the watching user, if there is one. Call it only after {@link whenCurrent} has completed. */
+  /**
+   * Returns the name of the watching user, if there is one. Call it only after {@link whenCurrent} has
+   * completed.
+   */
   user(): string | undefined;
-  /** Returns why the caller may not start to watch the range, or `undefined` if the watch is allowed. Call it only after {@link whenCurrent} has completed. */
+  /**
+   * Returns why the caller may not start to watch the range, or `undefined` if the watch is allowed. Call it
+   * only after {@link whenCurrent} has completed.
+   */
   checkNewWatch(range: KeyRange): FailureCode | undefined;
   /** Returns why the caller may no longer watch the range. */
   checkOpenWatch(range: KeyRange): FailureCode | undefined;
@@ -117,7 +145,11 @@ export function fail(done: ResponseCallback, code: FailureCode, detail?: string)
   done({ kind: "failed", failure: definiteFailure(code, detail) });
 }
 
-/** Wraps a method so that it refuses requests above gRPC's message size limit. etcd's JSON gateway has the same limit, because it calls its own gRPC server. Here the limit also keeps requests to members below the broker's maximum payload. */
+/**
+ * Wraps a method so that it refuses requests above gRPC's message size limit. etcd's JSON gateway has the
+ * same limit, because it calls its own gRPC server. Here the limit also keeps requests to members below the
+ * broker's maximum payload.
+ */
 export function withSizeLimit(method: ApiMethod, messageBytesMax: number): ApiMethod {
   return (request, context, done) => {
     const { length } = request;

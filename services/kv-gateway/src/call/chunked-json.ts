@@ -1,6 +1,9 @@
 import { jsonChunks, type JsonOutputOptions } from "@quorate/protocol";
 
-/** The number of JSON chunks that `join` converts in one turn of the event loop. Converting this many takes a few milliseconds. */
+/**
+ * The number of JSON chunks that `join` converts in one turn of the event loop. Converting this many takes a
+ * few milliseconds.
+ */
 const CHUNKS_PER_TURN = 32;
 
 /**

@@ -11,7 +11,10 @@ import type { CallOutcome } from "./routed-call";
 import { ChunkedJson } from "./chunked-json";
 import { definiteFailure, type RequestFailure } from "./request-failure";
 
-/** The maximum size of an encoded response that is converted to JSON synchronously. Converting that much takes a few milliseconds. */
+/**
+ * The maximum size of an encoded response that is converted to JSON synchronously. Converting that much takes
+ * a few milliseconds.
+ */
 const SYNC_JSON_BYTES_MAX = 256 * 1024;
 
 /** The full names of a method's messages. */
@@ -20,11 +23,17 @@ export interface JsonMessages {
   readonly response: string;
   /** The maximum number of entries in all lists of a request. See `parseJson`. */
   readonly entriesMax?: number | undefined;
-  /** If true, the JSON of a large response is returned as chunks in the outcome's `json` field. Otherwise the chunks are joined first. */
+  /**
+   * If true, the JSON of a large response is returned as chunks in the outcome's `json` field. Otherwise the
+   * chunks are joined first.
+   */
   readonly acceptsChunks?: boolean;
 }
 
-/** Wraps `method` so that its requests and responses are JSON text, in etcd's JSON mapping. The context of a call must not have `takesParts`. */
+/**
+ * Wraps `method` so that its requests and responses are JSON text, in etcd's JSON mapping. The context of a
+ * call must not have `takesParts`.
+ */
 export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod {
   return (text, context, done) => {
     let request: Uint8Array;
@@ -54,7 +63,10 @@ export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod
   };
 }
 
-/** Converts an encoded response to a JSON outcome. The request has already been executed, so a failed conversion is reported as an internal error. */
+/**
+ * Converts an encoded response to a JSON outcome. The request has already been executed, so a failed
+ * conversion is reported as an internal error.
+ */
 function jsonOutcome(type: string, bytes: Uint8Array, options?: JsonOutputOptions): CallOutcome {
   try {
     return { kind: "ok", bytes: Buffer.from(JSON.stringify(messageToJson(type, bytes, options))) };

@@ -14,7 +14,10 @@ export interface PartFetcherOptions {
 }
 
 export type NextPart =
-  /** A fetched part. `content` is a copy that the receiver may keep. `totalBytes` is the size of all parts together. */
+  /**
+   * A fetched part. `content` is a copy that the receiver may keep. `totalBytes` is the size of all parts
+   * together.
+   */
   | {
       readonly kind: "part";
       readonly content: Uint8Array;
@@ -26,13 +29,24 @@ export type NextPart =
 /** The flow control for fetching parts. About 2 MiB of prefetched parts keep a fast connection busy. */
 const FLOW_CONTROL = { windowMax: 4, timeoutMsMin: 5000 };
 const RETRY_MS = 200;
-/** The timeout for fetching one part. It is long because the member can take seconds to encode the first part. */
+/**
+ * The timeout for fetching one part. It is long because the member can take seconds to encode the first part.
+ */
 const PART_TIMEOUT_MS = 30_000;
-/** The timeout for fetching a part while the member isn't connected to the broker. A member reconnects in less time than this. If its process has ended instead, the response is lost anyway. */
+/**
+ * The timeout for fetching a part while the member isn't connected to the broker. A member reconnects in less
+ * time than this. If its process has ended instead, the response is lost anyway.
+ */
 const DISCONNECTED_TIMEOUT_MS = 3000;
-/** The interval of the keep-alive requests for a multi-part response. A member drops a response that gets no requests for a minute, and a slow client may need longer than that to read the prefetched parts. */
+/**
+ * The interval of the keep-alive requests for a multi-part response. A member drops a response that gets no
+ * requests for a minute, and a slow client may need longer than that to read the prefetched parts.
+ */
 const KEEP_ALIVE_MS = 20_000;
-/** The delay of the first keep-alive request. A member keeps the revisions that a response needs only if it learns within 3 s that the gateway still waits for the response. */
+/**
+ * The delay of the first keep-alive request. A member keeps the revisions that a response needs only if it
+ * learns within 3 s that the gateway still waits for the response.
+ */
 const FIRST_KEEP_ALIVE_MS = 500;
 
 /** Fetches the rest of a large response from the member that holds it, as fast as the caller reads. */
@@ -50,11 +64,17 @@ export class PartFetcher {
   /** The next part to return. */
   #nextIndexToReturn = 0;
   #onNextPart: ((part: NextPart) => void) | undefined;
-  /** The time from which the timeout for the next part is measured. It is the arrival of the last part, or the last call of `next` if that was later. Before the first part, it is the arrival of the response's header. */
+  /**
+   * The time from which the timeout for the next part is measured. It is the arrival of the last part, or the
+   * last call of `next` if that was later. Before the first part, it is the arrival of the response's header.
+   */
   #waitingSince: number;
   #keepAliveTimer: Timer;
   #isClosed = false;
-  /** True once a part has turned out to be lost. A prefetch may find this while the caller is still busy with an earlier part, so the next call of `next` reports it. */
+  /**
+   * True once a part has turned out to be lost. A prefetch may find this while the caller is still busy with
+   * an earlier part, so the next call of `next` reports it.
+   */
   #isLost = false;
 
   constructor(
@@ -91,7 +111,8 @@ export class PartFetcher {
    */
   next(done: (part: NextPart) => void): void {
     this.#onNextPart = done;
-    // The timeout for the first part is not restarted here: it runs from the arrival of the header. So if a member has exited, its hundreds of queued responses fail quickly instead of timing out one by one.
+    // The timeout for the first part is not restarted here: it runs from the arrival of the header. So if a
+    // member has exited, its hundreds of queued responses fail quickly instead of timing out one by one.
     if (this.#size !== undefined || this.totalBytes > 0) this.#waitingSince = this.clock.now();
     if (this.#isLost) return this.#failAsLost();
     this.#prefetch();
@@ -112,7 +133,9 @@ export class PartFetcher {
     if (this.#isClosed) return;
     // Until the first part arrives, the number of parts is unknown, so only the first part is requested.
     const endIndex =
-      this.#size === undefined ? 1 : Math.min(this.#size.parts, this.#nextIndexToReturn + this.#transferWindow.window);
+      this.#size === undefined
+        ? 1
+        : Math.min(this.#size.parts, this.#nextIndexToReturn + this.#transferWindow.window);
     while (this.#nextIndexToRequest < endIndex) this.#requestPart(this.#nextIndexToRequest++);
   }
 
@@ -193,7 +216,10 @@ export class PartFetcher {
     });
   }
 
-  /** Tells the member from which part on the response is still needed, without waiting for a reply. This keeps the response alive, or releases it. */
+  /**
+   * Tells the member from which part on the response is still needed, without waiting for a reply. This keeps
+   * the response alive, or releases it.
+   */
   #notifyMember(index: number, neededFrom: number): void {
     const { member, id } = this.options;
     this.transport.publish(

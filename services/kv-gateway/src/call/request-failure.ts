@@ -16,7 +16,10 @@ export interface RequestFailure {
 
   /** A text for people. Clients see it only if the code has no text of its own. */
   readonly detail?: string;
-  /** True for a KV error that the Lock or Election service passes on. In etcd these services are clients of their own server and lose the error's status code, so the client sees UNKNOWN. */
+  /**
+   * True for a KV error that the Lock or Election service passes on. In etcd these services are clients of
+   * their own server and lose the error's status code, so the client sees UNKNOWN.
+   */
   readonly indirect?: true;
   /** The W3C `traceparent` of the request's span, if the request is sampled. It is written to the log. */
   readonly traceparent?: string;
@@ -24,7 +27,10 @@ export interface RequestFailure {
   readonly retryMs?: number;
   /** For the code "stale-write": the current write epoch, with which the client may send the write again. */
   readonly epoch?: string;
-  /** For the code "quota-exceeded": the details of the exceeded quota. Members of version 0.4.0 don't send them. */
+  /**
+   * For the code "quota-exceeded": the details of the exceeded quota. Members of version 0.4.0 don't send
+   * them.
+   */
   readonly quota?: QuotaRefusal | undefined;
 }
 
@@ -63,7 +69,8 @@ export type FailureCode = FailureName;
 export function toClientStatus(failure: RequestFailure): GrpcStatus {
   const [code, text] = FAILURES[failure.code];
   const message = text ?? failure.detail ?? failure.code;
-  // For compatibility with etcd, errors that a lock or an election passes on get the code UNKNOWN. Quota errors keep their code, because etcd has no such errors.
+  // For compatibility with etcd, errors that a lock or an election passes on get the code UNKNOWN. Quota
+  // errors keep their code, because etcd has no such errors.
   const dropsCode = failure.indirect === true && failure.code !== "quota-exceeded";
   const status = { code: dropsCode ? GrpcCode.UNKNOWN : code, message };
   return failure.retryMs === undefined ? status : { ...status, retryMs: failure.retryMs };
@@ -78,7 +85,10 @@ export function toFailureIdentity({ code, quota, epoch }: RequestFailure): {
   return quota === undefined ? { name: code } : { name: code, details: quotaDetails(quota) };
 }
 
-/** Returns an error text that unauthenticated readers may see. It never uses the failure's `detail`, which may quote a part of the request. */
+/**
+ * Returns an error text that unauthenticated readers may see. It never uses the failure's `detail`, which may
+ * quote a part of the request.
+ */
 export function publicTextOf({ code }: RequestFailure): string {
   return FAILURES[code][1] ?? code;
 }
@@ -95,7 +105,10 @@ export function goErrorText({ code, message }: GrpcStatus): string {
   return `rpc error: code = ${AUTH_FAILURE_CODES.has(code) ? GO_CODE_NAMES[code] : "Unknown"} desc = ${message}`;
 }
 
-/** Returns the status for a gRPC client. It equals `toClientStatus`, except that an invalid protobuf request gets the code INTERNAL, as in grpc-go. */
+/**
+ * Returns the status for a gRPC client. It equals `toClientStatus`, except that an invalid protobuf request
+ * gets the code INTERNAL, as in grpc-go.
+ */
 export function grpcStatusOf(failure: RequestFailure): GrpcStatus {
   const status = toClientStatus(failure);
   if (failure.code !== "malformed") return status;
@@ -110,7 +123,10 @@ export type FailureListener = (
   traceparent?: string,
 ) => void;
 
-/** Removes the quoted part from an error text, for logging. The quote may come from the request and contain a value or even a password, which only the sender may see. */
+/**
+ * Removes the quoted part from an error text, for logging. The quote may come from the request and contain a
+ * value or even a password, which only the sender may see.
+ */
 export function redactQuoted(text: string): string {
   return text.replace(/".*"/s, '"…"');
 }

@@ -25,7 +25,10 @@ export type CallOutcome =
   | {
       readonly kind: "ok";
       readonly bytes: Uint8Array;
-      /** Set if the response is only the first slice of a range: the key at which the remainder starts. Valid only until the callback returns. */
+      /**
+       * Set if the response is only the first slice of a range: the key at which the remainder starts. Valid
+       * only until the callback returns.
+       */
       readonly next?: Uint8Array | undefined;
       /**
        * Set for a large response, if the caller takes parts: the data after `bytes`. The receiver must read
@@ -37,14 +40,20 @@ export type CallOutcome =
        * to the end or close it.
        */
       readonly json?: ChunkedJson;
-      /** The remaining chunks of the response, which follow `bytes`. Set together with `memoryHandle` for a large response to a batch, or to a range whose caller accepts parts. */
+      /**
+       * The remaining chunks of the response, which follow `bytes`. Set together with `memoryHandle` for a
+       * large response to a batch, or to a range whose caller accepts parts.
+       */
       readonly chunks?: JoinedBytes;
       /**
        * Set for a response to a batch that is too large for one message. `bytes` is empty. The receiver must
        * close it.
        */
       readonly stream?: AnswerStream;
-      /** Set for a large response. A receiver that uses `bytes` after the callback must call `retain`, and later `release`. */
+      /**
+       * Set for a large response. A receiver that uses `bytes` after the callback must call `retain`, and
+       * later `release`.
+       */
       readonly memoryHandle?: ResponseMemoryHandle | undefined;
     }
   | { readonly kind: "failed"; readonly failure: RequestFailure };
@@ -60,7 +69,10 @@ export interface ResponseMemoryHandle {
 /** The handle of a response that owns its memory, and counts against no budget. */
 const UNBUDGETED: ResponseMemoryHandle = { retain: () => {}, release: () => {} };
 
-/** True if the response's memory counts against a budget. Only such a response may be kept for a slow client without a separate limit. */
+/**
+ * True if the response's memory counts against a budget. Only such a response may be kept for a slow client
+ * without a separate limit.
+ */
 export function isBudgeted(handle: ResponseMemoryHandle | undefined): handle is ResponseMemoryHandle {
   return handle !== undefined && handle !== UNBUDGETED;
 }
@@ -107,7 +119,10 @@ export interface RoutedCallFields<K extends CallKind> {
   readonly address?: string | undefined;
   /** The name that a NATS client gives itself. */
   readonly service?: string | undefined;
-  /** The write sequence that the client library attached. The leader uses it to reject late writes that the client has already given up on. All calls of one client message share this object. */
+  /**
+   * The write sequence that the client library attached. The leader uses it to reject late writes that the
+   * client has already given up on. All calls of one client message share this object.
+   */
   readonly stamp?: WriteSequence | undefined;
   readonly listener?: CallListener | undefined;
   readonly done: (outcome: CallOutcome) => void;
@@ -137,7 +152,10 @@ export class RoutedCall<K extends CallKind = CallKind> {
   key = EMPTY_BYTES;
   /** Set if the request names keys. */
   request: KeyRequest | undefined;
-  /** The trace context of a write that the gateway or its client has sampled. It is passed on to the watchers of the written keys. */
+  /**
+   * The trace context of a write that the gateway or its client has sampled. It is passed on to the watchers
+   * of the written keys.
+   */
   writerTrace: TraceContext | undefined;
   isWrite = false;
   /**
@@ -150,21 +168,35 @@ export class RoutedCall<K extends CallKind = CallKind> {
   attempt: Attempt | undefined;
   /** True if the caller prefers one large slice of a range to several smaller slices. */
   prefersLarge = false;
-  /** True if the member should send the whole range as a multi-part response, instead of only its first slice. */
+  /**
+   * True if the member should send the whole range as a multi-part response, instead of only its first slice.
+   */
   inParts = false;
   /** Set for a write that is part of a client's batch request. See `CallContext.batch`. */
   clientBatch: { readonly isFull: boolean } | undefined;
-  /** The extra batch cost, beyond the request's size, that is assumed for this call until its response shows the real cost. */
+  /**
+   * The extra batch cost, beyond the request's size, that is assumed for this call until its response shows
+   * the real cost.
+   */
   assumedCost = 0;
-  /** The minimum batch cost that is assumed for this call. It doesn't apply if the previous call of the same kind, connection and key prefix turned out to be cheap. */
+  /**
+   * The minimum batch cost that is assumed for this call. It doesn't apply if the previous call of the same
+   * kind, connection and key prefix turned out to be cheap.
+   */
   assumedCostUnlessCheap = 0;
   /** Set if the write must be checked right before it is sent. Returns the failure if it is refused. */
   checkBeforeSend: (() => RequestFailure | undefined) | undefined;
-  /** The size of the existing values that puts with `ignore_value` have stored again. Set when the response arrives. */
+  /**
+   * The size of the existing values that puts with `ignore_value` have stored again. Set when the response
+   * arrives.
+   */
   rewrittenBytes = 0;
   /** The position of this write in the order in which writes were first sent, starting at 1. */
   sendSequence = 0;
-  /** True if a later write of the same connection to the same key may have taken effect. This write must then not be resent, because it would be applied out of order. */
+  /**
+   * True if a later write of the same connection to the same key may have taken effect. This write must then
+   * not be resent, because it would be applied out of order.
+   */
   laterWriteMayHaveApplied = false;
   #done: ((outcome: CallOutcome) => void) | undefined;
 
@@ -185,7 +217,10 @@ export class RoutedCall<K extends CallKind = CallKind> {
     this.#done = fields.done;
   }
 
-  /** Records the existing values that puts with `ignore_value` have stored again, as reported by the member. They are recorded even if the caller has disconnected. */
+  /**
+   * Records the existing values that puts with `ignore_value` have stored again, as reported by the member.
+   * They are recorded even if the caller has disconnected.
+   */
   recordRewrittenValues(values: readonly RewrittenValue[]): void {
     for (const { bytes } of values) this.rewrittenBytes += bytes;
     if (this.rewrittenBytes > 0) this.#listener?.valuesRewritten?.(this, values);

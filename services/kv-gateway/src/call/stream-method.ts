@@ -14,22 +14,32 @@ export type StreamMethod = (context: CallContext, sink: StreamSink) => StreamCal
 /** The sending side of a stream, through which a streaming method writes responses to its caller. */
 export interface StreamSink {
   /**
-   * Sends one encoded response. The bytes are read before this returns. Has no effect after the end of the stream.
+   * Sends one encoded response. The bytes are read before this returns. Has no effect after the end of the
+   * stream.
    *
-   * @param followingBytes Allowed only if the context has `takesParts`. If set, `response` is one part of a response, and this many bytes follow in later calls. If a part lies in a pooled buffer, that whole buffer is released once the part is sent. The bytes of a part must never change.
-   * @returns False if the caller reads too slowly. This response is still delivered, but the method should wait for {@link StreamCall.drained} before it sends more.
+   * @param followingBytes Allowed only if the context has `takesParts`. If set, `response` is one part of a
+   *   response, and this many bytes follow in later calls. If a part lies in a pooled buffer, that whole
+   *   buffer is released once the part is sent. The bytes of a part must never change.
+   * @returns False if the caller reads too slowly. This response is still delivered, but the method should
+   *   wait for {@link StreamCall.drained} before it sends more.
    */
   send(response: Uint8Array, followingBytes?: number): boolean;
   /** Sends the shared responses until none remains, or until `send` would return false. */
   sendShared(shared: SharedMessages): boolean;
-  /** Stops reading the caller's requests until {@link resume}, which applies backpressure. Requests that were already read are still delivered. */
+  /**
+   * Stops reading the caller's requests until {@link resume}, which applies backpressure. Requests that were
+   * already read are still delivered.
+   */
   pause(): void;
   resume(): void;
   /** Ends the stream, with success or a failure. Idempotent. */
   end(failure?: RequestFailure): void;
 }
 
-/** The receiving side of a stream, which a streaming method implements to get the caller's requests. None of its methods is called after {@link StreamSink.end} or {@link StreamCall.cancel}. */
+/**
+ * The receiving side of a stream, which a streaming method implements to get the caller's requests. None of
+ * its methods is called after {@link StreamSink.end} or {@link StreamCall.cancel}.
+ */
 export interface StreamCall {
   /** Takes one encoded request. The method may keep the bytes. */
   receive(request: Uint8Array): void;
@@ -47,7 +57,10 @@ export interface StreamCall {
   cancel(): void;
 }
 
-/** A `StreamCall` that ignores everything. A method returns it if the stream has already ended while it was being opened. */
+/**
+ * A `StreamCall` that ignores everything. A method returns it if the stream has already ended while it was
+ * being opened.
+ */
 export const ENDED_STREAM_CALL: StreamCall = {
   receive: () => undefined,
   endOfRequests: () => undefined,

@@ -23,7 +23,10 @@ export class Certificates {
     return this.#expiries;
   }
 
-  /** Reads the certificate files again if the last read is old enough. Call it regularly, because the files may be replaced. */
+  /**
+   * Reads the certificate files again if the last read is old enough. Call it regularly, because the files
+   * may be replaced.
+   */
   readIfDue(): void {
     if (this.clock.now() - this.#lastReadAt >= RELOAD_INTERVAL_MS) void this.read();
   }
@@ -34,9 +37,11 @@ export class Certificates {
       Object.entries(this.files).map(async ([flag, path]) => {
         if (path === undefined) return [];
         const expiryTimes = await readExpiryTimes(path);
-        // If a file is unreadable or corrupt, the process keeps using the last good certificate. So keep that certificate's expiry time.
+        // If a file is unreadable or corrupt, the process keeps using the last good certificate. So keep that
+        // certificate's expiry time.
         if (expiryTimes.length === 0) return this.#expiries.filter((each) => each.flag === flag);
-        // A certificate chain is valid only until its first certificate expires. A CA file may still contain an old CA that was replaced, so there the latest expiry counts.
+        // A certificate chain is valid only until its first certificate expires. A CA file may still contain
+        // an old CA that was replaced, so there the latest expiry counts.
         return [
           { flag, path, expiresAt: flag.endsWith("ca-file") ? maxOf(expiryTimes) : minOf(expiryTimes) },
         ];

@@ -45,7 +45,10 @@ export interface AuditedGateway {
   readonly startThread: () => Worker;
 }
 
-/** The audit subsystem of a gateway. It owns the audit file, records requests and lease expiries, and serves searches of the log. */
+/**
+ * The audit subsystem of a gateway. It owns the audit file, records requests and lease expiries, and serves
+ * searches of the log.
+ */
 export class GatewayAudit {
   readonly requests: RequestAudit;
   readonly #path: string;

@@ -12,15 +12,28 @@ export interface GatewayMetricsOptions {
   readonly statusTimeoutMs: number;
 }
 
-/** The metrics of a gateway and of its home member (the member whose id it reports), under etcd's metric names where these exist. The values are read only when the metrics are collected. */
+/**
+ * The metrics of a gateway and of its home member (the member whose id it reports), under etcd's metric names
+ * where these exist. The values are read only when the metrics are collected.
+ */
 export class GatewayMetrics {
   /** The status of `#describedMember` at the last {@link collect}. */
   #memberStatus: NodeStatus | undefined;
-  /** The member that etcd's per-member metrics describe. This is the gateway's home member. A gateway without a home member picks the current leader, and keeps that member as long as it responds, because switching members would make the counters jump. */
+  /**
+   * The member that etcd's per-member metrics describe. This is the gateway's home member. A gateway without
+   * a home member picks the current leader, and keeps that member as long as it responds, because switching
+   * members would make the counters jump.
+   */
   #describedMember: MemberId | undefined;
-  /** Whether the known leader responded at the last {@link collect}. The leader is queried because an idle gateway wouldn't otherwise notice that the leader is gone. */
+  /**
+   * Whether the known leader responded at the last {@link collect}. The leader is queried because an idle
+   * gateway wouldn't otherwise notice that the leader is gone.
+   */
   #hasLeader = false;
-  /** The services' status reports that the described member and the leader store. A fan-out sends its reports to the member from which it gets its events, which is usually the leader. */
+  /**
+   * The services' status reports that the described member and the leader store. A fan-out sends its reports
+   * to the member from which it gets its events, which is usually the leader.
+   */
   #statusReports: readonly StatusReportWithAge[] = [];
 
   constructor(
@@ -41,7 +54,10 @@ export class GatewayMetrics {
     registerMemberMetrics(registry, () => this.#memberStatus);
   }
 
-  /** Passes all metrics to `done`, in Prometheus' text format. The member's metrics are left out if the member doesn't respond in time. */
+  /**
+   * Passes all metrics to `done`, in Prometheus' text format. The member's metrics are left out if the member
+   * doesn't respond in time.
+   */
   collect(done: (text: string) => void): void {
     const { statusTimeoutMs } = this.options;
     const leader = this.gateway.tracker.leader?.member;

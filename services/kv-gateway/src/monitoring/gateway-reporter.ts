@@ -11,7 +11,10 @@ export interface GatewayReporterOptions {
   readonly name: string;
   /** Distinguishes gateways with the same name. */
   readonly id: string;
-  /** Registers a function with the member in this process, so that the member can build the gateway's status report on demand. If absent, the gateway sends its report every second. */
+  /**
+   * Registers a function with the member in this process, so that the member can build the gateway's status
+   * report on demand. If absent, the gateway sends its report every second.
+   */
   readonly setStatusReportSource?: ((provider: (() => StatusReport) | undefined) => void) | undefined;
 }
 
@@ -19,11 +22,17 @@ const REPORT_INTERVAL_MS = 1000;
 /** A status report that hasn't changed is sent again after this time, so that the member keeps it. */
 const RESEND_UNCHANGED_MS = 10_000;
 
-/** Sends this gateway's status report to a member, so that the cluster overview at any gateway can show the load of all gateways. */
+/**
+ * Sends this gateway's status report to a member, so that the cluster overview at any gateway can show the
+ * load of all gateways.
+ */
 export class GatewayReporter {
   readonly #timer: Timer;
   #lastStoredReport: { readonly json: string; readonly at: number } | undefined;
-  /** The number of reports that failed. It also selects the receiver, so after each failure the next member gets the report. */
+  /**
+   * The number of reports that failed. It also selects the receiver, so after each failure the next member
+   * gets the report.
+   */
   #failureCount = 0;
   readonly #counterId = randomBytes(4).toString("hex");
 
@@ -80,7 +89,11 @@ export class GatewayReporter {
     if (setStatusReportSource !== undefined) return;
     const report = this.#buildReport();
     const sentAt = this.clock.now();
-    if (report.json === this.#lastStoredReport?.json && sentAt - this.#lastStoredReport.at < RESEND_UNCHANGED_MS) return;
+    if (
+      report.json === this.#lastStoredReport?.json &&
+      sentAt - this.#lastStoredReport.at < RESEND_UNCHANGED_MS
+    )
+      return;
     this.gateway.queries.sendStatusReport(member, report, REPORT_INTERVAL_MS, (isStored) => {
       if (isStored) this.#lastStoredReport = { json: report.json, at: sentAt };
       else this.#failureCount += 1;

@@ -23,7 +23,10 @@ type HealthCallback = (reason: string | undefined, warning?: string) => void;
 /** The checks that a member in the same process adds to `/livez`. */
 export interface MemberLiveness {
   readonly checks: readonly HealthCheck[];
-  /** The conditions under which the liveness read is expected to succeed. If one of them fails, the member can't serve reads for a reason that a restart wouldn't fix, so the read is not checked. */
+  /**
+   * The conditions under which the liveness read is expected to succeed. If one of them fails, the member
+   * can't serve reads for a reason that a restart wouldn't fix, so the read is not checked.
+   */
   readonly readPreconditions: readonly HealthCheck[];
 }
 
@@ -38,14 +41,20 @@ export interface HealthChecksDependencies {
   readonly directory: Pick<MemberDirectory, "homeMember" | "isHomeReplaced" | "isLearner" | "isStandby">;
   readonly transport: Pick<Transport, "status">;
   readonly stopNotice: ShutdownState;
-  /** Reads the active alarms. The list is empty if no member responds in time. `warning` is shown to the operator, but doesn't fail any check. */
+  /**
+   * Reads the active alarms. The list is empty if no member responds in time. `warning` is shown to the
+   * operator, but doesn't fail any check.
+   */
   readonly alarms: (done: (active: readonly AlarmName[], warning?: string) => void) => void;
 }
 
 /** The range request that the health checks send. The key need not exist. */
 const PROBE_REQUEST = { key: utf8("health"), limit: 1, keysOnly: true };
 
-/** Checks whether the gateway can serve clients. A check reads a key as a client would, so it fails when client requests fail, and takes no longer than a client request. */
+/**
+ * Checks whether the gateway can serve clients. A check reads a key as a client would, so it fails when
+ * client requests fail, and takes no longer than a client request.
+ */
 export class HealthChecks {
   /** The checks of `/livez`. They fail only for problems that a restart of this process may fix. */
   readonly livez: readonly HealthCheck[];
@@ -62,7 +71,9 @@ export class HealthChecks {
       {
         name: "data_corruption",
         run: (done) =>
-          alarms((activeAlarms) => done(activeAlarms.includes("CORRUPT") ? "alarm CORRUPT is active" : undefined)),
+          alarms((activeAlarms) =>
+            done(activeAlarms.includes("CORRUPT") ? "alarm CORRUPT is active" : undefined),
+          ),
       },
       { name: "serializable_read", run: (done) => this.#sendProbeRead(true, done) },
       { name: "linearizable_read", run: (done) => this.#sendProbeRead(false, done) },
@@ -82,7 +93,8 @@ export class HealthChecks {
   checkHealth(exclude: readonly AlarmName[], serializable: boolean, done: HealthCallback): void {
     const { stopNotice, clusterCheck } = this.dependencies;
     if (stopNotice.isStopping) return done("STOPPING");
-    // Skip the split-brain check for liveness probes, which set `serializable`: a restart doesn't end a split brain.
+    // Skip the split-brain check for liveness probes, which set `serializable`: a restart doesn't end a split
+    // brain.
     if (serializable || clusterCheck === undefined) return this.#checkOwnCluster(exclude, serializable, done);
     clusterCheck.run((fault) =>
       fault === undefined ? this.#checkOwnCluster(exclude, false, done) : done(`TWO CLUSTERS: ${fault}`),
@@ -97,14 +109,18 @@ export class HealthChecks {
       this.#sendProbeRead(serializable, (fault) => {
         const { watchCheck } = this.dependencies;
         if (fault !== undefined) return done(`RANGE ERROR:${fault}`);
-        // Skip the watch check for liveness probes, which set `serializable`: restarting the gateway doesn't bring a fan-out back.
+        // Skip the watch check for liveness probes, which set `serializable`: restarting the gateway doesn't
+        // bring a fan-out back.
         if (serializable || watchCheck === undefined) return done(undefined, warning);
         watchCheck.run((reason) => done(reason && `WATCH ERROR:${reason}`, warning));
       });
     });
   }
 
-  /** Runs the serializable read of `/livez`. The check always passes for a standalone gateway: it has no data of its own, so its reads fail only because of other processes. */
+  /**
+   * Runs the serializable read of `/livez`. The check always passes for a standalone gateway: it has no data
+   * of its own, so its reads fail only because of other processes.
+   */
   #checkLivenessRead(done: HealthResultCallback): void {
     const { memberLiveness, transport, stopNotice } = this.dependencies;
     const ifReadIsExpectedToWork = (next: () => void): void => {
@@ -124,11 +140,17 @@ export class HealthChecks {
   }
 
   #sendProbeRead(serializable: boolean, done: (fault: string | undefined, code?: FailureCode) => void): void {
-    // Fail immediately. Otherwise the request would wait for the broker for longer than a health probe waits for its response.
+    // Fail immediately. Otherwise the request would wait for the broker for longer than a health probe waits
+    // for its response.
     if (this.dependencies.transport.status !== "connected") return done("no connection to a broker");
     const request = etcdserverpb.RangeRequest.encode({ ...PROBE_REQUEST, serializable }).finish();
     // `mayLag` is set because liveness probes must pass without a quorum, even at a lagging member.
-    const context = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM_CALLER, mayLag: true } as const;
+    const context = {
+      timeoutMs: Infinity,
+      requireLeader: false,
+      caller: SYSTEM_CALLER,
+      mayLag: true,
+    } as const;
     this.dependencies.range(request, context, (outcome) => {
       if (outcome.kind === "ok") done(undefined);
       else done(toClientStatus(outcome.failure).message, outcome.failure.code);
@@ -138,9 +160,11 @@ export class HealthChecks {
   #isLearner(): boolean {
     const { directory } = this.dependencies;
     const { homeMember } = directory;
-    // While a standalone gateway's raft-node is being replaced by a new learner, the gateway still serves all requests. So it must stay ready for its load balancer.
+    // While a standalone gateway's raft-node is being replaced by a new learner, the gateway still serves all
+    // requests. So it must stay ready for its load balancer.
     if (directory.isHomeReplaced) return false;
-    // A standby is a learner that is not waiting to be promoted. It counts as ready, or a probe would restart it for ever.
+    // A standby is a learner that is not waiting to be promoted. It counts as ready, or a probe would restart
+    // it for ever.
     return homeMember !== undefined && directory.isLearner(homeMember) && !directory.isStandby(homeMember);
   }
 }

@@ -137,7 +137,9 @@ export function registerQueueMetrics(
     "gauge",
     "quorate_queues_oldest_job_seconds",
     "How long the oldest job of any work queue has waited for a worker.",
-    () => [{ labels: {}, value: maxOf([0, ...queueSource.queues.map(({ oldestSeconds = 0 }) => oldestSeconds)]) }],
+    () => [
+      { labels: {}, value: maxOf([0, ...queueSource.queues.map(({ oldestSeconds = 0 }) => oldestSeconds)]) },
+    ],
   );
 }
 

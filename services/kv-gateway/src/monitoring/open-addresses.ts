@@ -24,7 +24,11 @@ export function withoutCertificates(
   return urls.filter((url) => !(needsCertificates && isEncryptedUrl(url)));
 }
 
-/** Logs a warning if these addresses, which need no client certificate, are served while authentication is off. The check repeats at each change of users, because the auth state is known only after the start and may change later. */
+/**
+ * Logs a warning if these addresses, which need no client certificate, are served while authentication is
+ * off. The check repeats at each change of users, because the auth state is known only after the start and
+ * may change later.
+ */
 export function warnOfOpenAddresses(
   urls: readonly string[],
   { users, logger }: OpenAddressesDependencies,

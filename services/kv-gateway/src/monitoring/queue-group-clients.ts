@@ -5,7 +5,11 @@ import { headerOf, type InboundMessage } from "@quorate/transport";
 const APPLICATION_NAMES_MAX = 10;
 const RETENTION_MS = 5 * 60_000;
 
-/** Remembers the applications whose client library can't address a specific gateway and so uses the NATS queue group, for `quorate doctor`. This happens if the broker doesn't let their messages through to the gateway's inbox. Plain NATS clients are not counted: only batch requests are, which only the library sends. */
+/**
+ * Remembers the applications whose client library can't address a specific gateway and so uses the NATS queue
+ * group, for `quorate doctor`. This happens if the broker doesn't let their messages through to the gateway's
+ * inbox. Plain NATS clients are not counted: only batch requests are, which only the library sends.
+ */
 export class QueueGroupClients {
   readonly #lastSeenByName = new Map<string, Instant>();
 
@@ -23,6 +27,7 @@ export class QueueGroupClients {
     // Ignore empty messages. Every client library sends one to the queue group to discover the cluster.
     if (reply === undefined || payload.length === 0 || !subject.endsWith(".kv.batch")) return;
     const name = parseServiceHeader(headerOf(headers, "quorate-service")) ?? callerFromReplySubject(reply);
-    if (this.#lastSeenByName.has(name) || this.#lastSeenByName.size < APPLICATION_NAMES_MAX) this.#lastSeenByName.set(name, this.clock.now());
+    if (this.#lastSeenByName.has(name) || this.#lastSeenByName.size < APPLICATION_NAMES_MAX)
+      this.#lastSeenByName.set(name, this.clock.now());
   };
 }

@@ -53,7 +53,8 @@ export async function startInspection(
   });
   const certificates = new Certificates({ ...certificateFilesOf(options), ...otherCertificates }, clock);
   await certificates.read();
-  // A gateway with a home member gets a stable id, so that after a restart its new status report replaces the old report.
+  // A gateway with a home member gets a stable id, so that after a restart its new status report replaces the
+  // old report.
   const reporterId =
     options.homeMember === ""
       ? randomBytes(8).toString("hex")

@@ -51,7 +51,8 @@ export const HANDLERS: Readonly<Record<OperationName, Handler>> = {
   "etcdserverpb.Maintenance/Snapshot": { stream: ({ snapshots }) => snapshots.snapshot },
   "etcdserverpb.Maintenance/MoveLeader": {
     call: ({ membership }) => membership.moveLeader,
-    // etcd requires this call to be sent to the leader. A NATS caller can't choose its gateway, so over NATS any gateway accepts the call.
+    // etcd requires this call to be sent to the leader. A NATS caller can't choose its gateway, so over NATS
+    // any gateway accepts the call.
     natsCall: ({ membership }) => membership.moveLeaderFromAnywhere,
   },
   "etcdserverpb.Maintenance/Downgrade": { call: ({ maintenance }) => maintenance.downgrade },

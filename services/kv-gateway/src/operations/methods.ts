@@ -38,8 +38,17 @@ export function apiMethods(
     const { request: requestType } = rpcSchemaOf(name);
     if (call !== undefined) {
       const rateLimitedMethod = gateway.rates.method(name, call(gateway));
-      const permissionCheckedMethod = checkedMethod(name, permission, rateLimitedMethod, authenticator, audit);
-      const method = name === "etcdserverpb.KV/Range" ? withLearnerHealthCheck(permissionCheckedMethod, gateway) : permissionCheckedMethod;
+      const permissionCheckedMethod = checkedMethod(
+        name,
+        permission,
+        rateLimitedMethod,
+        authenticator,
+        audit,
+      );
+      const method =
+        name === "etcdserverpb.KV/Range"
+          ? withLearnerHealthCheck(permissionCheckedMethod, gateway)
+          : permissionCheckedMethod;
       unary[name] = countedMethod(
         gateway.traces.method(name, withFirstChecks(method, requestType, gateway)),
         meter,
@@ -47,7 +56,10 @@ export function apiMethods(
     }
     if (stream !== undefined) {
       const pacedMethod = gateway.streamPacer.stream(name, stream(gateway));
-      const rateLimitedMethod = gateway.rates.stream(name, withinMemory(name, pacedMethod, gateway.clientMemory));
+      const rateLimitedMethod = gateway.rates.stream(
+        name,
+        withinMemory(name, pacedMethod, gateway.clientMemory),
+      );
       const permissionCheckedMethod = guardedStream(permission, rateLimitedMethod, authenticator);
       const auditedMethod = audit?.stream(name, permissionCheckedMethod) ?? permissionCheckedMethod;
       streams[name] = countedStream(
@@ -59,7 +71,10 @@ export function apiMethods(
   return { unary, streams };
 }
 
-/** Wraps a method with the permission check, and wraps that with the audit log, so that refused calls are audited too. */
+/**
+ * Wraps a method with the permission check, and wraps that with the audit log, so that refused calls are
+ * audited too.
+ */
 export function checkedMethod(
   name: string,
   permission: Permission,

@@ -32,14 +32,23 @@ export interface BatchDependencies {
   readonly limitReached?: (limit: QueueLimit) => void;
 }
 
-/** A call may be failed up to this long after its deadline, so that calls with similar deadlines can share one timer. */
+/**
+ * A call may be failed up to this long after its deadline, so that calls with similar deadlines can share one
+ * timer.
+ */
 const DEADLINE_TOLERANCE_MS = 10;
 /** The minimum retry delay for a refused client. Otherwise the delay is the current queueing time. */
 const RETRY_MS_MIN = 100;
-/** If any batch got a response within this time, the cluster is working. A call that times out in the queue is then refused as overload instead of failing with a timeout. */
+/**
+ * If any batch got a response within this time, the cluster is working. A call that times out in the queue is
+ * then refused as overload instead of failing with a timeout.
+ */
 const RECENT_RESPONSE_MS = 500;
 
-/** The base class for sending calls to members in batches. It queues the calls, and fails each call at its deadline, whether the call is queued or in flight. */
+/**
+ * The base class for sending calls to members in batches. It queues the calls, and fails each call at its
+ * deadline, whether the call is queued or in flight.
+ */
 export abstract class BatchSender<
   C extends RoutedCall,
   Batch extends { readonly calls: readonly C[] },
@@ -72,7 +81,10 @@ export abstract class BatchSender<
     return this.queue.isFilling;
   }
 
-  /** Queues a call. The call fails at once if this sender is stopping, or if the queue is full and the call's client has the largest share of the queue. */
+  /**
+   * Queues a call. The call fails at once if this sender is stopping, or if the queue is full and the call's
+   * client has the largest share of the queue.
+   */
   tell(call: C): void {
     if (this.#isStopping) return call.fail(definiteFailure("stopped"));
     this.queue.push(call);
@@ -120,7 +132,10 @@ export abstract class BatchSender<
     this.inFlight.add(batch);
   }
 
-  /** Sends one attempt of a batch. The trace context of the batch's first sampled call is passed on to the member. */
+  /**
+   * Sends one attempt of a batch. The trace context of the batch's first sampled call is passed on to the
+   * member.
+   */
   protected request(
     { calls }: Batch,
     subject: string,

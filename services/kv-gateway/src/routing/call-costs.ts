@@ -4,25 +4,48 @@ import type { Result } from "@quorate/wire";
 import type { RoutedCall } from "../call/routed-call";
 import { everyRange, prefixHash } from "./key-prefixes";
 
-/** The fixed cost of a request, for sizing batches and for fair queuing. Costs are measured in bytes: the overhead of a request equals about 1 KiB of payload, and each operation of a transaction adds a quarter of that. */
+/**
+ * The fixed cost of a request, for sizing batches and for fair queuing. Costs are measured in bytes: the
+ * overhead of a request equals about 1 KiB of payload, and each operation of a transaction adds a quarter of
+ * that.
+ */
 const CALL_COST = 1024;
 const OPERATION_COST = 256;
 /** The rate at which a member's work time is converted to a cost in bytes. */
 const COST_PER_MS = 64 * 1024;
 /** A call with a higher cost than this counts as bulk work, such as a large range or delete. */
 export const BULK_COST = 16 * 1024;
-/** The upper limit for a call's estimated cost. With a higher cost, the fair queue would delay the client's next call for too long. */
+/**
+ * The upper limit for a call's estimated cost. With a higher cost, the fair queue would delay the client's
+ * next call for too long.
+ */
 const COST_MAX = 16 * BATCH_COST.max;
-/** The maximum number of learned costs, each for one kind of call, connection and key prefix. The oldest is evicted first. */
+/**
+ * The maximum number of learned costs, each for one kind of call, connection and key prefix. The oldest is
+ * evicted first.
+ */
 const LEARNED_COSTS_MAX = 4096;
-/** All learned costs are dropped after this many consecutive cheap calls. Otherwise one expensive range would force a cost lookup for every later call. */
+/**
+ * All learned costs are dropped after this many consecutive cheap calls. Otherwise one expensive range would
+ * force a cost lookup for every later call.
+ */
 const CHEAP_CALLS_MAX = 20_000;
 
-/** Estimates the cost of a call. The size of a request doesn't show how many keys it touches or how large its response is. So a call is expected to cost as much as the previous call with the same kind, connection and key prefix. */
+/**
+ * Estimates the cost of a call. The size of a request doesn't show how many keys it touches or how large its
+ * response is. So a call is expected to cost as much as the previous call with the same kind, connection and
+ * key prefix.
+ */
 export class CallCosts {
-  /** The costs that earlier responses have shown, by `costKeyOf`. Only high costs are stored, so the map is usually empty and needs no lookup. */
+  /**
+   * The costs that earlier responses have shown, by `costKeyOf`. Only high costs are stored, so the map is
+   * usually empty and needs no lookup.
+   */
   readonly #learnedCosts = new Map<string, number>();
-  /** The cost keys (see `costKeyOf`) whose last call turned out to be cheap. For these, a call's `assumedCostUnlessCheap` doesn't apply. */
+  /**
+   * The cost keys (see `costKeyOf`) whose last call turned out to be cheap. For these, a call's
+   * `assumedCostUnlessCheap` doesn't apply.
+   */
   readonly #cheapKeys = new Set<string>();
   #consecutiveCheapCalls = 0;
 
@@ -39,14 +62,16 @@ export class CallCosts {
   /**
    * Updates the learned costs from the response to a batch.
    *
-   * @param workMs The time that the member spent applying or reading the batch. It is divided among the calls that touch many keys.
+   * @param workMs The time that the member spent applying or reading the batch. It is divided among the calls
+   *   that touch many keys.
    */
   learn(calls: readonly RoutedCall[], results: readonly Result[], workMs: number): void {
     const rangeCallCount = workMs === 0 ? 0 : calls.filter(touchesManyKeys).length;
     for (let index = 0; index < calls.length; index += 1) {
       const call = calls[index]!;
       const result = results[index]!;
-      // Members report no cost for reads, and no counter shows how many deleted rows a range had to skip. The member's work time reflects both, so it is converted to a cost.
+      // Members report no cost for reads, and no counter shows how many deleted rows a range had to skip. The
+      // member's work time reflects both, so it is converted to a cost.
       const estimatedCost =
         (result.ok ? result.bytes.length : 0) +
         (rangeCallCount > 0 && touchesManyKeys(call) ? (workMs * COST_PER_MS) / rangeCallCount : 0);
@@ -72,7 +97,8 @@ export class CallCosts {
   #remember(costKey: string, cost: number): void {
     this.#consecutiveCheapCalls = 0;
     this.#learnedCosts.set(costKey, cost);
-    if (this.#learnedCosts.size > LEARNED_COSTS_MAX) this.#learnedCosts.delete(this.#learnedCosts.keys().next().value!);
+    if (this.#learnedCosts.size > LEARNED_COSTS_MAX)
+      this.#learnedCosts.delete(this.#learnedCosts.keys().next().value!);
   }
 }
 

@@ -6,9 +6,15 @@ import { CallCosts } from "./call-costs";
 import { FairCallQueue } from "./fair-call-queue";
 
 export interface CallQueueOptions {
-  /** The maximum number of queued calls. Beyond it, the client with the largest share of the queue gets "too many requests". */
+  /**
+   * The maximum number of queued calls. Beyond it, the client with the largest share of the queue gets "too
+   * many requests".
+   */
   readonly callsMax: number;
-  /** The maximum total size of the queued requests. Beyond it, the client with the largest share of the queue gets "too many requests". */
+  /**
+   * The maximum total size of the queued requests. Beyond it, the client with the largest share of the queue
+   * gets "too many requests".
+   */
   readonly bytesMax: number;
   /** The maximum number of calls in one batch. */
   readonly batchCallsMax: number;
@@ -18,7 +24,10 @@ export interface CallQueueOptions {
   readonly memory?: MemoryPressure | undefined;
 }
 
-/** While memory is short, the queue holds at most `bytesMax`. Each call then counts as its request's size plus an overhead of `callBytes`. */
+/**
+ * While memory is short, the queue holds at most `bytesMax`. Each call then counts as its request's size plus
+ * an overhead of `callBytes`.
+ */
 const LIMITS_UNDER_PRESSURE = { bytesMax: 6 * 1024 * 1024, callBytes: 4 * 1024 };
 /** A queue counts as filling up when it is above this fraction of its call limit or its byte limit. */
 const FILLING_FRACTION = 1 / 16;
@@ -42,7 +51,10 @@ export class CallQueue<C extends RoutedCall> {
   /** Calls of refused batches. They are sent again before all others. */
   #requeuedCalls: C[] = [];
   readonly #fairQueue = new FairCallQueue<C>();
-  /** The newest calls, in arrival order. They move to `#fairQueue` only if they don't fit into the next batch, so fair queuing costs nothing while there is no backlog. */
+  /**
+   * The newest calls, in arrival order. They move to `#fairQueue` only if they don't fit into the next batch,
+   * so fair queuing costs nothing while there is no backlog.
+   */
   readonly #newCalls = new Deque<C>();
   #queuedBytes = 0;
 
@@ -56,7 +68,10 @@ export class CallQueue<C extends RoutedCall> {
     return this.#requeuedCalls.length + this.#fairQueue.size + this.#newCalls.size;
   }
 
-  /** An early warning of overload: true if the queue is above `FILLING_FRACTION` of a limit, or if memory is short. */
+  /**
+   * An early warning of overload: true if the queue is above `FILLING_FRACTION` of a limit, or if memory is
+   * short.
+   */
   get isFilling(): boolean {
     const { callsMax, bytesMax, memory } = this.options;
     const fillFraction = Math.max(this.size / callsMax, this.#queuedBytes / bytesMax);
@@ -73,12 +88,16 @@ export class CallQueue<C extends RoutedCall> {
     return this.#fairQueue.onlyClient;
   }
 
-  /** Adds a call. If the queue is full, calls of the client with the largest share are evicted. That may be the client of this call. */
+  /**
+   * Adds a call. If the queue is full, calls of the client with the largest share are evicted. That may be
+   * the client of this call.
+   */
   push(call: C): void {
     this.options.memory?.recordAllocation(call.bytes.length);
     this.#newCalls.push(call);
     this.#queuedBytes += call.bytes.length;
-    // Evict only as many bytes as the new call needs. Calls that were accepted before memory became short may stay, even if the queue is still over its lower limit.
+    // Evict only as many bytes as the new call needs. Calls that were accepted before memory became short may
+    // stay, even if the queue is still over its lower limit.
     for (let bytesToFree = call.bytes.length + LIMITS_UNDER_PRESSURE.callBytes; bytesToFree > 0;) {
       const limit = this.#findExceededLimit(call);
       if (limit === undefined) return;
@@ -100,7 +119,10 @@ export class CallQueue<C extends RoutedCall> {
     this.#requeuedCalls = [...calls, ...this.#requeuedCalls].sort((a, b) => a.sendSequence - b.sendSequence);
   }
 
-  /** Removes and returns the calls for the next batch. Calls that have already ended are dropped. The result is empty if no call is waiting. */
+  /**
+   * Removes and returns the calls for the next batch. Calls that have already ended are dropped. The result
+   * is empty if no call is waiting.
+   */
   takeBatch(callsMax = this.options.batchCallsMax, costMax: number = BATCH_COST.max): C[] {
     const batchCapacity = { calls: callsMax, bytes: this.options.batchBytesMax, cost: costMax };
     if (this.size === this.#newCalls.size && this.#doNewCallsFit(batchCapacity)) {
@@ -108,7 +130,8 @@ export class CallQueue<C extends RoutedCall> {
       return this.#newCalls.drain().filter(isPending);
     }
     const tryAddToBatch = (call: C, cost: number): boolean => {
-      const fits = batchCapacity.calls > 0 && call.bytes.length <= batchCapacity.bytes && cost <= batchCapacity.cost;
+      const fits =
+        batchCapacity.calls > 0 && call.bytes.length <= batchCapacity.bytes && cost <= batchCapacity.cost;
       if (!fits && batchCapacity.calls < callsMax) return false;
       batchCapacity.calls -= 1;
       batchCapacity.bytes -= call.bytes.length;
@@ -118,9 +141,13 @@ export class CallQueue<C extends RoutedCall> {
     const firstIndexNotFitting = this.#requeuedCalls.findIndex(
       (call) => !call.settled && !tryAddToBatch(call, this.costs.estimate(call)),
     );
-    const requeued = this.#requeuedCalls.splice(0, firstIndexNotFitting < 0 ? Infinity : firstIndexNotFitting);
+    const requeued = this.#requeuedCalls.splice(
+      0,
+      firstIndexNotFitting < 0 ? Infinity : firstIndexNotFitting,
+    );
     this.#moveNewCallsToFairQueue();
-    const batchCalls = firstIndexNotFitting < 0 ? requeued.concat(this.#fairQueue.takeWhile(tryAddToBatch)) : requeued;
+    const batchCalls =
+      firstIndexNotFitting < 0 ? requeued.concat(this.#fairQueue.takeWhile(tryAddToBatch)) : requeued;
     for (const call of batchCalls) this.#queuedBytes -= call.bytes.length;
     invariant(this.#queuedBytes >= 0, "a call leaves the queue once");
     return batchCalls.filter(isPending);
@@ -155,7 +182,9 @@ export class CallQueue<C extends RoutedCall> {
     if (size === 1) return undefined;
     if (size > callsMax || this.#queuedBytes > bytesMax) return "waiting-requests";
     if (memory?.isUnderPressure !== true || MEMORY_FREEING_KINDS.has(call.kind)) return undefined;
-    return this.#queuedBytes + size * LIMITS_UNDER_PRESSURE.callBytes > LIMITS_UNDER_PRESSURE.bytesMax ? "memory" : undefined;
+    return this.#queuedBytes + size * LIMITS_UNDER_PRESSURE.callBytes > LIMITS_UNDER_PRESSURE.bytesMax
+      ? "memory"
+      : undefined;
   }
 
   #doNewCallsFit(limits: { readonly calls: number; readonly bytes: number; readonly cost: number }): boolean {

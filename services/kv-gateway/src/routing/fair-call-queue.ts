@@ -9,16 +9,27 @@ import { prefixHash, staysInPrefix } from "./key-prefixes";
 interface QueueEntry<C> {
   readonly arrival: number;
   readonly connectionQueue: ConnectionQueue<C>;
-  /** The call and its ticket in the fair queue. Cleared when the call is removed, so that its memory is freed even if this entry stays in the connection's queue a little longer. */
+  /**
+   * The call and its ticket in the fair queue. Cleared when the call is removed, so that its memory is freed
+   * even if this entry stays in the connection's queue a little longer.
+   */
   waiting: { readonly call: C; readonly ticket: Ticket<QueueEntry<C>> } | undefined;
 }
 
 /** The waiting calls of one connection. */
 interface ConnectionQueue<C> {
   readonly name: string;
-  /** Whether the connection's first queued call was expensive ("bulk") or cheap ("light"). The fair queue gives each of a client's two groups one share. The group is fixed while the connection has queued calls, to keep their order. */
+  /**
+   * Whether the connection's first queued call was expensive ("bulk") or cheap ("light"). The fair queue
+   * gives each of a client's two groups one share. The group is fixed while the connection has queued calls,
+   * to keep their order.
+   */
   readonly group: "bulk" | "light";
-  /** The service name of the connection's first queued call, or the connection's name if that call has none. It is fixed while calls are queued, so a client can't get a larger share by using a new service name for each call. */
+  /**
+   * The service name of the connection's first queued call, or the connection's name if that call has none.
+   * It is fixed while calls are queued, so a client can't get a larger share by using a new service name for
+   * each call.
+   */
   readonly service: string;
   readonly entries: Deque<QueueEntry<C>>;
   /** The writes that must not be reordered with any other call of the connection. */
@@ -26,7 +37,8 @@ interface ConnectionQueue<C> {
 }
 
 /**
- * A hierarchical fair queue of calls, weighted by cost. Capacity is shared among clients, then among each client's services and connections, and then among each connection's key prefixes.
+ * A hierarchical fair queue of calls, weighted by cost. Capacity is shared among clients, then among each
+ * client's services and connections, and then among each connection's key prefixes.
  *
  * Invariant: two writes of one connection that can touch the same key are dequeued in their arrival order.
  */
@@ -66,7 +78,8 @@ export class FairCallQueue<C extends RoutedCall> {
   }
 
   /**
-   * Removes calls in fair order, as long as `accepts` returns true. Calls that have already ended are removed without charging their cost to their client.
+   * Removes calls in fair order, as long as `accepts` returns true. Calls that have already ended are removed
+   * without charging their cost to their client.
    *
    * @returns The calls in the order of arrival.
    */
@@ -99,7 +112,10 @@ export class FairCallQueue<C extends RoutedCall> {
     for (const { item } of this.#queue.tickets()) if (shouldRemove(item.waiting!.call)) this.#remove(item);
   }
 
-  /** Returns the next entry in fair order. If that entry would overtake a barrier (a write that must not be reordered) of its connection, the connection's oldest entry is returned instead. */
+  /**
+   * Returns the next entry in fair order. If that entry would overtake a barrier (a write that must not be
+   * reordered) of its connection, the connection's oldest entry is returned instead.
+   */
   #peekNextEntry(): QueueEntry<C> | undefined {
     const entry = this.#queue.next?.item;
     const barrier = entry?.connectionQueue.barriers.peek();
@@ -127,7 +143,10 @@ export class FairCallQueue<C extends RoutedCall> {
   }
 }
 
-/** True for a write that must keep its order relative to all other calls of its connection, because it may affect or depend on keys outside its own prefix. */
+/**
+ * True for a write that must keep its order relative to all other calls of its connection, because it may
+ * affect or depend on keys outside its own prefix.
+ */
 function isBarrier({ isWrite, request, key, isIndependent }: RoutedCall): boolean {
   return isWrite && !isIndependent && (request === undefined || !staysInPrefix(request, key));
 }

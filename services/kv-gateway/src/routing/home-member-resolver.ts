@@ -7,7 +7,10 @@ import { NODE_TIMEOUT_MS } from "./node-queries";
 import type { Routing } from "./routing";
 
 export interface HomeMemberResolverOptions {
-  /** The name or hexadecimal id of the gateway's home member (the member whose id and status it reports). A value such as `a1` could be either, and is then tried as an id first. */
+  /**
+   * The name or hexadecimal id of the gateway's home member (the member whose id and status it reports). A
+   * value such as `a1` could be either, and is then tried as an id first.
+   */
   readonly homeMember: string;
   readonly listenClientUrls: readonly string[];
   readonly advertiseClientUrls: readonly string[];
@@ -23,9 +26,12 @@ export function parseHomeMemberId(value: string): MemberId | undefined {
 }
 
 /**
- * Keeps track of a standalone gateway's home member: the member whose id and status the gateway reports. A raft-node that rejoins after losing its data gets a new id, but keeps its name and its client URLs. If no member matches, the gateway has no home member and reports on the whole cluster until a member matches.
+ * Keeps track of a standalone gateway's home member: the member whose id and status the gateway reports. A
+ * raft-node that rejoins after losing its data gets a new id, but keeps its name and its client URLs. If no
+ * member matches, the gateway has no home member and reports on the whole cluster until a member matches.
  *
- * A member that is merely down stays the home member, so that monitoring notices its failure through `Status`.
+ * A member that is merely down stays the home member, so that monitoring notices its failure through
+ * `Status`.
  */
 export class HomeMemberResolver implements Disposable {
   readonly #timer: Timer;
@@ -68,12 +74,15 @@ export class HomeMemberResolver implements Disposable {
   #updateHomeMember({ members, memberId, leader, appliedIndex }: NodeStatus): void {
     const { directory, tracker } = this.routing;
     const isFromLeader = memberId === leader;
-    // Ignore the member list of a lagging follower. It could bring back an old id, or lack a member that was added recently.
+    // Ignore the member list of a lagging follower. It could bring back an old id, or lack a member that was
+    // added recently.
     if (!isFromLeader && appliedIndex < this.#lastAppliedIndex) return;
     this.#lastAppliedIndex = appliedIndex;
     const matchingMember = this.#findMatchingMember(members);
-    // After a site failover, the members of the lost site are still listed as standbys, although they may never run again. Ignore such a member unless it has sent a leader notice.
-    const isInLostSite = matchingMember?.isStandby === true && ![...tracker.members].includes(matchingMember.id);
+    // After a site failover, the members of the lost site are still listed as standbys, although they may
+    // never run again. Ignore such a member unless it has sent a leader notice.
+    const isInLostSite =
+      matchingMember?.isStandby === true && ![...tracker.members].includes(matchingMember.id);
     const homeMember = isInLostSite ? undefined : matchingMember;
     if (homeMember === undefined && !isFromLeader) return;
     if (homeMember?.id === directory.homeMember && this.#hasLoggedResult) return;
@@ -82,7 +91,10 @@ export class HomeMemberResolver implements Disposable {
     directory.homeMember = homeMember?.id;
     directory.isHomeReplaced = homeMember?.id !== this.#firstHomeMember;
     if (homeMember !== undefined)
-      return this.logger.info("found the home member", { member: homeMember.name, homeMember: homeMember.id });
+      return this.logger.info("found the home member", {
+        member: homeMember.name,
+        homeMember: homeMember.id,
+      });
     this.logger.warn("the home member is missing from the cluster: Status describes the leader meanwhile", {
       homeMember: this.options.homeMember,
       remedy: "If it is gone for good or has a new id, give --home-member the name of a member.",
@@ -94,7 +106,8 @@ export class HomeMemberResolver implements Disposable {
     const memberWithId = members.find(({ id }) => id === parseHomeMemberId(homeMember));
     // A member has no name before its first start.
     if (memberWithId !== undefined && memberWithId.name !== "") this.#homeMemberName = memberWithId.name;
-    // Match by the default advertised URL only if this gateway listens on the default port. Otherwise that URL belongs to another gateway on this machine.
+    // Match by the default advertised URL only if this gateway listens on the default port. Otherwise that
+    // URL belongs to another gateway on this machine.
     const hasDefaultPort = listenClientUrls.some((url) =>
       url.endsWith(`:${new URL(DEFAULT_CLIENT_URL).port}`),
     );

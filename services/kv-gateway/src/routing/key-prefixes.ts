@@ -5,7 +5,10 @@ const SLASH = 0x2f;
 /** The maximum length of a key prefix. Slashes beyond it are ignored, so that prefix names stay short. */
 export const PREFIX_BYTES_MAX = 128;
 
-/** Returns the length of the key prefix that consists of the first `depth` path segments. For example, with depth 2 the prefix of `/registry/pods/default/web` is `/registry/pods/`. */
+/**
+ * Returns the length of the key prefix that consists of the first `depth` path segments. For example, with
+ * depth 2 the prefix of `/registry/pods/default/web` is `/registry/pods/`.
+ */
 export function prefixLength(key: Uint8Array, depth: number): number {
   const end = Math.min(key.length, PREFIX_BYTES_MAX);
   let length = 0;
@@ -17,7 +20,10 @@ export function prefixLength(key: Uint8Array, depth: number): number {
   return length;
 }
 
-/** Returns a hash of a key's prefix, which is cheaper to build than a string. A collision is harmless: the two prefixes then share one flow of the fair queue. */
+/**
+ * Returns a hash of a key's prefix, which is cheaper to build than a string. A collision is harmless: the two
+ * prefixes then share one flow of the fair queue.
+ */
 export function prefixHash(key: Uint8Array, depth: number): number {
   let hash = 0;
   for (let index = prefixLength(key, depth) - 1; index >= 0; index -= 1)
@@ -34,7 +40,8 @@ export function staysInPrefix(request: KeyRequest, key: Uint8Array): boolean {
   return everyRange(request, ({ key: rangeStart, rangeEnd }) => {
     if (prefixLength(rangeStart, 2) !== length || !sharesPrefix(rangeStart, length)) return false;
     if (rangeEnd === undefined || rangeEnd.length === 0) return true;
-    // A range under a one-segment prefix may span several two-segment prefixes, so it doesn't qualify. A range over a whole prefix does: its range end is the prefix with the last slash incremented.
+    // A range under a one-segment prefix may span several two-segment prefixes, so it doesn't qualify. A
+    // range over a whole prefix does: its range end is the prefix with the last slash incremented.
     const isEndOfPrefix = rangeEnd.length === length && rangeEnd[length - 1] === SLASH + 1;
     return hasTwoSegments && sharesPrefix(rangeEnd, isEndOfPrefix ? length - 1 : length);
   });
@@ -48,5 +55,9 @@ export function everyRange(
   if (!("compare" in request)) return test(request);
   const holdsForOperation = (operation: RequestOp): boolean =>
     operation.kind === "none" || everyRange(operation.request, test);
-  return request.compare.every(test) && request.success.every(holdsForOperation) && request.failure.every(holdsForOperation);
+  return (
+    request.compare.every(test) &&
+    request.success.every(holdsForOperation) &&
+    request.failure.every(holdsForOperation)
+  );
 }

@@ -5,7 +5,11 @@ import { NODE_TIMEOUT_MS, type NodeQueries } from "./node-queries";
 
 const POLL_INTERVAL_MS = 500;
 
-/** Reports whether this gateway can reach the leader. `LeaderTracker` can't tell: a gateway that is cut off from all members gets no leader notices, and so keeps the last leader that it knew. Even an idle gateway must notice the loss, or clients would switch to it and their writes would fail. */
+/**
+ * Reports whether this gateway can reach the leader. `LeaderTracker` can't tell: a gateway that is cut off
+ * from all members gets no leader notices, and so keeps the last leader that it knew. Even an idle gateway
+ * must notice the loss, or clients would switch to it and their writes would fail.
+ */
 export class LeaderContact {
   readonly #leaderChangeSubscription: Subscription;
   #timer: Timer | undefined;
@@ -24,7 +28,10 @@ export class LeaderContact {
     return this.tracker.leader === undefined || now - (this.#unansweredSince ?? now) >= NODE_TIMEOUT_MS;
   }
 
-  /** Starts to poll the leader. A gateway inside a member's process needn't poll, because it always gets the leader notices of its own raft-node. */
+  /**
+   * Starts to poll the leader. A gateway inside a member's process needn't poll, because it always gets the
+   * leader notices of its own raft-node.
+   */
   start(): void {
     this.#timer ??= setAlignedInterval(this.clock, POLL_INTERVAL_MS, () => this.#poll());
   }

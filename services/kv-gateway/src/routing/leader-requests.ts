@@ -13,7 +13,10 @@ import type { MemberId } from "./leader-view";
 import { decodeBatchResults } from "./node-result";
 import type { TimeoutCause } from "./timeout-cause";
 
-/** The maximum number of pending membership requests. Such requests are rare, and any further request is refused. */
+/**
+ * The maximum number of pending membership requests. Such requests are rare, and any further request is
+ * refused.
+ */
 const PENDING_REQUESTS_MAX = 64;
 /** The timeout for one attempt of a request that is safe to repeat. */
 const ATTEMPT_TIMEOUT_MS = 2000;
@@ -34,11 +37,17 @@ export type RequestOutcome =
 
 interface PendingRequest extends RequestLimits {
   readonly payload: Uint8Array;
-  /** True if the request is safe to send again. A membership change is, because it has an id by which the cluster ignores duplicates. */
+  /**
+   * True if the request is safe to send again. A membership change is, because it has an id by which the
+   * cluster ignores duplicates.
+   */
   readonly repeatable: boolean;
   readonly startedAt: Instant;
   readonly done: (outcome: RequestOutcome) => void;
-  /** True once an attempt has got no response. That attempt may have taken effect, even if a later attempt fails. */
+  /**
+   * True once an attempt has got no response. That attempt may have taken effect, even if a later attempt
+   * fails.
+   */
   mayHaveTakenEffect: boolean;
   /** The failure code to report at the deadline, if a refusal by the leader explains the delay. */
   lastRefusal: FailureCode | undefined;

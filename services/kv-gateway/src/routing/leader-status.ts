@@ -5,7 +5,11 @@ import { type NodeQueries, NODE_TIMEOUT_MS } from "./node-queries";
 
 type StatusCallback = (status: NodeStatus | undefined) => void;
 
-/** Gets the leader's status. Right after an election, neither the gateway nor a follower may know the new leader. So all candidate members are queried if needed, and a follower's status is used only if none of them is the leader. */
+/**
+ * Gets the leader's status. Right after an election, neither the gateway nor a follower may know the new
+ * leader. So all candidate members are queried if needed, and a follower's status is used only if none of
+ * them is the leader.
+ */
 export class LeaderStatus {
   constructor(
     private readonly queries: NodeQueries,
@@ -29,14 +33,18 @@ export class LeaderStatus {
     });
   }
 
-  /** Queries all members in parallel. `done` gets the status of the first member that reports being the leader, or else the status with the highest term. */
+  /**
+   * Queries all members in parallel. `done` gets the status of the first member that reports being the
+   * leader, or else the status with the highest term.
+   */
   #queryAll(
     members: readonly MemberId[],
     knownStatus: NodeStatus,
     deadline: number,
     done: StatusCallback,
   ): void {
-    // Use only half of the remaining time, so that the caller still gets `knownStatus` before its deadline if a member hangs.
+    // Use only half of the remaining time, so that the caller still gets `knownStatus` before its deadline if
+    // a member hangs.
     const timeoutMs = Math.min(Math.floor((deadline - this.clock.now()) / 2), NODE_TIMEOUT_MS);
     if (members.length === 0 || timeoutMs <= 0) return done(knownStatus);
     let newestStatus = knownStatus;
@@ -57,7 +65,10 @@ function isLeader({ leader, memberId }: NodeStatus): boolean {
   return leader === memberId;
 }
 
-/** Whether `status` is more authoritative than `other`. The term is compared first, because a leader of an earlier term may not know that it was deposed. */
+/**
+ * Whether `status` is more authoritative than `other`. The term is compared first, because a leader of an
+ * earlier term may not know that it was deposed.
+ */
 function isNewer(status: NodeStatus, other: NodeStatus): boolean {
   return status.term > other.term || (status.term === other.term && isLeader(status));
 }

@@ -21,14 +21,26 @@ export interface ReportedSpace extends StoreCapacity {
   readonly since: Instant;
 }
 
-/** After a follower reports that it has lost the leader, some node must confirm that leader within this time. Otherwise the gateway stops treating it as the leader. */
+/**
+ * After a follower reports that it has lost the leader, some node must confirm that leader within this time.
+ * Otherwise the gateway stops treating it as the leader.
+ */
 const LEADER_CONFIRM_TIMEOUT_MS = 1000;
-/** When the leader reports that it has no memory for more leases, the gateway refuses new leases for this long. The leader repeats the report twice a second while it applies. */
+/**
+ * When the leader reports that it has no memory for more leases, the gateway refuses new leases for this
+ * long. The leader repeats the report twice a second while it applies.
+ */
 const FULL_OF_LEASES_MS = 5000;
 
-/** Tracks the current leader from the leader notices on the NATS subject `q.<cluster>.leader`. A node publishes a notice when its view of the leader changes, and when it is asked with an empty message on that subject. */
+/**
+ * Tracks the current leader from the leader notices on the NATS subject `q.<cluster>.leader`. A node
+ * publishes a notice when its view of the leader changes, and when it is asked with an empty message on that
+ * subject.
+ */
 export class LeaderTracker {
-  /** The cluster's lineage (its identity and the clusters that it replaces), from the leader's last notice. */
+  /**
+   * The cluster's lineage (its identity and the clusters that it replaces), from the leader's last notice.
+   */
   lineage: LeaderNotice["lineage"];
   readonly #leaderView = new LeaderView();
   readonly #changeListeners = new Set<() => void>();
@@ -44,7 +56,11 @@ export class LeaderTracker {
   #pollTimer: Timer | undefined;
   #confirmTimer: Timer | undefined;
   #lossTimer: Timer | undefined;
-  /** How long the cluster may be without a leader before the leader counts as lost, as given in the last notice. The nodes supply this value because it depends on whether they use a witness (an external tie-breaker). */
+  /**
+   * How long the cluster may be without a leader before the leader counts as lost, as given in the last
+   * notice. The nodes supply this value because it depends on whether they use a witness (an external
+   * tie-breaker).
+   */
   #reportedLostAfterMs = 0;
   #isClosed = false;
 
@@ -73,7 +89,11 @@ export class LeaderTracker {
     return this.#leader;
   }
 
-  /** Whether calls that require a leader are refused now. Right after the gateway's start, such calls wait for the first election instead. etcd opens its client port only after that election, so etcd's clients don't expect a refusal then, and give up a refused watch. */
+  /**
+   * Whether calls that require a leader are refused now. Right after the gateway's start, such calls wait for
+   * the first election instead. etcd opens its client port only after that election, so etcd's clients don't
+   * expect a refusal then, and give up a refused watch.
+   */
   get isLeaderMissing(): boolean {
     if (this.#leader !== undefined) return false;
     return this.#lastKnownLeader !== undefined || this.clock.now() - this.#startedAt >= this.firstElectionMs;
@@ -84,7 +104,10 @@ export class LeaderTracker {
     return this.#lastKnownLeader;
   }
 
-  /** The store's free space as the leader last reported it. It is reported only in the compaction mode "space". */
+  /**
+   * The store's free space as the leader last reported it. It is reported only in the compaction mode
+   * "space".
+   */
   get storeSpace(): ReportedSpace | undefined {
     return this.#storeSpace;
   }
@@ -114,18 +137,25 @@ export class LeaderTracker {
     return { unsubscribe: () => void this.#lossListeners.delete(listener) };
   }
 
-  /** Records which leader a node knows. The report may come from a leader notice, or from another message such as a refusal. */
+  /**
+   * Records which leader a node knows. The report may come from a leader notice, or from another message such
+   * as a refusal.
+   */
   learn(report: LeaderReport): void {
     const wasFollowingLeader = this.#leaderView.follows(report.sender);
     if (this.#leaderView.learn(report)) return this.#onLeaderChanged();
     const leader = this.#leader;
     if (leader === undefined) return;
     if (report.leader === leader.member && report.term === leader.term) this.#confirmTimer?.cancel();
-    else if (wasFollowingLeader && !this.#leaderView.follows(report.sender)) this.#requireConfirmation(leader);
+    else if (wasFollowingLeader && !this.#leaderView.follows(report.sender))
+      this.#requireConfirmation(leader);
     else if (report.sender === leader.member && report.term < leader.term) this.#checkLowerTerm(leader);
   }
 
-  /** Marks the leader as suspected, because it doesn't respond. The gateway ignores that leader until a node reports it again, and polls the nodes if no other leader is known. */
+  /**
+   * Marks the leader as suspected, because it doesn't respond. The gateway ignores that leader until a node
+   * reports it again, and polls the nodes if no other leader is known.
+   */
   suspect(leader: LeaderTerm): void {
     if (this.#leaderView.suspect(leader)) this.#onLeaderChanged();
   }
@@ -153,14 +183,22 @@ export class LeaderTracker {
     this.#storeSpace = notice.room && { ...notice.room, since: this.clock.now() };
   }
 
-  /** Asks the nodes for leader notices, and suspects the leader unless a node confirms it soon. A killed leader sends no final notice, and without a quorum no later term begins. So only the missing confirmation shows that the leader is gone. */
+  /**
+   * Asks the nodes for leader notices, and suspects the leader unless a node confirms it soon. A killed
+   * leader sends no final notice, and without a quorum no later term begins. So only the missing confirmation
+   * shows that the leader is gone.
+   */
   #requireConfirmation(leader: LeaderTerm): void {
     this.#confirmTimer?.cancel();
     this.#confirmTimer = this.clock.setTimer(LEADER_CONFIRM_TIMEOUT_MS, () => this.suspect(leader));
     this.#requestNotices();
   }
 
-  /** Handles a report in which the leader itself has a lower term than the gateway knows. Either the notice was delayed, or the leader's disk was rolled back. Asking again tells which: a rolled-back leader keeps responding with the lower term. */
+  /**
+   * Handles a report in which the leader itself has a lower term than the gateway knows. Either the notice
+   * was delayed, or the leader's disk was rolled back. Asking again tells which: a rolled-back leader keeps
+   * responding with the lower term.
+   */
   #checkLowerTerm(leader: LeaderTerm): void {
     const now = this.clock.now();
     if (now - this.#lastLowerTermCheckAt < 2 * LEADER_CONFIRM_TIMEOUT_MS) return;
@@ -179,16 +217,23 @@ export class LeaderTracker {
   }
 
   #scheduleLossNotification(leaderlessSince: Instant): void {
-    const lossTimeoutMs = Math.max(leaderLostAfterMs(this.electionTimeoutMs, false), this.#reportedLostAfterMs);
+    const lossTimeoutMs = Math.max(
+      leaderLostAfterMs(this.electionTimeoutMs, false),
+      this.#reportedLostAfterMs,
+    );
     const remainingMs = leaderlessSince + lossTimeoutMs - this.clock.now();
-    if (remainingMs > 0) this.#lossTimer = this.clock.setTimer(remainingMs, () => this.#scheduleLossNotification(leaderlessSince));
+    if (remainingMs > 0)
+      this.#lossTimer = this.clock.setTimer(remainingMs, () =>
+        this.#scheduleLossNotification(leaderlessSince),
+      );
     else for (const listener of [...this.#lossListeners]) listener();
   }
 
   #toKnownLeader(leader: LeaderTerm | undefined): KnownLeader | undefined {
     const lastKnown = this.#lastKnownLeader;
     if (leader === undefined) return undefined;
-    // A leader that was suspected and then confirmed in the same term is not a new leader, so it keeps its original `since` time.
+    // A leader that was suspected and then confirmed in the same term is not a new leader, so it keeps its
+    // original `since` time.
     const isSameLeader = lastKnown?.member === leader.member && lastKnown.term === leader.term;
     return isSameLeader ? lastKnown : { ...leader, since: this.clock.now() };
   }

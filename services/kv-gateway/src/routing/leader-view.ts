@@ -18,7 +18,10 @@ const UNANSWERED_REQUESTS_MAX = 10;
 /**
  * Determines the current leader from the reports of all nodes.
  *
- * The result is the leader that is reported for the highest term. There is no leader if a node has seen a later term without a leader (during an election), or if the reported leader itself says that it doesn't lead. A wrong result only causes a refused proposal, because a proposal names its term and a node accepts it only as the leader of that term.
+ * The result is the leader that is reported for the highest term. There is no leader if a node has seen a
+ * later term without a leader (during an election), or if the reported leader itself says that it doesn't
+ * lead. A wrong result only causes a refused proposal, because a proposal names its term and a node accepts
+ * it only as the leader of that term.
  */
 export class LeaderView {
   readonly #reports = new Map<MemberId, LeaderReport & { unanswered: number }>();
@@ -46,7 +49,10 @@ export class LeaderView {
     return this.#updateLeader();
   }
 
-  /** Clears an unresponsive leader from all reports, so that only a new notice can name that leader again. Returns whether the current leader changed. */
+  /**
+   * Clears an unresponsive leader from all reports, so that only a new notice can name that leader again.
+   * Returns whether the current leader changed.
+   */
   suspect(suspectedLeader: LeaderTerm): boolean {
     for (const report of [...this.#reports.values()]) {
       if (report.leader === suspectedLeader.member && report.term <= suspectedLeader.term) {
@@ -56,7 +62,11 @@ export class LeaderView {
     return this.#updateLeader();
   }
 
-  /** Called for each request for leader notices. Discards the report of any node that has ignored too many requests, and returns whether the leader changed. Old reports must expire, because after a disk rollback a departed node's term may be higher than any term that the cluster will reach. */
+  /**
+   * Called for each request for leader notices. Discards the report of any node that has ignored too many
+   * requests, and returns whether the leader changed. Old reports must expire, because after a disk rollback
+   * a departed node's term may be higher than any term that the cluster will reach.
+   */
   expireReports(): boolean {
     for (const [sender, report] of this.#reports) {
       report.unanswered += 1;

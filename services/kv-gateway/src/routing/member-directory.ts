@@ -8,9 +8,16 @@ const REFRESH_MS = 5000;
 /** The refresh interval until the first response. */
 const INITIAL_REFRESH_MS = 200;
 
-/** The gateway's cached list of the cluster's members, as reported by the nodes. Until a node has responded, all members that have sent a leader notice count as voters. The list may be out of date, so callers must try another member if a member doesn't respond. */
+/**
+ * The gateway's cached list of the cluster's members, as reported by the nodes. Until a node has responded,
+ * all members that have sent a leader notice count as voters. The list may be out of date, so callers must
+ * try another member if a member doesn't respond.
+ */
 export class MemberDirectory {
-  /** True if the gateway's home member has changed since the gateway started, for example because its raft-node rejoined with a new id. */
+  /**
+   * True if the gateway's home member has changed since the gateway started, for example because its
+   * raft-node rejoined with a new id.
+   */
   isHomeReplaced = false;
   #voters: readonly MemberId[] = [];
   #learners: readonly MemberId[] = [];
@@ -20,7 +27,10 @@ export class MemberDirectory {
   #isClosed = false;
 
   constructor(
-    /** The gateway's home member, if it has one: the member whose id and status the gateway reports, and which it tries first. `HomeMemberResolver` may change this field, so callers must not cache it. */
+    /**
+     * The gateway's home member, if it has one: the member whose id and status the gateway reports, and which
+     * it tries first. `HomeMemberResolver` may change this field, so callers must not cache it.
+     */
     public homeMember: MemberId | undefined,
     private readonly queries: NodeQueries,
     private readonly tracker: LeaderTracker,
@@ -59,7 +69,10 @@ export class MemberDirectory {
     return this.#standbys.includes(member);
   }
 
-  /** The members in the cached list, plus all members that have sent a leader notice. The cached list alone may be incomplete, because it may come from a lagging member. */
+  /**
+   * The members in the cached list, plus all members that have sent a leader notice. The cached list alone
+   * may be incomplete, because it may come from a lagging member.
+   */
   get knownMembers(): readonly MemberId[] {
     return [...new Set([...this.all, ...this.#noticeSenders()])];
   }
@@ -71,7 +84,8 @@ export class MemberDirectory {
 
   #refresh(): void {
     const hasList = this.#voters.length > 0;
-    // Ask a different node each time, so that one node with a stale view can't keep the list stale. Also ask nodes that aren't in the list, because all listed members may have been replaced.
+    // Ask a different node each time, so that one node with a stale view can't keep the list stale. Also ask
+    // nodes that aren't in the list, because all listed members may have been replaced.
     const candidates = this.knownMembers;
     const target = candidates[this.#roundRobinIndex % Math.max(1, candidates.length)] ?? this.homeMember;
     this.#roundRobinIndex += 1;

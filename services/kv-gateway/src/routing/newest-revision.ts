@@ -3,7 +3,11 @@ import { decodeHeaderRevision } from "@quorate/protocol";
 import type { SeenRevision } from "@quorate/watch";
 import { decodeCompactRequest } from "@quorate/wire";
 
-/** Tracks the newest revision that a client of this gateway may have seen. An etcd member responds only from its own state, so its revisions never go backwards. A gateway passes on responses from several members and from a fan-out, any of which may lag. So the gateway requires at least this revision from each of them. */
+/**
+ * Tracks the newest revision that a client of this gateway may have seen. An etcd member responds only from
+ * its own state, so its revisions never go backwards. A gateway passes on responses from several members and
+ * from a fan-out, any of which may lag. So the gateway requires at least this revision from each of them.
+ */
 export class NewestRevision implements SeenRevision {
   #revision = 0 as Revision;
   #clientVisibleRevision = 0 as Revision;
@@ -13,7 +17,10 @@ export class NewestRevision implements SeenRevision {
     return this.#revision;
   }
 
-  /** The newest revision that was sent to a client. Revisions from the gateway's internal reads are excluded. These may come from another member, and would hide the lag of the gateway's own member. */
+  /**
+   * The newest revision that was sent to a client. Revisions from the gateway's internal reads are excluded.
+   * These may come from another member, and would hide the lag of the gateway's own member.
+   */
   get clientVisibleRevision(): Revision {
     return this.#clientVisibleRevision;
   }
@@ -32,7 +39,10 @@ export class NewestRevision implements SeenRevision {
     if (revision > this.#compactRevision) this.#compactRevision = revision;
   }
 
-  /** Records a revision from a response. `isHidden` is true if the response is for the gateway itself and no client sees it. */
+  /**
+   * Records a revision from a response. `isHidden` is true if the response is for the gateway itself and no
+   * client sees it.
+   */
   record(revision: number, isHidden = false): void {
     if (!isHidden && revision > this.#clientVisibleRevision)
       this.#clientVisibleRevision = revision as Revision;

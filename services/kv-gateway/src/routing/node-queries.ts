@@ -87,7 +87,10 @@ export class NodeQueries {
     );
   }
 
-  /** Reads the leases that expired after the log index `afterIndex`. `done` gets `undefined` if there are none, or if the node didn't respond. */
+  /**
+   * Reads the leases that expired after the log index `afterIndex`. `done` gets `undefined` if there are
+   * none, or if the node didn't respond.
+   */
   expiredLeases(
     member: MemberId,
     afterIndex: number,
@@ -105,7 +108,10 @@ export class NodeQueries {
     this.#sendEmptyRead(member, { serializable: false }, timeoutMs, done);
   }
 
-  /** Waits until the node has applied `revision`, which another node is known to have applied. A quorum is needed only if this node is still behind that revision. */
+  /**
+   * Waits until the node has applied `revision`, which another node is known to have applied. A quorum is
+   * needed only if this node is still behind that revision.
+   */
   waitForRevision(
     member: MemberId,
     revision: number,

@@ -5,10 +5,16 @@ import { PartFetcher, type PartFetcherOptions } from "../call/part-fetcher";
 import type { RoutedCall } from "../call/routed-call";
 import type { BatchDependencies } from "./batch-sender";
 
-/** A response up to this size is copied even if its buffer is immutable. The copy lets several small responses share one write to the socket. */
+/**
+ * A response up to this size is copied even if its buffer is immutable. The copy lets several small responses
+ * share one write to the socket.
+ */
 const COPIED_BYTES_MAX = 32 * 1024;
 
-/** Decodes a node's response to a batch of `count` calls. Returns `undefined` if the response is invalid or doesn't have exactly `count` results. */
+/**
+ * Decodes a node's response to a batch of `count` calls. Returns `undefined` if the response is invalid or
+ * doesn't have exactly `count` results.
+ */
 export function decodeBatchResults(payload: Uint8Array, count: number): NodeResponse | undefined {
   const response = tryDecode(decodeNodeResponse, payload);
   return response?.kind === "results" && response.results.length !== count ? undefined : response;
@@ -17,7 +23,8 @@ export function decodeBatchResults(payload: Uint8Array, count: number): NodeResp
 /**
  * Completes a call with the result that a member returned. The etcd response inside the result isn't decoded.
  *
- * @param partSource For a multi-part response: the member that holds the remaining parts, and the failure to report if they are lost.
+ * @param partSource For a multi-part response: the member that holds the remaining parts, and the failure to
+ *   report if they are lost.
  * @param isImmutable True if the result's buffer never changes.
  */
 export function settleFromResult(

@@ -57,17 +57,25 @@ import { type BatchDependencies, BatchSender, latestDeadline } from "./batch-sen
 import { markUnsafeToResend } from "./write-order";
 import { WriteFencing } from "./write-fencing";
 
-/** The error message for a proposal that the leader refuses as "malformed". The leader also gives that refusal for a command that the cluster version doesn't support yet. */
+/**
+ * The error message for a proposal that the leader refuses as "malformed". The leader also gives that refusal
+ * for a command that the cluster version doesn't support yet.
+ */
 const UNREADABLE_PROPOSAL_MESSAGE =
   "the leader could not read the proposal. If an upgrade is under way, start and upgrade all members, then try again";
 
 export interface ProposerOptions {
   /** The id of this gateway, which is new at each start. */
   readonly gateway: bigint;
-  /** The maximum number of batches in flight to one leader. At the limit, new calls wait for the next batch. */
+  /**
+   * The maximum number of batches in flight to one leader. At the limit, new calls wait for the next batch.
+   */
   readonly batchesInFlightMax: number;
   readonly queue: CallQueueOptions;
-  /** How long a deposed leader may still take to respond after a new leader was elected, in milliseconds. The wait ends early if the old leader's process is gone or hangs. */
+  /**
+   * How long a deposed leader may still take to respond after a new leader was elected, in milliseconds. The
+   * wait ends early if the old leader's process is gone or hangs.
+   */
   readonly deposedGraceMs: number;
   /** The backoff between a refused batch and the next attempt. It is cut short when a new leader is known. */
   readonly backOff: BackOffOptions;
@@ -83,7 +91,10 @@ interface WriteBatch {
   readonly leader: LeaderTerm;
   readonly sentAt: Instant;
   readonly stamps: readonly StampedCommands[] | undefined;
-  /** The time at which another batch was refused while this batch was in flight. This batch will then probably be refused too. */
+  /**
+   * The time at which another batch was refused while this batch was in flight. This batch will then probably
+   * be refused too.
+   */
   suspectedAt: Instant | undefined;
 }
 
@@ -92,7 +103,12 @@ interface WriteBatch {
  * calls keep their order when they are sent again. A former leader that still runs refuses sooner.
  */
 const REFUSAL_WAIT_MS_MAX = 250;
-/** The time after which a batch without a response may be considered lost. A brief outage of a route between brokers loses batches, which would then fill the in-flight limit and block all writes until their deadlines. So if no batch could be sent for this long, one extra batch is sent as a probe. If the probe gets a response, the older batches no longer count towards the limit. */
+/**
+ * The time after which a batch without a response may be considered lost. A brief outage of a route between
+ * brokers loses batches, which would then fill the in-flight limit and block all writes until their
+ * deadlines. So if no batch could be sent for this long, one extra batch is sent as a probe. If the probe
+ * gets a response, the older batches no longer count towards the limit.
+ */
 const LOST_BATCH_MS = 1000;
 
 /** Queues the gateway's writes, sends them to the leader in batches, and tracks the batches in flight. */
@@ -112,7 +128,10 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
 
   #lastBatchSequence = 0;
   #lastSendSequence = 0;
-  /** The time at which the last batch was sent. `#lastCompletedSentAt` is the send time of the newest batch that has got its results. */
+  /**
+   * The time at which the last batch was sent. `#lastCompletedSentAt` is the send time of the newest batch
+   * that has got its results.
+   */
   #lastSentAt: Instant = -Infinity;
   #lastCompletedSentAt: Instant = -Infinity;
   /** The maximum cost of a batch, if the leader has set such a limit in its last response. */
@@ -140,7 +159,10 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     return calls;
   }
 
-  /** The current write epoch, or `undefined` if no leader is known. The client library must send this epoch with its writes, and the epoch changes with each leader term. */
+  /**
+   * The current write epoch, or `undefined` if no leader is known. The client library must send this epoch
+   * with its writes, and the epoch changes with each leader term.
+   */
   get epoch(): string | undefined {
     const { leader } = this.dependencies.tracker;
     return leader && this.#writeFencing.epochOfTerm(leader.term);
@@ -170,17 +192,21 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     if (leader === undefined || isSameLeader(leader, this.#restartedLeader)) return;
     const now = this.dependencies.clock.now();
     for (const batch of this.inFlight) {
-      const suspectedSince = batch.suspectedAt ?? (isSameLeader(batch.leader, leader) ? -Infinity : batch.sentAt);
-      if (suspectedSince + REFUSAL_WAIT_MS_MAX > now) return this.#refusalWaitTimer.fireBy(suspectedSince + REFUSAL_WAIT_MS_MAX);
+      const suspectedSince =
+        batch.suspectedAt ?? (isSameLeader(batch.leader, leader) ? -Infinity : batch.sentAt);
+      if (suspectedSince + REFUSAL_WAIT_MS_MAX > now)
+        return this.#refusalWaitTimer.fireBy(suspectedSince + REFUSAL_WAIT_MS_MAX);
     }
-    // Check `#refusingLeader` in every iteration. A transport may report "not sent" synchronously, which sets that field inside `#send`.
+    // Check `#refusingLeader` in every iteration. A transport may report "not sent" synchronously, which sets
+    // that field inside `#send`.
     while (!isSameLeader(leader, this.#refusingLeader) && this.queue.size > 0) {
       const probeAt = this.#lastSentAt + LOST_BATCH_MS;
       const isFull = this.#countInFlightTo(leader, now) >= this.options.batchesInFlightMax;
       if (isFull && now < probeAt) return this.#probeTimer.fireBy(probeAt, 1);
       const dequeuedCalls = this.queue.takeBatch(undefined, this.#batchCostMax);
       if (dequeuedCalls.length === 0) return;
-      // Resent calls come first in a batch, so checking the first call is enough. A resent call must not overtake a later write to the same key that is already in flight.
+      // Resent calls come first in a batch, so checking the first call is enough. A resent call must not
+      // overtake a later write to the same key that is already in flight.
       if (dequeuedCalls[0]!.sendSequence > 0)
         for (const batch of this.inFlight) markUnsafeToResend(dequeuedCalls, batch.calls);
       const epoch = this.#writeFencing.epochOfTerm(leader.term);
@@ -200,12 +226,16 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     return refusal === undefined;
   }
 
-  /** Called when a batch has taken effect or may have. Marks the earlier, still unanswered writes that conflict with the batch, because resending them now would reverse the order of writes. */
+  /**
+   * Called when a batch has taken effect or may have. Marks the earlier, still unanswered writes that
+   * conflict with the batch, because resending them now would reverse the order of writes.
+   */
   #markEarlierWritesUnsafeToResend({ calls }: WriteBatch): void {
     const { requeued } = this.queue;
     if (requeued.length > 0) markUnsafeToResend(requeued, calls);
     for (const otherBatch of this.inFlight)
-      if (otherBatch.calls[0]!.sendSequence < calls.at(-1)!.sendSequence) markUnsafeToResend(otherBatch.calls, calls);
+      if (otherBatch.calls[0]!.sendSequence < calls.at(-1)!.sendSequence)
+        markUnsafeToResend(otherBatch.calls, calls);
   }
 
   #send(calls: readonly WriteCall[], leader: LeaderTerm, now: Instant): void {
@@ -260,7 +290,10 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     this.scheduleSend();
   }
 
-  /** Fails the calls that the leader skipped because their write sequence was stale. Returns the batch with the remaining calls. */
+  /**
+   * Fails the calls that the leader skipped because their write sequence was stale. Returns the batch with
+   * the remaining calls.
+   */
   #refuseStale(batch: WriteBatch, staleCommands: StaleCommands): WriteBatch {
     const { term } = batch.leader;
     this.#writeFencing.setEpoch(term, staleCommands.generation);
@@ -282,7 +315,10 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     this.recordCosts(batch, response.results);
     this.dependencies.newestSeen.recordBatch(response.results);
     // If the rest of a large response is lost, the write took effect, but the caller can't know that.
-    const partSource = { member: batch.leader.member, lostFailure: unknownOutcome("timeout-connection-lost") };
+    const partSource = {
+      member: batch.leader.member,
+      lostFailure: unknownOutcome("timeout-connection-lost"),
+    };
     response.results.forEach((result, index) => {
       const call = batch.calls[index]!;
       if (call.kind === "compact" && result.ok) this.dependencies.newestSeen.recordCompaction(call.bytes);
@@ -310,13 +346,17 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     if (term > 0) this.dependencies.tracker.learn({ sender: batch.leader.member, term, leader });
   }
 
-  /** Returns the calls of a batch that certainly had no effect to the head of the queue, and delays the next batch to the same leader. */
+  /**
+   * Returns the calls of a batch that certainly had no effect to the head of the queue, and delays the next
+   * batch to the same leader.
+   */
   #requeue(batch: WriteBatch): void {
     const { clock } = this.dependencies;
     const now = clock.now();
     const unsettledCalls = batch.calls.filter((call) => !call.settled);
     const unexpired = unsettledCalls.filter((call) => call.deadline > now);
-    for (const call of unsettledCalls) if (call.deadline <= now) this.fail(call, this.deadlineFailure(call, false));
+    for (const call of unsettledCalls)
+      if (call.deadline <= now) this.fail(call, this.deadlineFailure(call, false));
     for (const call of unexpired) call.attempt = undefined;
     this.queue.requeue(unexpired);
     for (const otherBatch of this.inFlight) otherBatch.suspectedAt ??= now;
@@ -334,7 +374,8 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     const { tracker, clock } = this.dependencies;
     const { leader } = tracker;
     if (leader === undefined) return;
-    // Forget the restarted leader once there is another leader. After a disk rollback, the same member may legitimately win the same term again.
+    // Forget the restarted leader once there is another leader. After a disk rollback, the same member may
+    // legitimately win the same term again.
     if (!isSameLeader(leader, this.#restartedLeader)) this.#restartedLeader = undefined;
     if (!isSameLeader(leader, this.#refusingLeader)) {
       this.#refusingLeader = undefined;
@@ -348,7 +389,10 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     this.scheduleSend();
   }
 
-  /** Probes a deposed leader, and fails its batches early if the broker reports that its process is gone. They are also failed if a batch is already overdue and the probe gets no response either. */
+  /**
+   * Probes a deposed leader, and fails its batches early if the broker reports that its process is gone. They
+   * are also failed if a batch is already overdue and the probe gets no response either.
+   */
   #failBatchesIfLeaderIsGone(member: MemberId): void {
     const { transport, subjects, clock } = this.dependencies;
     const { deposedGraceMs } = this.options;
@@ -358,12 +402,14 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     );
     const timeoutMs = isOverdue ? deposedGraceMs / 4 : deposedGraceMs;
     transport.request(subjects.node(member, "status"), EMPTY_BYTES, { timeoutMs }, ({ kind }) => {
-      if (kind === "no-responders" || (isOverdue && kind === "no-answer")) this.#failDeposedLeaderBatches(member);
+      if (kind === "no-responders" || (isOverdue && kind === "no-answer"))
+        this.#failDeposedLeaderBatches(member);
     });
   }
 
   /**
-   * Fails the batches that were sent to deposed leaders. A deposed leader may never respond, and the callers shouldn't have to wait until their deadlines.
+   * Fails the batches that were sent to deposed leaders. A deposed leader may never respond, and the callers
+   * shouldn't have to wait until their deadlines.
    *
    * @param member If set, only the batches that were sent to this member are failed.
    */

@@ -17,20 +17,32 @@ export type ReadPreference = "auto" | "spread" | "leader" | "home";
 
 export interface ReadTargetsOptions {
   readonly preference: ReadPreference;
-  /** The preference that replaces `preference` while the gateway has a home member (a member whose id and status it reports). */
+  /**
+   * The preference that replaces `preference` while the gateway has a home member (a member whose id and
+   * status it reports).
+   */
   readonly preferenceWithHome?: ReadPreference;
   /** Returns true while the leader is at another site than the gateway's own (home) member. */
   readonly isLeaderFar?: (() => boolean) | undefined;
   /** Whether learners may be chosen. They can't serve linearizable reads. */
   readonly learners: boolean;
-  /** After a member fails to respond, it is avoided for this many milliseconds, provided that other members are available. */
+  /**
+   * After a member fails to respond, it is avoided for this many milliseconds, provided that other members
+   * are available.
+   */
   readonly avoidMs: number;
 }
 
-/** After the gateway's own (home) member has failed a read, reads go to the leader for this long even if the leader is at another site. The home member may be catching up over the link between the sites. */
+/**
+ * After the gateway's own (home) member has failed a read, reads go to the leader for this long even if the
+ * leader is at another site. The home member may be catching up over the link between the sites.
+ */
 const HOME_MEMBER_CATCH_UP_MS = 30_000;
 
-/** Chooses the member that serves a read. Any member gives a correct result, so the choice only affects latency and load. */
+/**
+ * Chooses the member that serves a read. Any member gives a correct result, so the choice only affects
+ * latency and load.
+ */
 export class ReadTargets implements TargetSelector {
   readonly #avoidedUntil = new Map<MemberId, Instant>();
   #roundRobinIndex = 0;
@@ -75,9 +87,13 @@ export class ReadTargets implements TargetSelector {
     const preferred = this.#preferredMember(candidates, isOnlyBatch);
     if (preferred !== undefined && candidates.includes(preferred)) return preferred;
     this.#roundRobinIndex = (this.#roundRobinIndex + 1) >>> 0;
-    // Avoid standbys (learners at another site). A standby may be behind a slow link, whose bandwidth is needed for replication.
+    // Avoid standbys (learners at another site). A standby may be behind a slow link, whose bandwidth is
+    // needed for replication.
     const nonStandbys = candidates.filter((member) => !this.directory.isStandby(member));
-    return nonStandbys[this.#roundRobinIndex % nonStandbys.length] ?? candidates[this.#roundRobinIndex % candidates.length];
+    return (
+      nonStandbys[this.#roundRobinIndex % nonStandbys.length] ??
+      candidates[this.#roundRobinIndex % candidates.length]
+    );
   }
 
   #preferredMember(candidates: readonly MemberId[], isOnlyBatch: boolean): MemberId | undefined {
@@ -86,11 +102,16 @@ export class ReadTargets implements TargetSelector {
       (homeMember === undefined ? undefined : this.options.preferenceWithHome) ?? this.options.preference;
     if (preference === "spread") return undefined;
     const prefersLeader =
-      preference === "leader" || (preference === "auto" && isOnlyBatch && !this.#isHomeMemberBetter(candidates));
+      preference === "leader" ||
+      (preference === "auto" && isOnlyBatch && !this.#isHomeMemberBetter(candidates));
     return prefersLeader ? this.tracker.leader?.member : homeMember;
   }
 
-  /** Whether the gateway's own (home) member is a better target than a leader at another site. A ReadIndex from the home member also takes one round trip between the sites, but the values don't have to cross that link. */
+  /**
+   * Whether the gateway's own (home) member is a better target than a leader at another site. A ReadIndex
+   * from the home member also takes one round trip between the sites, but the values don't have to cross that
+   * link.
+   */
   #isHomeMemberBetter(candidates: readonly MemberId[]): boolean {
     return (
       candidates.includes(this.directory.homeMember!) &&

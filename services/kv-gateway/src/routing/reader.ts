@@ -23,7 +23,10 @@ export interface NodeRequestType<C extends RoutedCall> {
   readonly encode: (calls: readonly C[], headerMemberId: RespondAs) => Uint8Array;
 }
 
-/** Encodes a batch of reads. A large or multi-part response is allowed only for a call that is alone in its batch, because other calls would have to wait for that response. */
+/**
+ * Encodes a batch of reads. A large or multi-part response is allowed only for a call that is alone in its
+ * batch, because other calls would have to wait for that response.
+ */
 function encodeRead(
   reads: readonly ReadCall[],
   headerMemberId: RespondAs,
@@ -96,7 +99,10 @@ export interface ReaderOptions<C extends RoutedCall = ReadCall> {
   /** The maximum number of batches that wait for a response or for their next attempt. */
   readonly batchesInFlightMax: number;
   readonly queue: CallQueueOptions;
-  /** The timeout of the first attempt, in milliseconds. It doubles after each timeout, because a large response may need longer. */
+  /**
+   * The timeout of the first attempt, in milliseconds. It doubles after each timeout, because a large
+   * response may need longer.
+   */
   readonly attemptMs: number;
   readonly attemptMsMax: number;
   /** The delay between two attempts. */
@@ -141,7 +147,10 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Read
     super.close();
   }
 
-  /** Retries all in-flight batches immediately. An attempt may be stuck at the former leader, and waiting for its timeout, which doubles with each retry, could take long. */
+  /**
+   * Retries all in-flight batches immediately. An attempt may be stuck at the former leader, and waiting for
+   * its timeout, which doubles with each retry, could take long.
+   */
   leaderChanged(): void {
     for (const batch of [...this.inFlight]) {
       batch.retryTimer?.cancel();

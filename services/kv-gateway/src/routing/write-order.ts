@@ -30,7 +30,8 @@ export function markUnsafeToResend(calls: readonly WriteCall[], sent: readonly W
     const keys = singleKeysOf(call);
     lastWrites.anyWrite = Math.max(lastWrites.anyWrite, call.sendSequence);
     if (keys === undefined) lastWrites.multiKeyWrite = Math.max(lastWrites.multiKeyWrite, call.sendSequence);
-    for (const key of keys ?? []) lastWrites.byKey.set(key, Math.max(lastWrites.byKey.get(key) ?? 0, call.sendSequence));
+    for (const key of keys ?? [])
+      lastWrites.byKey.set(key, Math.max(lastWrites.byKey.get(key) ?? 0, call.sendSequence));
   }
   for (const call of calls.filter(needsOrdering)) {
     const lastWrites = lastWritesByConnection.get(call.address);

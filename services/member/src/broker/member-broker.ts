@@ -265,13 +265,17 @@ async function createRoutes(
   { settings, peers, blockedUrls = [], logger, revoked }: MemberBrokerDependencies,
 ): Promise<BrokerRoutes> {
   const advertised = advertisedPeerUrls(options);
-  const knownPeerUrls = [...new Set([...settings.givenPeers, ...peers])].filter((url) => !advertised.includes(url));
+  const knownPeerUrls = [...new Set([...settings.givenPeers, ...peers])].filter(
+    (url) => !advertised.includes(url),
+  );
   const urlsToDial = knownPeerUrls.filter((url) => !blockedUrls.includes(url));
   for (const { url, text, remedy } of peerWeaknesses(options))
     logger.warn(`INSECURE: ${text}`, { urls: [url], remedy });
   const relayReason = reasonForRelay(options, knownPeerUrls) ?? reasonForRelayInFiles(options);
   if (relayReason === undefined) return directRoutes(options, { advertised, others: urlsToDial }, { logger });
-  logger.info("this process connects the members' brokers, which costs more processor time", { reason: relayReason });
+  logger.info("this process connects the members' brokers, which costs more processor time", {
+    reason: relayReason,
+  });
   const directory = join(settings.dataDir, "broker");
   await mkdir(directory, { recursive: true, mode: 0o700 });
   return relayedRoutes(

@@ -66,7 +66,9 @@ export class NatsPorts implements Disposable {
    * @param excludedUrl An address that this process will listen on itself.
    */
   async #chooseUrl(file: string, preferredPorts: readonly number[], excludedUrl?: string): Promise<string> {
-    const ports = [...this.#lastPort(file), ...preferredPorts].filter((port) => !excludedUrl?.endsWith(`:${port}`));
+    const ports = [...this.#lastPort(file), ...preferredPorts].filter(
+      (port) => !excludedUrl?.endsWith(`:${port}`),
+    );
     const port = await this.#reservations.choose(HOST, ports);
     this.#chosenPortByFile.set(file, port);
     return localNatsUrl(port);

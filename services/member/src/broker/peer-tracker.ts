@@ -61,8 +61,13 @@ export class PeerTracker implements Disposable {
     if (allMembers.length === 0) return; // a member that joins has not applied anything yet
     const hasOthers = allMembers.some(({ id }) => id !== this.#storedIdentity.memberId);
     this.#consecutiveChecksAlone = hasOthers ? 0 : this.#consecutiveChecksAlone + 1;
-    if (hasOthers || this.#consecutiveChecksAlone >= CHECKS_UNTIL_ALONE) this.dependencies.setAlone(!hasOthers);
-    const otherMembers = membersToDial({ id: this.#storedIdentity.memberId, peerUrls }, allMembers, this.#storedIdentity.peers);
+    if (hasOthers || this.#consecutiveChecksAlone >= CHECKS_UNTIL_ALONE)
+      this.dependencies.setAlone(!hasOthers);
+    const otherMembers = membersToDial(
+      { id: this.#storedIdentity.memberId, peerUrls },
+      allMembers,
+      this.#storedIdentity.peers,
+    );
     // A member without a name has never started. It isn't dialed, because it dials the others itself at its
     // first start.
     connect(usableUrls(otherMembers.filter(({ name }) => name !== "")));

@@ -32,7 +32,9 @@ export function redirectClientsOnQuorumLoss(
     const redirectedClientCount = lameDuck.check(leaderlessChecks * CHECK_MS > graceMs);
     if (redirectedClientCount === 0 || hasLogged) return;
     hasLogged = true;
-    logger.warn("no leader is known: NATS clients that need one are sent to other members", { clients: redirectedClientCount });
+    logger.warn("no leader is known: NATS clients that need one are sent to other members", {
+      clients: redirectedClientCount,
+    });
   });
   return { [Symbol.dispose]: () => timer.cancel() };
 }

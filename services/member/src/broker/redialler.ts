@@ -55,7 +55,9 @@ export class Redialler implements Disposable {
       // replacement's connection, so shared URLs are skipped.
       const isSharedWithOtherMember = (url: string): boolean =>
         allMembers.some((other) => other !== member && other.peerUrls.includes(url));
-      const urlsWithHostName = member.peerUrls.filter((url) => hasHostName(url) && !isSharedWithOtherMember(url));
+      const urlsWithHostName = member.peerUrls.filter(
+        (url) => hasHostName(url) && !isSharedWithOtherMember(url),
+      );
       if (urlsWithHostName.length > 0) probe(member.id, (isAbsent) => isAbsent && redial(urlsWithHostName));
     }
   }

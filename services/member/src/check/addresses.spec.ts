@@ -25,7 +25,9 @@ describe("checkAddresses", () => {
 
   it("gets a gateway's address for HTTP clients", () => {
     const [flag, given] = ["--listen-client-http-urls", "http://0.0.0.0:8080"];
-    const { listenAddresses, openAddresses } = gatewayCheckPlan(parseGatewayOptions(["--cluster=c", flag, given], {}));
+    const { listenAddresses, openAddresses } = gatewayCheckPlan(
+      parseGatewayOptions(["--cluster=c", flag, given], {}),
+    );
     expect(listenAddresses).toContainEqual({ flag, url: given });
     expect(openAddresses).toContainEqual({ flag, url: given, audience: "clients" });
   });
@@ -70,7 +72,9 @@ const FILES = [
 describe("checkOpenAddresses", () => {
   function found(...argv: readonly string[]): string[] {
     const { options } = parseMemberOptions(["--name=m1", ...argv], {});
-    return checkOpenAddresses(memberCheckPlan(options).openAddresses).map(({ subject, text }) => `${subject} ${text}`);
+    return checkOpenAddresses(memberCheckPlan(options).openAddresses).map(
+      ({ subject, text }) => `${subject} ${text}`,
+    );
   }
   const listening = (scheme: string, nats: string): string[] => [
     ...[

@@ -54,7 +54,8 @@ export async function checkBrokerLogin({
     const name = parseClusterName(cluster.name);
     const { login, ...access } = brokerAccess({ ...brokerLogin, natsUrl: brokers });
     const user = brokerUserOptions(name, { roles: [BROKER_ROLE_BY_SERVICE[service]], user: login });
-    const probes = BROKER_ROLE_BY_SERVICE[service] === "node" ? [new Subjects(name).bootstrap(0n)] : user.needs.probes;
+    const probes =
+      BROKER_ROLE_BY_SERVICE[service] === "node" ? [new Subjects(name).bootstrap(0n)] : user.needs.probes;
     await using _transport = await connectWithRetry(
       { ...access, ...user, needs: { ...user.needs, probes }, name: "quorate check" },
       { waitMs: 0, logger: { warn: () => undefined } },
@@ -72,11 +73,13 @@ export async function checkBrokerLogin({
 async function checkBroker(url: string, tls: BrokerTlsSettings | undefined): Promise<Finding> {
   const subject = `broker ${hideCredentials(url)}`;
   try {
-    const { version, cluster, payloadBytesMax, isLameDuck, others: otherBrokers } = await fetchBrokerInfo(
-      url,
-      RESPONSE_TIMEOUT_MS,
-      tls,
-    );
+    const {
+      version,
+      cluster,
+      payloadBytesMax,
+      isLameDuck,
+      others: otherBrokers,
+    } = await fetchBrokerInfo(url, RESPONSE_TIMEOUT_MS, tls);
     if (payloadBytesMax < PAYLOAD_BYTES_MIN)
       return failure(subject, {
         text: `it accepts messages of up to ${payloadBytesMax} bytes, and ${PAYLOAD_BYTES_MIN} are needed`,
@@ -89,7 +92,8 @@ async function checkBroker(url: string, tls: BrokerTlsSettings | undefined): Pro
       });
     const advice = oldProgramAdvice("nats-server", version);
     if (advice !== undefined) return warning(subject, advice);
-    const clusterText = cluster === undefined ? "by itself" : `in the cluster ${cluster}, ${otherBrokers.length} known`;
+    const clusterText =
+      cluster === undefined ? "by itself" : `in the cluster ${cluster}, ${otherBrokers.length} known`;
     return ok(subject, `nats-server ${version}, ${clusterText}`);
   } catch (error) {
     const cause = error instanceof BrokerUnreachableError ? error.cause : error;

@@ -87,14 +87,16 @@ function etcdDataFindings(
   { directory, isRunning }: { readonly directory: string; readonly isRunning: boolean },
 ): Finding[] {
   const preparedDataVerdict = checkPreparedData(directory, etcd);
-  const copiedRevision = preparedDataVerdict.kind === "usable" ? preparedDataVerdict.record.progress.revision : 0;
+  const copiedRevision =
+    preparedDataVerdict.kind === "usable" ? preparedDataVerdict.record.progress.revision : 0;
   const {
     revision,
     all: totalCost,
     rest: remainingCost,
   } = etcd.withStore((store) => {
     const total = estimateCost(store);
-    const remainingFraction = copiedRevision >= store.revision ? 0 : 1 - store.history.fractionBefore(copiedRevision + 1);
+    const remainingFraction =
+      copiedRevision >= store.revision ? 0 : 1 - store.history.fractionBefore(copiedRevision + 1);
     return {
       revision: store.revision,
       all: total,
@@ -105,7 +107,9 @@ function etcdDataFindings(
   const summary = `${length} member${length === 1 ? "" : "s"}, revision ${revision}, ${formatMebibytes(totalCost.bytes)}`;
   const unpreparedDowntimeText = `about ${Math.round(FIXED_DOWNTIME_SECONDS + totalCost.seconds)} s without a preparation`;
   const preparedDowntimeText =
-    copiedRevision > 0 ? `, ${Math.round(FIXED_DOWNTIME_SECONDS + remainingCost.seconds)} s with what is prepared now` : "";
+    copiedRevision > 0
+      ? `, ${Math.round(FIXED_DOWNTIME_SECONDS + remainingCost.seconds)} s with what is prepared now`
+      : "";
   return [
     ok("data of etcd", `${String(etcd)}, ${isRunning ? "running" : "stopped"}: ${summary}`),
     ...takeoverRefusals(etcd).map((why) => {
@@ -144,7 +148,10 @@ function estimateCost({ reader: { meta }, history, revision }: EtcdStore): Conve
   }
   const bytes = meta.highWater * meta.pageBytes;
   const estimatedRowCount = sampledRows === 0 ? 0 : (bytes * sampledRows) / sampledBytes;
-  return { bytes, seconds: bytes / CONVERTED_BYTES_PER_SECOND + estimatedRowCount / CONVERTED_ROWS_PER_SECOND };
+  return {
+    bytes,
+    seconds: bytes / CONVERTED_BYTES_PER_SECOND + estimatedRowCount / CONVERTED_ROWS_PER_SECOND,
+  };
 }
 
 function diskSpaceFinding(directory: string, bytes: number): Finding {

@@ -14,7 +14,8 @@ export async function checkClusterShape(
   const independentBrokerCount = startsBroker
     ? voters
     : await countIndependentBrokers(brokers, RESPONSE_TIMEOUT_MS, plan.brokerLogin);
-  const brokerAdvice = independentBrokerCount === undefined ? undefined : brokerCountAdvice(voters, independentBrokerCount);
+  const brokerAdvice =
+    independentBrokerCount === undefined ? undefined : brokerCountAdvice(voters, independentBrokerCount);
   return [
     voterAdvice === undefined
       ? ok("members", `${voters} ${voters === 1 ? "voter" : "voters"}`)

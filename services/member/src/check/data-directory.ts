@@ -114,7 +114,10 @@ function contentFindings({ dir, nodeDir, member }: PlannedData): Finding[] {
     );
     if (cluster === member.cluster) return [ownershipFinding];
     const text = `${dir} belongs to a member of the cluster ${cluster}, so --initial-cluster-token ${member.cluster} has no effect`;
-    return [warning(SUBJECT, { text, remedy: "Correct the token, or use another --data-dir." }), ownershipFinding];
+    return [
+      warning(SUBJECT, { text, remedy: "Correct the token, or use another --data-dir." }),
+      ownershipFinding,
+    ];
   } catch (error) {
     return [failure(SUBJECT, { text: messageOf(error), remedy: "See docs/troubleshooting/members.md." })];
   }

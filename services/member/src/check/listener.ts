@@ -14,7 +14,9 @@ const TCP_STATE_LISTEN = "0A";
  */
 export function findListeningProcess(port: number): ListeningProcess | undefined {
   try {
-    const sockets = new Set(["/proc/net/tcp", "/proc/net/tcp6"].flatMap((table) => listeningSocketInodes(table, port)));
+    const sockets = new Set(
+      ["/proc/net/tcp", "/proc/net/tcp6"].flatMap((table) => listeningSocketInodes(table, port)),
+    );
     if (sockets.size === 0) return undefined;
     for (const name of readdirSync("/proc").filter((entry) => /^\d+$/.test(entry)))
       if (hasAnySocket(name, sockets)) return { pid: Number(name), command: readCommandLine(name) };

@@ -22,7 +22,8 @@ export function lockHolder(path: string): number | undefined {
       const [, holderPid, ...fileId] = PROC_LOCKS_LINE.exec(line) ?? [];
       const [lockedMajor, lockedMinor, inode] = fileId;
       if (inode !== String(ino)) continue;
-      if (BigInt(`0x${lockedMajor}`) === major && BigInt(`0x${lockedMinor}`) === minor) return Number(holderPid);
+      if (BigInt(`0x${lockedMajor}`) === major && BigInt(`0x${lockedMinor}`) === minor)
+        return Number(holderPid);
     }
   } catch {
     // There is no such file on this platform, or in this container.

@@ -7,10 +7,14 @@ import type { Logger } from "@quorate/telemetry";
 
 /**
  * Replaces `member/` with the data that an initial member has restored from `--initial-backup` into the
- * directory `stagedDirectory`. If the process is killed before the final rename, the member looks as if it had lost
- * its disk.
+ * directory `stagedDirectory`. If the process is killed before the final rename, the member looks as if it
+ * had lost its disk.
  */
-export async function replaceNodeDirectory(nodeDir: string, stagedDirectory: string, logger: Logger): Promise<void> {
+export async function replaceNodeDirectory(
+  nodeDir: string,
+  stagedDirectory: string,
+  logger: Logger,
+): Promise<void> {
   const dataDir = dirname(nodeDir);
   if (listDataDirectory(nodeDir).every((file) => [RECORD_FILE, BOOTSTRAP_FILE].includes(file)))
     await rm(nodeDir, { recursive: true });

@@ -10,7 +10,9 @@ const SIDE_REPORT_PATTERN = /^claim~([a-z]+)~([0-9a-f]{1,16})~([0-9a-f]{1,16})~(
 const ANCESTORS_TAG = /\.after-([0-9a-f]{1,16}(?:_[0-9a-f]{1,16})*)\.(?:forks1-([\d_-]+)\.)?/;
 const LAST_ETCD_TAG = /^.*\.etcd-([0-9a-f]{1,16})\./;
 /** Matches the tags that follow the member's name in its broker's server name. */
-const SERVER_NAME_TAGS = new RegExp(`(?:${ANCESTORS_TAG.source})?(?:\\.etcd-[0-9a-f]+\\.)?${PRIVATE_BROKER_SUFFIX}$`);
+const SERVER_NAME_TAGS = new RegExp(
+  `(?:${ANCESTORS_TAG.source})?(?:\\.etcd-[0-9a-f]+\\.)?${PRIVATE_BROKER_SUFFIX}$`,
+);
 
 /**
  * Returns the NATS cluster name for a cluster's brokers. Only brokers with the same NATS cluster name connect
@@ -40,7 +42,14 @@ export function encodeSideReport({ state, from, about, orderedAt }: SideReport):
 export function parseSideReport(name: string): SideReport | undefined {
   const [, stateName, senderClusterId, otherClusterId, orderedAt] = SIDE_REPORT_PATTERN.exec(name) ?? [];
   const state = parseSideState(stateName);
-  return state && { state, from: parseHexId(senderClusterId!), about: parseHexId(otherClusterId!), orderedAt: Number(orderedAt) };
+  return (
+    state && {
+      state,
+      from: parseHexId(senderClusterId!),
+      about: parseHexId(otherClusterId!),
+      orderedAt: Number(orderedAt),
+    }
+  );
 }
 
 /**
@@ -67,7 +76,9 @@ export interface ServerNameFields {
 
 export function formatServerName({ member, ancestors, etcdClusterId }: ServerNameFields): string {
   return (
-    member + formatAncestorsTag(ancestors) + (etcdClusterId === undefined ? "" : `.etcd-${hexId(etcdClusterId)}.`)
+    member +
+    formatAncestorsTag(ancestors) +
+    (etcdClusterId === undefined ? "" : `.etcd-${hexId(etcdClusterId)}.`)
   );
 }
 

@@ -77,13 +77,20 @@ export class ClusterNameNegotiation implements Disposable {
       isPreferredName(a.cluster, b.cluster) ? -1 : 1,
     );
     const [preferredPeerName] = otherNames;
-    if (preferredPeerName !== undefined && !gaveUpPreferredName && isPreferredName(preferredPeerName.cluster, ownName))
+    if (
+      preferredPeerName !== undefined &&
+      !gaveUpPreferredName &&
+      isPreferredName(preferredPeerName.cluster, ownName)
+    )
       throw new OtherClusterNameError(preferredPeerName.cluster);
     const finalPeerName = otherNames.find(
       ({ since }) => this.dependencies.clock.now() - since >= NAME_FINAL_AFTER_MS,
     );
     if (finalPeerName !== undefined)
-      throw new OtherClusterNameError(finalPeerName.cluster, !isPreferredName(finalPeerName.cluster, ownName));
+      throw new OtherClusterNameError(
+        finalPeerName.cluster,
+        !isPreferredName(finalPeerName.cluster, ownName),
+      );
   }
 
   async #pollPeer(url: string): Promise<void> {

@@ -29,7 +29,9 @@ export function memberFlagsOf(options: MemberOptions): Flags {
     movedFrom: options.movedFrom,
     seedPeerUrls: settings.givenPeers,
     hasOwnBroker,
-    incomingWaitMs: hasOwnBroker ? Math.max(flags.incomingWaitMs, isSolitary ? 0 : INCOMING_CONNECTION_WAIT_MS) : 0,
+    incomingWaitMs: hasOwnBroker
+      ? Math.max(flags.incomingWaitMs, isSolitary ? 0 : INCOMING_CONNECTION_WAIT_MS)
+      : 0,
     brokerClusterName: brokerClusterOf,
   };
 }

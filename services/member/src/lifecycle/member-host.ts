@@ -153,7 +153,8 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     let unfinishedWork: UnfinishedWork | undefined;
     if (hasRestoreIntent(this.#rootDataDir)) unfinishedWork = "recovery-by-restore";
     else if (!isDirectoryChecked) unfinishedWork = this.#firstUnfinishedWork();
-    if (unfinishedWork !== undefined) return { path: nodeDir, unfinished: unfinishedWork, contents: "empty", record: NO_RECORD };
+    if (unfinishedWork !== undefined)
+      return { path: nodeDir, unfinished: unfinishedWork, contents: "empty", record: NO_RECORD };
     const directory = { ...readNodeDirectory(nodeDir), record: this.record() };
     if (this.#etcdData === undefined || this.#hasOwnData()) return directory;
     const { memberId, clusterId, members } = this.#etcdData;
@@ -197,7 +198,10 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
   }
 
   callers(): QueryResponses["callers"] {
-    const refusedClusterNames = [this.#incomingDialListener?.cluster ?? "", ...(this.broker?.refusedClusters() ?? [])];
+    const refusedClusterNames = [
+      this.#incomingDialListener?.cluster ?? "",
+      ...(this.broker?.refusedClusters() ?? []),
+    ];
     return refusedClusterNames
       .flatMap((name) => parseBrokerName(name) ?? [])
       .filter((name) => name.brokerCluster !== this.network?.brokerCluster);
@@ -228,7 +232,8 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
   }
 
   sendSideReport(peerUrl: string, report: SideReport): void {
-    if (this.broker !== undefined) this.#serverInfoProber.announceClusterName(peerUrl, encodeSideReport(report));
+    if (this.broker !== undefined)
+      this.#serverInfoProber.announceClusterName(peerUrl, encodeSideReport(report));
   }
 
   hasCloneAnnouncedItself(): boolean {
@@ -250,12 +255,15 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     if (work === "initial-backup") {
       const { dataDir, nodeDir } = this.settings;
       const stagingDirectory = join(dataDir, STAGED_DATA_DIRECTORY);
-      if (await this.stageBackup(stagingDirectory)) await replaceNodeDirectory(nodeDir, stagingDirectory, logger);
+      if (await this.stageBackup(stagingDirectory))
+        await replaceNodeDirectory(nodeDir, stagingDirectory, logger);
       return;
     }
     await this.#disconnect();
     this.#isDirectoryChecked = false;
-    await (work === "recovery-by-restore" ? finishRestoreIntent(this.#rootDataDir, logger) : this.#checkDirectoryAndReloadOptions());
+    await (work === "recovery-by-restore"
+      ? finishRestoreIntent(this.#rootDataDir, logger)
+      : this.#checkDirectoryAndReloadOptions());
   }
 
   override async connect(network: BrokerNetwork): Promise<void> {
@@ -264,7 +272,9 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     if (this.memberOptions.natsUrl === undefined) {
       const { settings } = this;
       const etcdClusterId =
-        settings.dataDir === this.#rootDataDir ? undefined : (this.#etcdData ?? readMember(settings.dataDir))?.clusterId;
+        settings.dataDir === this.#rootDataDir
+          ? undefined
+          : (this.#etcdData ?? readMember(settings.dataDir))?.clusterId;
       const isTakingOver = etcdClusterId !== undefined && network.brokerCluster === network.cluster;
       const serverNameFields = {
         ancestors: network.ancestors,
@@ -278,7 +288,8 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
         settings,
         peers,
         blockedUrls,
-        expectsMembers: (readExpectedVoters(this.#rootDataDir, readAnchor(settings.nodeDir)?.clusterId) ?? 1) > 1,
+        expectsMembers:
+          (readExpectedVoters(this.#rootDataDir, readAnchor(settings.nodeDir)?.clusterId) ?? 1) > 1,
         serverNameFields,
       });
       await this.broker.listening();
@@ -318,7 +329,16 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     );
     const { electionTimeout: electionTimeoutMs, keepRevisions } = this.memberOptions;
     const takeover = new Takeover(
-      { name, cluster, directory: this.#etcdData!, dataDir, nodeDir, electionTimeoutMs, isAlone, keepRevisions },
+      {
+        name,
+        cluster,
+        directory: this.#etcdData!,
+        dataDir,
+        nodeDir,
+        electionTimeoutMs,
+        isAlone,
+        keepRevisions,
+      },
       {
         clock: systemClock,
         logger,

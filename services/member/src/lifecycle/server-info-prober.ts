@@ -108,7 +108,9 @@ export class ServerInfoProber {
     const newEntries = results.flatMap((serverInfo) => {
       const addresses = addressesByUrl.get(serverInfo.url);
       const isPeer = "brokerCluster" in serverInfo && serverInfo.brokerCluster === brokerCluster;
-      return isPeer && addresses !== undefined ? { serverInfo, addresses, until: now + SERVER_INFO_REUSE_MS } : [];
+      return isPeer && addresses !== undefined
+        ? { serverInfo, addresses, until: now + SERVER_INFO_REUSE_MS }
+        : [];
     });
     this.#reusableServerInfos = [...reusedEntries, ...newEntries];
     return [...results, ...reusedEntries.map(({ serverInfo }) => serverInfo)];
@@ -184,7 +186,9 @@ async function probePeer(
   // or just exited. A second attempt tells the two apart. A broker that doesn't listen yet would look the
   // same, but `PeerRelay.accept` on the peer prevents that case.
   const serverInfo =
-    purpose === "join" && "code" in firstAttempt && firstAttempt.code === "turned-away" ? await readInfo() : firstAttempt;
+    purpose === "join" && "code" in firstAttempt && firstAttempt.code === "turned-away"
+      ? await readInfo()
+      : firstAttempt;
   const permanentFailure = (problem: string): ServerInfoFailure => ({ url, problem, isPermanent: true });
   if ("server" in serverInfo) {
     const { member, ancestors } = parseServerName(serverInfo.server);

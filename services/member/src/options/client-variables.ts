@@ -15,7 +15,8 @@ export function withoutClientVariables(
   argv: readonly string[],
   env: Environment,
 ): { readonly env: Environment; readonly warnings: readonly string[] } {
-  const usesExternalBrokers = argv.some((arg) => /^--?nats-url(=|$)/.test(arg)) || Boolean(env["ETCD_NATS_URL"]);
+  const usesExternalBrokers =
+    argv.some((arg) => /^--?nats-url(=|$)/.test(arg)) || Boolean(env["ETCD_NATS_URL"]);
   // With --nats-url the variables for the login may be meant for the member.
   const ignoredNames = ["QUORATE_NATS_URL", ...(usesExternalBrokers ? [] : LOGIN_VARIABLES)].filter((name) =>
     Boolean(env[name]),
@@ -25,6 +26,8 @@ export function withoutClientVariables(
   const remedy = usesExternalBrokers ? "" : "; to use brokers that run already, give --nats-url";
   return {
     env: Object.fromEntries(keptVariables),
-    warnings: [`${ignoredNames.join(", ")} is for the client commands and has no effect on a member${remedy}`],
+    warnings: [
+      `${ignoredNames.join(", ")} is for the client commands and has no effect on a member${remedy}`,
+    ],
   };
 }

@@ -127,7 +127,8 @@ function flattenSettings(path: string, document: Settings): FileSetting[] {
     const flags = new Map(Object.entries(FLAGS_BY_GROUP[name] ?? {}));
     return [...setting].flatMap(([innerName, innerSetting]): FileSetting[] => {
       if (innerSetting === undefined) return [];
-      const flag = flags.get(innerName) ?? (isForSecurity ? guessFlag(name, innerName) : `${name}.${innerName}`);
+      const flag =
+        flags.get(innerName) ?? (isForSecurity ? guessFlag(name, innerName) : `${name}.${innerName}`);
       return [
         {
           source: `${name}.${innerName}`,

@@ -36,7 +36,10 @@ export interface EtcdFlag {
 }
 
 function supportedFlag(kind: FlagKind, note = "", optionName?: string): EtcdFlag {
-  return { value: kind, effect: { kind: "works", note, ...(optionName !== undefined && { as: optionName }) } };
+  return {
+    value: kind,
+    effect: { kind: "works", note, ...(optionName !== undefined && { as: optionName }) },
+  };
 }
 
 function ignoredFlag(kind: FlagKind, why: string, isAlwaysOn = false): EtcdFlag {
@@ -56,7 +59,8 @@ const NO_DISCOVERY = "it is only for a discovery service, which a member doesn't
 const NO_PROXY = "a member is never a proxy";
 const NO_V2 = "the API of etcd 2 is not served";
 const NO_DEFRAGMENTATION = "there is nothing to defragment";
-const LEASES_ALWAYS_CHECKPOINTED = "the remaining time of a lease with a TTL above two minutes is always saved once a minute";
+const LEASES_ALWAYS_CHECKPOINTED =
+  "the remaining time of a lease with a TTL above two minutes is always saved once a minute";
 const DIFFERENT_STORAGE_ENGINE = "the store is another one than etcd's";
 const NO_SUCH_PEER_OPTION = "brokers and direct connections lack this option";
 const TRACING_SET_BY_OTEL = "tracing is set by OTEL_* variables";
@@ -104,7 +108,10 @@ export const ETCD_FLAGS = {
     "max-txn-ops": supportedFlag("integer"),
     "max-request-bytes": supportedFlag("integer", "Up to 16 MiB: a larger value is lowered."),
     "max-concurrent-streams": supportedFlag("integer", "20,000 unless given."),
-    "enable-grpc-gateway": supportedFlag("switch", "On unless it is `false`, also with a configuration file."),
+    "enable-grpc-gateway": supportedFlag(
+      "switch",
+      "On unless it is `false`, also with a configuration file.",
+    ),
     "grpc-keepalive-min-time": supportedFlag("duration"),
     "grpc-keepalive-interval": supportedFlag("duration"),
     "grpc-keepalive-timeout": supportedFlag("duration"),
@@ -142,7 +149,10 @@ export const ETCD_FLAGS = {
     "discovery-cacert": ignoredFlag("text", NO_DISCOVERY),
     "discovery-user": ignoredFlag("text", NO_DISCOVERY),
     "discovery-password": ignoredFlag("text", NO_DISCOVERY),
-    "strict-reconfig-check": supportedFlag("switch", "A learner must always have caught up before it is promoted."),
+    "strict-reconfig-check": supportedFlag(
+      "switch",
+      "A learner must always have caught up before it is promoted.",
+    ),
     "pre-vote": ignoredFlag("switch", "Pre-Vote is always on", true),
     "auto-compaction-retention": supportedFlag("text"),
     "auto-compaction-mode": supportedFlag("text"),
@@ -210,7 +220,10 @@ export const ETCD_FLAGS = {
     "log-rotation-config-json": ignoredFlag("text", "use a program such as logrotate with copytruncate"),
   },
   "Checks and compaction": {
-    "corrupt-check-time": supportedFlag("duration", "6h unless given. 1s at least: a shorter time is raised."),
+    "corrupt-check-time": supportedFlag(
+      "duration",
+      "6h unless given. 1s at least: a shorter time is raised.",
+    ),
     "initial-corrupt-check": supportedFlag("switch"),
     "compact-hash-check-enabled": ignoredFlag("switch", USE_CORRUPT_CHECK_TIME),
     "compact-hash-check-time": ignoredFlag("duration", USE_CORRUPT_CHECK_TIME),

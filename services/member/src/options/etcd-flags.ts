@@ -106,7 +106,8 @@ export function flagsOfArguments(
       continue;
     }
     const nextArg = argv[index + 1];
-    const takesNext = inlineValue === undefined && nextArg !== undefined && !takesNoValue(name, nextArg, switches);
+    const takesNext =
+      inlineValue === undefined && nextArg !== undefined && !takesNoValue(name, nextArg, switches);
     if (takesNext) index += 1;
     flags.push({ source: `--${writtenName}`, name, value: takesNext ? nextArg : inlineValue });
   }

@@ -66,7 +66,10 @@ export function unmetSettings(
   const valueOf = (name: string): string =>
     effectiveFlags.findLast((flag) => flag.name === name)?.value ?? String(DEFAULT_BY_FLAG.get(name) ?? "");
   return ignored
-    .filter((setting) => !isSatisfiedAnyway({ ...setting, name: FORMER_NAMES[setting.name] ?? setting.name }, valueOf))
+    .filter(
+      (setting) =>
+        !isSatisfiedAnyway({ ...setting, name: FORMER_NAMES[setting.name] ?? setting.name }, valueOf),
+    )
     .map(({ source, why }) => ({ source, given: undefined, allowed: `would have no effect: ${why}` }));
 }
 

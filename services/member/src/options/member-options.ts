@@ -49,9 +49,13 @@ const parse = defineOptions({
       options,
       natsUrl === undefined && listenNatsUrl !== "off" ? [listenNatsUrl] : [],
     );
-    const duplicateUrls = options.listenClientUrls.filter((url) => options.listenClientHttpUrls?.includes(url));
+    const duplicateUrls = options.listenClientUrls.filter((url) =>
+      options.listenClientHttpUrls?.includes(url),
+    );
     if (duplicateUrls.length > 0)
-      problems.push(`${duplicateUrls.join()} can't be in --listen-client-urls and in --listen-client-http-urls`);
+      problems.push(
+        `${duplicateUrls.join()} can't be in --listen-client-urls and in --listen-client-http-urls`,
+      );
     pushAll(problems, checkNodeSettings(options));
     pushAll(problems, checkPeerTls(options));
     pushAll(problems, checkInitialMembers(options, hasData(options)));
@@ -174,7 +178,9 @@ export function parseMemberOptions(
     env["ETCD_CONFIG_FILE"] ||
     env["QUORATE_CONFIG_FILE"];
   const unknownQuorateVariables = unknownVariables(env, [...parse.variables, "QUORATE_CONFIG_FILE"]);
-  const warnings = variableWarnings(configFile ? unknownQuorateVariables : [...variables.unknown, ...unknownQuorateVariables]);
+  const warnings = variableWarnings(
+    configFile ? unknownQuorateVariables : [...variables.unknown, ...unknownQuorateVariables],
+  );
   const obsoleteCaFlags = flagsOfEnvironment(
     env,
     (name) => name.endsWith("ca-file") && !isFlag(name),
@@ -203,7 +209,10 @@ export function parseMemberOptions(
       ...flag,
       why: `only the configuration file counts. Move the setting into ${configFile}, or remove it`,
     }));
-  refuseIgnoredSecuritySettings([...ignoredFileSettings, ...flagsOverriddenByFile, ...obsoleteCaFlags].filter(keepFlag), fileFlags);
+  refuseIgnoredSecuritySettings(
+    [...ignoredFileSettings, ...flagsOverriddenByFile, ...obsoleteCaFlags].filter(keepFlag),
+    fileFlags,
+  );
   if (ignoredFileSettings.length > 0)
     warnings.push(`${configFile} has unknown settings without an effect: ${sourcesOf(ignoredFileSettings)}`);
   if (flagsOverriddenByFile.length > 0)
@@ -216,7 +225,10 @@ export function parseMemberOptions(
   return resolveOptions(fileFlags.filter(keepFlag), commandLine.rest, keptVariables, warnings);
 }
 
-function refuseIgnoredSecuritySettings(ignored: readonly IgnoredSetting[], effectiveFlags: readonly GivenFlag[]): void {
+function refuseIgnoredSecuritySettings(
+  ignored: readonly IgnoredSetting[],
+  effectiveFlags: readonly GivenFlag[],
+): void {
   const problems = unmetSettings(ignored, effectiveFlags);
   if (problems.length > 0) throw new ConfigurationError(problems);
 }

@@ -29,7 +29,8 @@ const PEER_CERTIFICATE_RESTRICTIONS = [
 export function checkPeerTls(options: PeerTlsOptions): string[] {
   const givenFlagsText = listSetFlags(options, PEER_CERTIFICATE_RESTRICTIONS);
   const whyIneffective = givenFlagsText === "" ? undefined : whyNoCertificateIsChecked(options);
-  const problems = whyIneffective === undefined ? [] : [`${givenFlagsText} would have no effect: ${whyIneffective}`];
+  const problems =
+    whyIneffective === undefined ? [] : [`${givenFlagsText} would have no effect: ${whyIneffective}`];
   if (options.natsUrl !== undefined) return problems;
   if ((options.peerCertFile === undefined) !== (options.peerKeyFile === undefined))
     problems.push("--peer-cert-file and --peer-key-file need each other");

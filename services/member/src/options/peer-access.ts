@@ -44,6 +44,8 @@ export function checkPeerAccess(options: PeerAccessSettings): string[] {
 }
 
 function isOpenOnlyLocally(options: PeerOptions): boolean {
-  const unprotectedUrls = peerUrlsWithoutCertificates(options).filter((url) => socketPathOf(url) === undefined);
+  const unprotectedUrls = peerUrlsWithoutCertificates(options).filter(
+    (url) => socketPathOf(url) === undefined,
+  );
   return unprotectedUrls.length > 0 && options.listenPeerUrls.every(isLocalUrl);
 }

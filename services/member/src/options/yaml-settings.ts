@@ -61,7 +61,8 @@ function parseSettingsMap(map: YAMLMap, document: Document, depth: number): Sett
     const name = spelling.toLowerCase();
     if (name === "<<") {
       // Unlike in the YAML standard, a merge key (`<<`) overrides the settings that come before it.
-      for (const [mergedName, setting] of mergedSettings(value, document, depth + 1)) settings.set(mergedName, setting);
+      for (const [mergedName, setting] of mergedSettings(value, document, depth + 1))
+        settings.set(mergedName, setting);
       continue;
     }
     const earlierSetting = settings.get(name);
@@ -69,7 +70,10 @@ function parseSettingsMap(map: YAMLMap, document: Document, depth: number): Sett
     // If a group appears twice with different capitalization, YAML sees two keys. So the second group is
     // merged into the first instead of replacing it.
     const isOtherSpellingOfGroup = isSettings(earlierSetting) && spelling !== (spellings.get(name) ?? name);
-    settings.set(name, isOtherSpellingOfGroup && isSettings(setting) ? new Map([...earlierSetting, ...setting]) : setting);
+    settings.set(
+      name,
+      isOtherSpellingOfGroup && isSettings(setting) ? new Map([...earlierSetting, ...setting]) : setting,
+    );
     spellings.set(name, spelling);
   }
   return settings;

@@ -167,14 +167,20 @@ function recoveredLineage(
   // A backup that was stored without a lineage has no nonce (`mark`). If its cluster id matches this
   // member's, it is taken to be from this member's cluster.
   const isOwnCluster = clusterId === ownLineage?.clusterId && mark === undefined;
-  const lineage = source.lineage ?? (isOwnCluster ? ownLineage : { clusterId, mark: mark ?? ANY_MARK, ancestors });
+  const lineage =
+    source.lineage ?? (isOwnCluster ? ownLineage : { clusterId, mark: mark ?? ANY_MARK, ancestors });
   const replacedClusters = [
     ...(recoveryIntent.marked ?? []),
     ...recoveryIntent.formerIds.map((id) => ({ clusterId: id, mark: ANY_MARK })),
   ].map((former) => ({ clusterId: parseHexId(former.clusterId), mark: former.mark, ancestors: [] }));
   return {
     clusterId: parseHexId(recoveryIntent.clusterId),
-    ancestors: ancestorsAfterRecovery(lineage, fork, ownLineage ? [ownLineage, ...replacedClusters] : replacedClusters, Date.now()),
+    ancestors: ancestorsAfterRecovery(
+      lineage,
+      fork,
+      ownLineage ? [ownLineage, ...replacedClusters] : replacedClusters,
+      Date.now(),
+    ),
     restoredIndex: fork.index,
   };
 }
@@ -196,7 +202,8 @@ export async function finishRestoreIntent(directory: string, logger: Logger): Pr
         `A member runs already in ${directory}. Stop it first, or give another --data-dir.`,
       );
   } catch (error) {
-    if (hasRestoreIntent(directory)) throw error; // the recovery is still pending, and may have moved the former data aside
+    // The recovery is still pending, and may have moved the former data aside.
+    if (hasRestoreIntent(directory)) throw error;
     logger.error(`cannot recover, so this member goes on with its data as they were: ${messageOf(error)}`);
   }
 }
@@ -223,7 +230,8 @@ export async function applyRestoreIntent(directory: string): Promise<"done" | "b
     if (await isLogInUse(nodeDir)) return "running";
   }
   if (handle.isSeparateNode) swapInStagedFiles(directory);
-  else if (existsSync(join(directory, STAGING_DIRECTORY))) swapInStagedDirectory(handle, recoveryIntent.aside);
+  else if (existsSync(join(directory, STAGING_DIRECTORY)))
+    swapInStagedDirectory(handle, recoveryIntent.aside);
   const { name, cluster } = recoveryIntent;
   const memberId = parseHexId(recoveryIntent.memberId);
   const clusterId = parseHexId(recoveryIntent.clusterId);
@@ -237,7 +245,11 @@ export async function applyRestoreIntent(directory: string): Promise<"done" | "b
     origin: "founder",
   } as const;
   const stagedRecord = readRecord(nodeDir);
-  await handle.write({ ...stagedRecord, lineage: stagedRecord.lineage ?? lineageOfOldIntent(recoveryIntent), identity });
+  await handle.write({
+    ...stagedRecord,
+    lineage: stagedRecord.lineage ?? lineageOfOldIntent(recoveryIntent),
+    identity,
+  });
   removeRestoreIntent(directory);
   return "done";
 }

@@ -36,7 +36,15 @@ export function encodeRetiredCopy(
 ): Uint8Array {
   invariant(retired.state !== "none", "only a retired member tells of its copy");
   const { state: cause, extraWrites, ...otherFields } = retired;
-  return utf8(jsonWithIds({ lineage, retirement: { ...otherFields, cause, kept: extraWrites }, last, committed, revision }));
+  return utf8(
+    jsonWithIds({
+      lineage,
+      retirement: { ...otherFields, cause, kept: extraWrites },
+      last,
+      committed,
+      revision,
+    }),
+  );
 }
 
 /**
@@ -51,7 +59,9 @@ export function decodeRetiredCopy(payload: Uint8Array): Pick<
   readonly record: MemberRecord;
   readonly clusterId: bigint;
 } {
-  const { lineage, retirement, ...dataSummary } = RETIRED_COPY_RESPONSE.parse(JSON.parse(decodeUtf8(payload)));
+  const { lineage, retirement, ...dataSummary } = RETIRED_COPY_RESPONSE.parse(
+    JSON.parse(decodeUtf8(payload)),
+  );
   return {
     ...dataSummary,
     record: { ...ACTIVE_RECORD, lineage, retirement: retirementOf(retirement) },

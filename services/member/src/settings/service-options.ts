@@ -152,7 +152,8 @@ function commonOptions(
  * no such host.
  */
 export function directHosts(options: MemberOptions): DirectHosts | undefined {
-  if (options.natsUrl !== undefined) return undefined; // with external brokers, nothing listens at the peer URLs
+  // With external brokers, nothing listens at the peer URLs.
+  if (options.natsUrl !== undefined) return undefined;
   const [listen] = hostsOf(options.listenPeerUrls);
   const advertised = hostsOf(advertisedPeerUrls(options));
   if (listen === undefined || advertised.length === 0) return undefined;

@@ -34,10 +34,13 @@ export class ServiceManagerNotifier {
   /**
    * Reports to the service manager that the member is ready, as soon as all `checks` succeed.
    *
-   * @param livenessChecks The checks of `/livez`. While one of them fails, the service manager's watchdog gets no
-   *   pings.
+   * @param livenessChecks The checks of `/livez`. While one of them fails, the service manager's watchdog
+   *   gets no pings.
    */
-  async readyAfter(checks: readonly HealthCheck[], livenessChecks: readonly HealthCheck[] = []): Promise<void> {
+  async readyAfter(
+    checks: readonly HealthCheck[],
+    livenessChecks: readonly HealthCheck[] = [],
+  ): Promise<void> {
     while (!this.#isStopping) {
       const faults = await new Promise<readonly (string | undefined)[]>((done) =>
         runHealthChecks(checks, done),

@@ -21,7 +21,9 @@ export class StartProbes {
     if (plainHttpUrls.length === 0) return;
     const readinessChecks = [synchronousCheck("started", () => this.#workDescription)];
     // An error is ignored here. If an address is in use, the gateway reports that when it starts.
-    this.#server ??= ProbeServer.listen({ urls: plainHttpUrls }, { ready: readinessChecks }).catch(() => undefined);
+    this.#server ??= ProbeServer.listen({ urls: plainHttpUrls }, { ready: readinessChecks }).catch(
+      () => undefined,
+    );
   }
 
   async close(): Promise<void> {

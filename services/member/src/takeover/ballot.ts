@@ -118,8 +118,8 @@ export function handleBallotRequest(
  * responded. A majority is needed in each voter set of the newest log, because the last membership change may
  * be uncommitted.
  *
- * @param newestReport The report whose voter sets count. For the accept phase, the caller passes the newest report
- *   among the promises, so that both phases use the same voter sets.
+ * @param newestReport The report whose voter sets count. For the accept phase, the caller passes the newest
+ *   report among the promises, so that both phases use the same voter sets.
  */
 export function missingVoters(
   reports: readonly TakeoverReport[],

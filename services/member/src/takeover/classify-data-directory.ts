@@ -105,7 +105,8 @@ function inspectEtcdFiles({ directory, walDir }: MemberDirectoryOptions): EtcdFi
     },
     hasRestoreMarker: () =>
       hasRestoreMarker(databasePath) ||
-      Math.abs(statSync(databasePath).mtimeMs - (readMemberRecordIn(directory).etcdRestore.writtenAt ?? 0)) < 1,
+      Math.abs(statSync(databasePath).mtimeMs - (readMemberRecordIn(directory).etcdRestore.writtenAt ?? 0)) <
+        1,
     lastRanAt: () => lastWriteTime(paths.log),
     writtenAt: () => statSync(databasePath).mtimeMs,
     placedAt: () => statSync(databasePath).ctimeMs,

@@ -260,7 +260,11 @@ export class Conversion implements AsyncDisposable {
   }
 
   async #takeLock(): Promise<boolean> {
-    for (const deadline = performance.now() + LOCK_WAIT_MS; performance.now() < deadline; await pause(LOCK_RETRY_MS)) {
+    for (
+      const deadline = performance.now() + LOCK_WAIT_MS;
+      performance.now() < deadline;
+      await pause(LOCK_RETRY_MS)
+    ) {
       // Give up if the lock file can't be opened. A user who may not open that file can't use the data in the
       // directory either.
       const lock = await tryLock(preparedLock(this.#etcdDirectory), "exclusive").catch(() => null);
@@ -344,7 +348,8 @@ export class Conversion implements AsyncDisposable {
    * first, because a member never starts from a state without a log. So a crash in between is safe.
    */
   #removeNodeFiles(fileNames = [...RAFT_LOG_FILES, "state"]): void {
-    for (const fileName of fileNames) rmSync(join(this.options.nodeDir, fileName), { recursive: true, force: true });
+    for (const fileName of fileNames)
+      rmSync(join(this.options.nodeDir, fileName), { recursive: true, force: true });
   }
 
   #removePreparedData(): void {

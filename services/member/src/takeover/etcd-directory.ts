@@ -104,12 +104,16 @@ export class EtcdDirectory {
     this.members = new EtcdMembers();
     if (snapshot !== undefined) this.members.loadSnapshot(snapshot);
     const areMembersOnlyInDatabase = snapshot !== undefined && this.members.all.length === 0;
-    if (areMembersOnlyInDatabase) withStore(this.databasePath, ({ reader }) => this.members.loadDatabase(reader));
-    const membersLoadedUpToIndex = areMembersOnlyInDatabase ? Math.max(consistentIndex, snapshot.at.index) : 0;
+    if (areMembersOnlyInDatabase)
+      withStore(this.databasePath, ({ reader }) => this.members.loadDatabase(reader));
+    const membersLoadedUpToIndex = areMembersOnlyInDatabase
+      ? Math.max(consistentIndex, snapshot.at.index)
+      : 0;
     let voterSets = [this.members.voters];
     for (const entry of entries) {
       if (entry.index <= membersLoadedUpToIndex || !this.members.apply(entry)) continue;
-      voterSets = entry.index <= this.log.commit ? [this.members.voters] : [...voterSets, this.members.voters];
+      voterSets =
+        entry.index <= this.log.commit ? [this.members.voters] : [...voterSets, this.members.voters];
     }
     this.voters = voterSets;
   }
@@ -225,7 +229,8 @@ function newestSnapshot(directory: string, log: EtcdLog): EtcdSnapshotFile | und
 function findDatabasePath(directory: string, snapshotIndex: number): string {
   const currentPath = join(directory, "db");
   const receivedPath = join(directory, `${snapshotIndex.toString(16).padStart(16, "0")}.snap.db`);
-  const isCurrentOutdated = existsSync(receivedPath) && withStore(currentPath, (store) => store.consistentIndex < snapshotIndex);
+  const isCurrentOutdated =
+    existsSync(receivedPath) && withStore(currentPath, (store) => store.consistentIndex < snapshotIndex);
   return isCurrentOutdated ? receivedPath : currentPath;
 }
 

@@ -184,7 +184,13 @@ function encodeHandover(
   }
   const directoriesByHexId = [...directories].map(([id, directory]) => [hexId(id), directory] as const);
   return encodeResponse(
-    { handover: "given", hash, directories: directoriesByHexId, columns: rows.map(({ column }) => column), terms },
+    {
+      handover: "given",
+      hash,
+      directories: directoriesByHexId,
+      columns: rows.map(({ column }) => column),
+      terms,
+    },
     parts,
   );
 }

@@ -176,7 +176,9 @@ export class HistoryCopy {
       return { revision: store.revision, share: 1 };
     });
     if (lastCopiedRow !== undefined)
-      this.#updateProgress({ last: { main: lastCopiedRow.main, sub: lastCopiedRow.sub, checksum: checksumOf(lastCopiedRow) } });
+      this.#updateProgress({
+        last: { main: lastCopiedRow.main, sub: lastCopiedRow.sub, checksum: checksumOf(lastCopiedRow) },
+      });
     this.#updateProgress({ revision });
     const { compactRevision, gapBefore } = this.#progress;
     const options = {
@@ -199,7 +201,9 @@ export class HistoryCopy {
     if (compareHistory(progressSoFar, store) === "other") throw new UnusableCopyError(OTHER_HISTORY_REASON);
     const { consistentIndex: index, compactRevision, finishedCompaction } = store;
     const hasMissedCompactedChanges =
-      nextRevision > 1 && compactRevision >= nextRevision && compactRevision > progressSoFar.finishedCompaction;
+      nextRevision > 1 &&
+      compactRevision >= nextRevision &&
+      compactRevision > progressSoFar.finishedCompaction;
     this.#updateProgress({
       index,
       compactRevision,
@@ -246,7 +250,8 @@ export const OTHER_HISTORY_REASON =
  */
 export function compareHistory(copyProgress: CopyProgress, store: EtcdStore): "same" | "possible" | "other" {
   const { last: lastCopiedRow } = copyProgress;
-  if (store.consistentIndex < copyProgress.index || store.compactRevision < copyProgress.compactRevision) return "other";
+  if (store.consistentIndex < copyProgress.index || store.compactRevision < copyProgress.compactRevision)
+    return "other";
   if (store.revision < copyProgress.revision) return "other";
   if (lastCopiedRow === undefined) return "possible";
   const [row] = store.history.changes(lastCopiedRow.main, lastCopiedRow.sub);

@@ -104,6 +104,8 @@ function listOfV2Keys(keys: readonly string[]): string {
   if (keys.length <= V2_KEYS_NAMED_MAX) return keys.join(", ");
   const keysByTopDirectory = Map.groupBy(keys, (key) => /^\/[^/]*\/?/.exec(key)![0]);
   return [...keysByTopDirectory]
-    .map(([topDirectory, { length }]) => (topDirectory.endsWith("/") ? `${topDirectory} (${length} keys)` : topDirectory))
+    .map(([topDirectory, { length }]) =>
+      topDirectory.endsWith("/") ? `${topDirectory} (${length} keys)` : topDirectory,
+    )
     .join(", ");
 }

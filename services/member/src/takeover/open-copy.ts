@@ -24,7 +24,8 @@ export interface OpenCopyOptions {
 /**
  * Opens a copy of etcd's key history, or creates an empty copy.
  *
- * @throws {UnusableCopyError} The copy has less progress than `expectedProgress`, so it has lost its last changes.
+ * @throws {UnusableCopyError} The copy has less progress than `expectedProgress`, so it has lost its last
+ *   changes.
  */
 export async function openCopy({
   directory,

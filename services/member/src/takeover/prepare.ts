@@ -245,7 +245,9 @@ class Preparation {
       }
     }
     if (unusableReason !== undefined)
-      this.dependencies.print(`The data that were prepared earlier are not used: ${unusableReason}. Beginning anew.`);
+      this.dependencies.print(
+        `The data that were prepared earlier are not used: ${unusableReason}. Beginning anew.`,
+      );
     this.#removePreparedData();
     try {
       this.#advanceWalBookmark(this.#etcd.withStore((store) => store.consistentIndex));
@@ -309,7 +311,10 @@ class Preparation {
     for (let unflushedBytes = 0, hasStopped = false; !hasStopped;) {
       // Wait in short steps, to notice early that etcd has stopped. The copy should be closed before a
       // Quorate member starts.
-      for (const deadline = performance.now() + FOLLOW_INTERVAL_MS; performance.now() < deadline && (await isRunning());)
+      for (
+        const deadline = performance.now() + FOLLOW_INTERVAL_MS;
+        performance.now() < deadline && (await isRunning());
+      )
         await this.#wait(LOCK_RECHECK_MS);
       if (!(await isRunning()))
         hasStopped = await this.#wait(LOCK_RECHECK_MS).then(async () => !(await isRunning()));
@@ -341,7 +346,8 @@ class Preparation {
     let hashSkipReason: string | undefined;
     if (!(await isEtcdRunning(databasePath))) hashSkipReason = "etcd doesn't run";
     else if (!settings.forcesHashCheck && statSync(databasePath).size > HASHED_BYTES_MAX)
-      hashSkipReason = "etcd would hold back writes while it hashes this much. --hash-kv asks it all the same";
+      hashSkipReason =
+        "etcd would hold back writes while it hashes this much. --hash-kv asks it all the same";
     const etcdHash =
       hashSkipReason === undefined
         ? await requestEtcdHash(this.#etcd, revision, options).catch(
@@ -377,7 +383,8 @@ class Preparation {
   #advanceWalBookmark(index: number): void {
     const { log, snapshotIndex } = this.#etcd;
     this.#walBookmark =
-      log.createBookmark({ index, margin: BOOKMARK_MARGIN, outlineAfter: snapshotIndex }) ?? this.#walBookmark;
+      log.createBookmark({ index, margin: BOOKMARK_MARGIN, outlineAfter: snapshotIndex }) ??
+      this.#walBookmark;
     if (this.#walBookmark === undefined || this.#walBookmark.witness.term <= RESTORED_TERM)
       throw new StoredMemberError(
         `etcd has not served from ${this.context.directory} yet. Start it first, or start Quorate there without a preparation.`,
@@ -441,7 +448,9 @@ class Preparation {
     const consistentIndex = this.#copy.database.read((store) => store.consistentIndex);
     // While following etcd, the copy must keep up with etcd's writes, so CPU use isn't throttled. The work is
     // then only proportional to those writes.
-    await this.#wait(this.#throttle.pauseAfter({ bytes, index: consistentIndex, isUrgent: this.#isFollowing }));
+    await this.#wait(
+      this.#throttle.pauseAfter({ bytes, index: consistentIndex, isUrgent: this.#isFollowing }),
+    );
   }
 
   /**

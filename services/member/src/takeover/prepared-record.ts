@@ -115,7 +115,10 @@ export function checkPreparedData(directory: string, etcd: EtcdDirectory): Prepa
   if (!existsSync(preparedDirectory(directory))) return { kind: "none" };
   const record = readPrepared(directory);
   if (typeof record === "string") return { kind: "unusable", why: record };
-  const problem = findIdentityMismatch(record, etcd) ?? findChangedFile(directory, record) ?? findHistoryMismatch(record, etcd);
+  const problem =
+    findIdentityMismatch(record, etcd) ??
+    findChangedFile(directory, record) ??
+    findHistoryMismatch(record, etcd);
   if (problem !== undefined) return { kind: "unusable", why: problem };
   return { kind: record.progress.wholeAt === undefined ? "half-made" : "usable", record };
 }
@@ -152,7 +155,10 @@ function findChangedFile(directory: string, { files, isClosed }: PreparedRecord)
  * Returns why the copy doesn't match etcd's history, if so. A cluster that was restored from a snapshot has
  * the same ids as before, so only its WAL or its database rows reveal the restore.
  */
-function findHistoryMismatch({ bookmark, progress }: PreparedRecord, etcd: EtcdDirectory): string | undefined {
+function findHistoryMismatch(
+  { bookmark, progress }: PreparedRecord,
+  etcd: EtcdDirectory,
+): string | undefined {
   const relation = etcd.withStore((store) => compareHistory(progress, store));
   if (relation === "other") return OTHER_HISTORY_REASON;
   if (etcd.hasBookmark(bookmark)) return undefined;

@@ -130,13 +130,15 @@ async function quarantineFormerData(
     );
     // Classify the directory again: the `member.json` next to `member/` may belong to the new data, or may be
     // stale.
-    if (classifyDataDirectory(options).kind === "outdated") await quarantineFormerData(options, reason, { logger });
+    if (classifyDataDirectory(options).kind === "outdated")
+      await quarantineFormerData(options, reason, { logger });
     return;
   }
   // If the identities match, only the anchor file (term, vote and log end) belongs to another member. The
   // start reports that later.
   const storedIdentity = readMember(directory)!;
-  if (newIdentity?.memberId === storedIdentity.memberId && newIdentity.clusterId === storedIdentity.clusterId) return;
+  if (newIdentity?.memberId === storedIdentity.memberId && newIdentity.clusterId === storedIdentity.clusterId)
+    return;
   // If `member/` holds etcd's data, `broker` is quarantined too, because a takeover keeps the broker's files
   // in Quorate's subdirectory.
   moveInto(quarantinePath, directory, contents === "etcd" ? ["broker", MEMBER_FILE] : [MEMBER_FILE]);

@@ -167,10 +167,13 @@ export class Takeover {
     for (;;) {
       const responses = await peers.broadcast(otherMemberIds, { kind: "report" });
       if (await this.#mayJoin(responses, connection))
-        return await this.#runAsFollower(await this.#findServingSource(otherMemberIds, peers, handoverService), {
-          conversion,
-          handovers: handoverService,
-        });
+        return await this.#runAsFollower(
+          await this.#findServingSource(otherMemberIds, peers, handoverService),
+          {
+            conversion,
+            handovers: handoverService,
+          },
+        );
       if (this.#sourceChoice === undefined)
         await this.#chooseSource(responses, (request) => peers.broadcast(otherMemberIds, request));
       const choice = this.#sourceChoice;
@@ -243,7 +246,9 @@ export class Takeover {
     if (existingChoice !== undefined) return this.#saveChoice(existingChoice);
     const choice = await proposeSource(source, reports, async (request) => {
       const ownResponse = this.#handleRequest(request);
-      return ownResponse.agrees ? [ownResponse.report, ...extractReports(await broadcast(request), true)] : [];
+      return ownResponse.agrees
+        ? [ownResponse.report, ...extractReports(await broadcast(request), true)]
+        : [];
     });
     if (choice !== undefined) this.#saveChoice(choice);
   }
@@ -272,7 +277,8 @@ export class Takeover {
     const recordedDirectoryId =
       runningMembers.map(({ directories }) => directories.get(memberId)).find((id) => id !== undefined) ??
       this.#sourceChoice?.directories.get(memberId);
-    if (recordedDirectoryId !== undefined && recordedDirectoryId !== this.#directoryId) throw this.#lostDataError();
+    if (recordedDirectoryId !== undefined && recordedDirectoryId !== this.#directoryId)
+      throw this.#lostDataError();
     if (recordedDirectoryId !== undefined) return true;
     // This member was down when the others chose the source. Only the running cluster knows whether this
     // member has run since then, and the cluster may need this member's vote to elect a leader.
@@ -346,7 +352,8 @@ export class Takeover {
             if (error instanceof StoredMemberError) throw error;
             return messageOf(error);
           });
-    if (typeof ownCopyOrReason !== "string") return this.#initializeRaftNode(ownCopyOrReason.state, ownCopyOrReason.directories);
+    if (typeof ownCopyOrReason !== "string")
+      return this.#initializeRaftNode(ownCopyOrReason.state, ownCopyOrReason.directories);
     this.dependencies.logger.warn(
       `this member gets a snapshot, and doesn't use its own data of etcd: ${ownCopyOrReason}`,
     );
@@ -459,7 +466,9 @@ export class Takeover {
     // Data that were restored from a snapshot have no member names, so use the configured name for this
     // member.
     if (id === this.#etcdDirectory.memberId) return this.options.name;
-    return displayName(this.#etcdDirectory.members.all.find((member) => member.id === id) ?? { id, name: "" });
+    return displayName(
+      this.#etcdDirectory.members.all.find((member) => member.id === id) ?? { id, name: "" },
+    );
   }
 }
 

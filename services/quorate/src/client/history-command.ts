@@ -39,7 +39,8 @@ export function historyCommand(): Command {
       const limit = flags.limit === undefined ? undefined : wholeNumber("--limit", flags.limit);
       if (limit === 0) throw usageError("--limit must be at least 1.");
       const history = await withClient(flags, (client) => client.history(key, { times: true, limit }));
-      // Scripts parse the simple format, so its lines must keep a stable form when standard output isn't a terminal.
+      // Scripts parse the simple format, so its lines must keep a stable form when standard output isn't a
+      // terminal.
       const isForScript = format === "simple" && !process.stdout.isTTY;
       const views = versionViews(history.versions, { ...flags, isHumanReadable: !isForScript });
       const showsRawBytes = format === "simple" && wantsHex(flags);
@@ -54,7 +55,8 @@ export function historyCommand(): Command {
       if (views.some(({ isHidden }) => isHidden))
         process.stderr.write("The data of Secrets is hidden. --show-secrets shows it.\n");
       const truncationHint = historyEndHint(history);
-      // The hint goes to standard error, because scripts read standard output. The `json` and `fields` formats need no hint, because they have fields with the same information.
+      // The hint goes to standard error, because scripts read standard output. The `json` and `fields`
+      // formats need no hint, because they have fields with the same information.
       if ((format === "simple" || format === "table") && truncationHint !== undefined)
         process.stderr.write(`${truncationHint}\n`);
     });
@@ -103,7 +105,10 @@ export function renderHistory(
   }
 }
 
-/** Returns a hint that explains why older versions of the key aren't listed: `--limit` was reached, the history was compacted, or the key never existed. Returns `undefined` if the list is complete. */
+/**
+ * Returns a hint that explains why older versions of the key aren't listed: `--limit` was reached, the
+ * history was compacted, or the key never existed. Returns `undefined` if the list is complete.
+ */
 export function historyEndHint({ versions, compactRevision, more }: KeyHistory): string | undefined {
   if (more) return "There are older versions. Raise --limit to see them.";
   if (compactRevision > 0)
@@ -114,6 +119,12 @@ export function historyEndHint({ versions, compactRevision, more }: KeyHistory):
 function versionLines({ type, revision, keyValue, time, writer, lines }: VersionView): Uint8Array[] {
   const timeSuffix = time === undefined ? "" : `, ${timeCell(time)}`;
   if (type === "delete") return [textLine(`DELETE at revision ${revision}${timeSuffix}`)];
-  const headerLine = textLine(`PUT at revision ${revision}${timeSuffix}${writer === undefined ? "" : `, by ${writer}`}`);
-  return [headerLine, lines === undefined ? keyValue.value : Buffer.from(lines.join("\n")), Buffer.from("\n")];
+  const headerLine = textLine(
+    `PUT at revision ${revision}${timeSuffix}${writer === undefined ? "" : `, by ${writer}`}`,
+  );
+  return [
+    headerLine,
+    lines === undefined ? keyValue.value : Buffer.from(lines.join("\n")),
+    Buffer.from("\n"),
+  ];
 }

@@ -6,22 +6,30 @@ export type KeepsLease = (key: Uint8Array) => boolean;
 
 const ATTEMPTS_MAX = 3;
 
-/** Runs a write whose puts keep the current leases of the given keys. The cluster rejects `ignoreLease` for a key that doesn't exist, so this function first reads which keys exist. The client library's `keepTtl` option is no alternative, because it can't be used in a transaction and needs read permission. */
+/**
+ * Runs a write whose puts keep the current leases of the given keys. The cluster rejects `ignoreLease` for a
+ * key that doesn't exist, so this function first reads which keys exist. The client library's `keepTtl`
+ * option is no alternative, because it can't be used in a transaction and needs read permission.
+ */
 export async function writeKeepingLeases<T>(
   client: Pick<QuorateClient, "range">,
   keys: readonly Uint8Array[],
   write: (keepsLease: KeepsLease) => Promise<T>,
 ): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
-    // If the user may write a key but not read it, the first attempt assumes that the key exists, and later attempts assume that it doesn't.
+    // If the user may write a key but not read it, the first attempt assumes that the key exists, and later
+    // attempts assume that it doesn't.
     const keyExists = await Promise.all(
       keys.map(async (key) => (await checkKeyExists(client, key)) ?? attempt === 1),
     );
-    const existingKeys = new Set(keys.filter((_key, index) => keyExists[index]).map((key) => binaryString(key)));
+    const existingKeys = new Set(
+      keys.filter((_key, index) => keyExists[index]).map((key) => binaryString(key)),
+    );
     try {
       return await write((key) => existingKeys.has(binaryString(key)));
     } catch (error) {
-      // If a key was deleted after it was read, the cluster has rejected the whole write. Try again in that case.
+      // If a key was deleted after it was read, the cluster has rejected the whole write. Try again in that
+      // case.
       const isKeyMissing = error instanceof QuorateError && error.failure === "key-not-found";
       if (!isKeyMissing || existingKeys.size === 0 || attempt === ATTEMPTS_MAX) throw error;
     }
@@ -29,7 +37,10 @@ export async function writeKeepingLeases<T>(
 }
 
 /** Returns whether a key exists, or `undefined` if the user may not read it. */
-async function checkKeyExists(client: Pick<QuorateClient, "range">, key: Uint8Array): Promise<boolean | undefined> {
+async function checkKeyExists(
+  client: Pick<QuorateClient, "range">,
+  key: Uint8Array,
+): Promise<boolean | undefined> {
   try {
     return (await client.range(exactly(key), { countOnly: true })).count > 0;
   } catch (error) {

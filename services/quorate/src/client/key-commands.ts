@@ -38,7 +38,10 @@ interface TxnFlags extends KvFlags {
   readonly elseOnly?: boolean;
 }
 
-/** The exit code of a transaction whose conditions are false. It differs from the exit code of an error (1), so that a script can tell that the failure branch has run. */
+/**
+ * The exit code of a transaction whose conditions are false. It differs from the exit code of an error (1),
+ * so that a script can tell that the failure branch has run.
+ */
 const EXIT_CONDITIONS_FAILED = 3;
 
 export function putCommand(dialect: Dialect): Command {
@@ -60,7 +63,11 @@ export function putCommand(dialect: Dialect): Command {
         flags,
         (client, callOptions) =>
           writeKeepingLeases(client, keepsLeaseByDefault(flags, dialect) ? [key] : [], (keepsLease) =>
-            client.put(key, valueToWrite, { ...options, ...(keepsLease(key) && { ignoreLease: true }), ...callOptions }),
+            client.put(key, valueToWrite, {
+              ...options,
+              ...(keepsLease(key) && { ignoreLease: true }),
+              ...callOptions,
+            }),
           ),
         (result, format) => renderPut(resultEscaper(flags, format)(result), format),
       );
@@ -95,13 +102,16 @@ export function getCommand(dialect: Dialect): Command {
         flags,
         async (client, callOptions) => {
           const result = await client.range(range, { ...options, ...callOptions });
-          // Complain about a key that looks like a prefix only if no such key exists. If the key exists, the user most likely meant exactly that key.
+          // Complain about a key that looks like a prefix only if no such key exists. If the key exists, the
+          // user most likely meant exactly that key.
           if (dialect === "quorate" && result.count === 0) refusePrefixAsKey(range, flags);
           return result;
         },
         (result, format) => {
           const escapedResult = resultEscaper(flags, format)(result);
-          return onlyValues ? valueLines(escapedResult) : renderRange(escapedResult, format, options.countOnly === true);
+          return onlyValues
+            ? valueLines(escapedResult)
+            : renderRange(escapedResult, format, options.countOnly === true);
         },
       );
     });
@@ -123,7 +133,8 @@ export function delCommand(dialect: Dialect): Command {
         const range = deletedRange(key, flags, end, dialect);
         await printCall(
           flags,
-          (client, callOptions) => client.deleteRange(range, { previous: flags.prevKv ?? false, ...callOptions }),
+          (client, callOptions) =>
+            client.deleteRange(range, { previous: flags.prevKv ?? false, ...callOptions }),
           (result, format) => renderDelete(resultEscaper(flags, format)(result), format),
         );
       },
@@ -145,7 +156,8 @@ export function txnCommand(dialect: Dialect, render: typeof renderTransaction = 
     .action(async (flags: TxnFlags) => {
       const text = await readTransaction(flags.interactive ?? false);
       const rules = { dialect, elseOnly: flags.elseOnly ?? false };
-      // The transaction is parsed twice. This first pass validates the text, and collects the keys whose leases must be kept.
+      // The transaction is parsed twice. This first pass validates the text, and collects the keys whose
+      // leases must be kept.
       const keysKeepingLease: Uint8Array[] = [];
       parseTransaction(text, { ...rules, keepsLease: (key) => keysKeepingLease.push(key) > 0 });
       await printCall(

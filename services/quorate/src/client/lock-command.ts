@@ -18,7 +18,10 @@ interface LockFlags extends OutputFlags {
   readonly ttl: string;
 }
 
-/** Builds `quorate lock`, which uses the same lock keys as `etcdctl lock`, so that the two commands exclude each other. */
+/**
+ * Builds `quorate lock`, which uses the same lock keys as `etcdctl lock`, so that the two commands exclude
+ * each other.
+ */
 export function lockCommand(dialect: Dialect): Command {
   return clusterCommand("lock")
     .description("wait for a lock, then run a command, or hold the lock until Ctrl-C")
@@ -44,7 +47,10 @@ export function lockCommand(dialect: Dialect): Command {
     });
 }
 
-/** Prints the key of a held lock or an election's leadership. Then waits until the lock or leadership is lost, or until `signal` is aborted. */
+/**
+ * Prints the key of a held lock or an election's leadership. Then waits until the lock or leadership is lost,
+ * or until `signal` is aborted.
+ */
 export async function holdUntilLost(
   client: QuorateClient,
   { key, lost }: Pick<HeldLock, "key" | "lost">,
@@ -60,7 +66,11 @@ export function printKeys(result: RangeResult, format: OutputFormat): void {
   process.stdout.write(renderRange(resultEscaper({ hex: false }, format)(result), format));
 }
 
-/** Runs a command while the lock is held. The command gets the same environment variables as under `etcdctl lock`. It also gets a fencing token, which it can pass to other systems so that they reject a stale lock holder. */
+/**
+ * Runs a command while the lock is held. The command gets the same environment variables as under
+ * `etcdctl lock`. It also gets a fencing token, which it can pass to other systems so that they reject a
+ * stale lock holder.
+ */
 function runUnderLock(
   lock: HeldLock,
   command: readonly [string, ...string[]],

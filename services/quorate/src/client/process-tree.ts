@@ -1,7 +1,11 @@
 /**
  * Finds every process that the command of `quorate lock` has started, so that all of them can be stopped.
  *
- * A separate process group would be simpler. But Node creates a process group only together with a new session, which has no terminal, so password prompts and Ctrl-Z would fail. Also, `timeout`, `sudo` and shells with job control would leave such a group. So the command stays in this process's group, and its processes are found through their parent pids. On Linux, this process is a subreaper: it adopts orphaned descendants, so that none is missed.
+ * A separate process group would be simpler. But Node creates a process group only together with a new
+ * session, which has no terminal, so password prompts and Ctrl-Z would fail. Also, `timeout`, `sudo` and
+ * shells with job control would leave such a group. So the command stays in this process's group, and its
+ * processes are found through their parent pids. On Linux, this process is a subreaper: it adopts orphaned
+ * descendants, so that none is missed.
  */
 import { execFileSync, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -21,19 +25,32 @@ export interface ProcessEntry {
 const PR_SET_CHILD_SUBREAPER = 36;
 const WNOHANG = 1;
 
-/** The watchdog's shell script. The script waits for a line on standard input. If the input ends without a line, `quorate lock` has been killed. The script then kills all processes that have the environment variable given in `$0`. It does so three times, to catch processes that were started meanwhile. */
+/**
+ * The watchdog's shell script. The script waits for a line on standard input. If the input ends without a
+ * line, `quorate lock` has been killed. The script then kills all processes that have the environment
+ * variable given in `$0`. It does so three times, to catch processes that were started meanwhile.
+ */
 const WATCHDOG_SCRIPT = `read -r line || for round in 1 2 3; do
   kill -KILL $(grep -lzxF "$0" /proc/[0-9]*/environ | cut -d/ -f3)
 done`;
 
 /** Tracks the child processes that the current process starts from now on, with all their descendants. */
 export class ProcessTree implements Disposable {
-  /** Variables to add to the command's environment. The watchdog finds the command's processes by these variables, because the processes have no common parent once this process has been killed. */
+  /**
+   * Variables to add to the command's environment. The watchdog finds the command's processes by these
+   * variables, because the processes have no common parent once this process has been killed.
+   */
   readonly environment: Readonly<Record<string, string>>;
   readonly #cleanUp = new DisposableStack();
-  /** The pids of child processes that don't belong to the command: the watchdog, and for example the `tee` of a shell's `> >(tee log)`. */
+  /**
+   * The pids of child processes that don't belong to the command: the watchdog, and for example the `tee` of
+   * a shell's `> >(tee log)`.
+   */
   readonly #unrelatedChildPids: ReadonlySet<number>;
-  /** The processes that the previous scan found. On systems other than Linux, `init` adopts orphans, so they can be found only through this list. */
+  /**
+   * The processes that the previous scan found. On systems other than Linux, `init` adopts orphans, so they
+   * can be found only through this list.
+   */
   #lastScan: readonly ProcessEntry[] = [];
   #ownProcess: ProcessEntry | undefined;
   #reapZombie: ((pid: number) => void) | undefined;
@@ -55,7 +72,8 @@ export class ProcessTree implements Disposable {
   }
 
   /**
-   * Scans the process list, and returns the tracked processes that are still running, parents before their children. Also reaps adopted orphans that have exited.
+   * Scans the process list, and returns the tracked processes that are still running, parents before their
+   * children. Also reaps adopted orphans that have exited.
    *
    * @param commandPid The pid of the command's own process, which Node reaps itself.
    */
@@ -66,9 +84,15 @@ export class ProcessTree implements Disposable {
     const children = (childrenByParentPid.get(process.pid) ?? []).filter(
       ({ pid }) => !this.#unrelatedChildPids.has(pid),
     );
-    const previouslySeenPids = new Set(this.#reapZombie === undefined ? this.#lastScan.map(({ pid }) => pid) : []);
-    const descendants = new Set([...children, ...allProcesses.filter(({ pid }) => previouslySeenPids.has(pid))]);
-    for (const { pid } of descendants) for (const child of childrenByParentPid.get(pid) ?? []) descendants.add(child);
+    const previouslySeenPids = new Set(
+      this.#reapZombie === undefined ? this.#lastScan.map(({ pid }) => pid) : [],
+    );
+    const descendants = new Set([
+      ...children,
+      ...allProcesses.filter(({ pid }) => previouslySeenPids.has(pid)),
+    ]);
+    for (const { pid } of descendants)
+      for (const child of childrenByParentPid.get(pid) ?? []) descendants.add(child);
     for (const { pid, isZombie } of children) if (isZombie && pid !== commandPid) this.#reapZombie?.(pid);
     this.#lastScan = [...descendants].filter(({ isZombie }) => !isZombie);
     return this.#lastScan;
@@ -87,20 +111,27 @@ export class ProcessTree implements Disposable {
       this.#reapZombie = (pid) => void waitpid(pid, null, WNOHANG);
   }
 
-  /** Starts a watchdog process that kills the command if this process is killed. This process can't react to SIGKILL, so without the watchdog the lock would expire while the command keeps running. */
+  /**
+   * Starts a watchdog process that kills the command if this process is killed. This process can't react to
+   * SIGKILL, so without the watchdog the lock would expire while the command keeps running.
+   */
   #startWatchdog(markerAssignment: string): void {
     const watchdog = spawn("/bin/sh", ["-c", WATCHDOG_SCRIPT, markerAssignment], {
       detached: true,
       stdio: ["pipe", "ignore", "ignore"],
       env: { PATH: `/usr/bin:/bin:${process.env.PATH ?? ""}` },
     });
-    // In a container image without a shell, the watchdog can't start. That error is ignored, because the command stops when the container stops.
+    // In a container image without a shell, the watchdog can't start. That error is ignored, because the
+    // command stops when the container stops.
     for (const emitter of [watchdog, watchdog.stdin]) emitter.on("error", () => undefined);
     this.#cleanUp.defer(() => void watchdog.stdin.end("\n"));
   }
 }
 
-/** Returns true if /proc exists and belongs to this process's PID namespace. If /proc belongs to another namespace, its pids refer to different processes. */
+/**
+ * Returns true if /proc exists and belongs to this process's PID namespace. If /proc belongs to another
+ * namespace, its pids refer to different processes.
+ */
 function isProcFsOfOwnNamespace(): boolean {
   try {
     return readlinkSync("/proc/self") === `${process.pid}`;
@@ -133,7 +164,8 @@ function readProcStat(pid: string): ProcessEntry | [] {
   } catch {
     return []; // the process has just exited
   }
-  // In /proc/PID/stat, the program's name in parentheses comes before these fields. The name may contain any character, so search for the last ")".
+  // In /proc/PID/stat, the program's name in parentheses comes before these fields. The name may contain any
+  // character, so search for the last ")".
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const [state, parent, group, session, , foregroundGroup] = fields;
   const threadCount = Number(fields[17]);

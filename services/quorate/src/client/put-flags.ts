@@ -25,7 +25,10 @@ export function putOptions(flags: PutFlags, value: Uint8Array | undefined): PutO
   return { ...(lease !== 0n && { lease }), previous, ignoreValue, ignoreLease };
 }
 
-/** Returns true if `quorate put` keeps the key's current lease, which it does unless a flag says otherwise. `etcdctl put` detaches the lease instead, which makes the key permanent. */
+/**
+ * Returns true if `quorate put` keeps the key's current lease, which it does unless a flag says otherwise.
+ * `etcdctl put` detaches the lease instead, which makes the key permanent.
+ */
 export function keepsLeaseByDefault(
   { lease, ignoreValue, ignoreLease }: PutFlags,
   dialect: Dialect,

@@ -76,7 +76,8 @@ export function keyRange(key: Bytes, flags: KeyFlags, end?: Bytes): KeyRange {
   if (flags.prefix === true) return key.length === 0 ? everyKey() : prefix(key);
   if (flags.fromKey === true) return key.length === 0 ? everyKey() : startingAt(key);
   if (key.length === 0) throw usageError("The key is empty. Use --prefix for all keys.", ToolExit.FAILED);
-  // As in etcdctl, an empty range end selects only the key itself. If the empty range end were sent to the cluster, it would select this key and all following keys.
+  // As in etcdctl, an empty range end selects only the key itself. If the empty range end were sent to the
+  // cluster, it would select this key and all following keys.
   return rangeEnd?.length ? between(key, rangeEnd) : exactly(key);
 }
 

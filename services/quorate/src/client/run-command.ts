@@ -30,7 +30,9 @@ export interface RunOptions {
 }
 
 /**
- * Runs the command of `quorate lock` in this terminal, and returns when the lock may be released. Signals are forwarded to all processes of the command. If the lock is lost, or can't be renewed in time, these processes are terminated.
+ * Runs the command of `quorate lock` in this terminal, and returns when the lock may be released. Signals are
+ * forwarded to all processes of the command. If the lock is lost, or can't be renewed in time, these
+ * processes are terminated.
  *
  * @returns The exit code, or 128 plus the number of the signal that killed the command.
  * @throws {CommandError} The command can't be started, or was terminated because the lock was lost.
@@ -52,7 +54,8 @@ export async function runCommand(
     throw new CommandError(`Cannot run ${program}: ${reason}.`, 1, { cause });
   }
   const signal = await command.waitForDescendants(awaitsBackground);
-  // If a signal has interrupted the command's background processes, report a failure even though the command itself exited with 0.
+  // If a signal has interrupted the command's background processes, report a failure even though the command
+  // itself exited with 0.
   if (child.exitCode === 0 && signal !== undefined) return signalExitCode(signal);
   return child.exitCode ?? signalExitCode(child.signalCode ?? "SIGKILL");
 }
@@ -69,7 +72,9 @@ class RunningCommand implements Disposable {
   #hasSentSigterm = false;
   /** The deadline, in `performance.now()` time, after which all processes of the command get SIGKILL. */
   #sigkillDeadline = Infinity;
-  /** The error message to report, if the command was terminated because the lock was lost or about to expire. */
+  /**
+   * The error message to report, if the command was terminated because the lock was lost or about to expire.
+   */
   #lockLossMessage: string | undefined;
 
   constructor(
@@ -77,7 +82,8 @@ class RunningCommand implements Disposable {
     private readonly tree: ProcessTree,
     private readonly lock: Lock,
   ) {
-    // The lock's lease is renewed when two thirds of its TTL are left. The grace period takes at most a sixth of the TTL, so that most of the remaining time is available for retries during a leader failover.
+    // The lock's lease is renewed when two thirds of its TTL are left. The grace period takes at most a sixth
+    // of the TTL, so that most of the remaining time is available for retries during a leader failover.
     this.#lockLossGraceMs = Math.min(LOCK_LOSS_GRACE_MS_MAX, lock.remainingMs / 6);
     for (const signal of FORWARDED_SIGNALS) this.#onSignal(signal, () => this.#forwardSignal(signal));
     this.#onSignal("SIGCHLD", () => void tree.scanRunning(child.pid));
@@ -87,14 +93,17 @@ class RunningCommand implements Disposable {
   /**
    * Waits for the processes that outlive the command.
    *
-   * @returns The signal that interrupted this wait. `undefined` if there was none, or if a signal had already arrived before the wait.
+   * @returns The signal that interrupted this wait. `undefined` if there was none, or if a signal had already
+   *   arrived before the wait.
    * @throws {CommandError} The command was terminated because the lock was lost or about to expire.
    */
   async waitForDescendants(awaitsBackground: boolean): Promise<NodeJS.Signals | undefined> {
     const wasInterrupted = this.#receivedSignal !== undefined;
-    // A process that forks and exits during a scan of the process list can hide its child from that scan. So wait for two empty scans in a row.
+    // A process that forks and exits during a scan of the process list can hide its child from that scan. So
+    // wait for two empty scans in a row.
     for (let emptyScans = 0, pauseCount = 0; emptyScans < 2;) {
-      if (this.#receivedSignal !== undefined || this.child.signalCode !== null) this.#terminateWithin(LEFTOVER_PROCESS_GRACE_MS);
+      if (this.#receivedSignal !== undefined || this.child.signalCode !== null)
+        this.#terminateWithin(LEFTOVER_PROCESS_GRACE_MS);
       const isStopping = this.#sigkillDeadline < Infinity;
       const remainingProcesses = this.tree
         .scanRunning(this.child.pid)
@@ -111,8 +120,11 @@ class RunningCommand implements Disposable {
       pauseCount += 1;
     }
     if (this.#lockLossMessage === undefined) return wasInterrupted ? undefined : this.#receivedSignal;
-    // If the lock is about to expire, wait until it is lost or renewed. Otherwise the caller would try to release the lock while the cluster is unreachable, and the resulting error would hide the error thrown below.
-    while (!this.lock.lost.aborted && this.lock.remainingMs < this.#lockLossGraceMs) await pause(LOCK_CHECK_INTERVAL_MS);
+    // If the lock is about to expire, wait until it is lost or renewed. Otherwise the caller would try to
+    // release the lock while the cluster is unreachable, and the resulting error would hide the error thrown
+    // below.
+    while (!this.lock.lost.aborted && this.lock.remainingMs < this.#lockLossGraceMs)
+      await pause(LOCK_CHECK_INTERVAL_MS);
     throw new CommandError(this.#lockLossMessage);
   }
 
@@ -125,7 +137,10 @@ class RunningCommand implements Disposable {
     this.#cleanUp.defer(() => void process.off(signal, listener));
   }
 
-  /** Forwards a signal to the command, without a deadline for SIGKILL. The command may take long to clean up, or may keep running, as a shell does after Ctrl-C. The lock is held meanwhile. */
+  /**
+   * Forwards a signal to the command, without a deadline for SIGKILL. The command may take long to clean up,
+   * or may keep running, as a shell does after Ctrl-C. The lock is held meanwhile.
+   */
   #forwardSignal(signal: NodeJS.Signals): void {
     this.#receivedSignal = signal;
     this.tree.scanRunning(this.child.pid);
@@ -161,13 +176,15 @@ class RunningCommand implements Disposable {
   #signalAllProcesses(signal: NodeJS.Signals): void {
     this.#hasSentSigterm ||= signal === "SIGTERM";
     const descendants = this.tree.scanRunning(this.child.pid).filter(({ pid }) => pid !== this.child.pid);
-    // Use `process.kill`, because `child.kill` would emit a permission error as an `error` event, which is reported as a failure to start the command.
+    // Use `process.kill`, because `child.kill` would emit a permission error as an `error` event, which is
+    // reported as a failure to start the command.
     const isAlive = this.child.exitCode === null && this.child.signalCode === null;
     for (const { pid } of isAlive ? [this.child, ...descendants] : descendants) {
       try {
         if (pid !== undefined) process.kill(pid, signal);
       } catch {
-        // The process has just exited, or belongs to another user. A process of another user can't be signalled, so the lock is held until it exits.
+        // The process has just exited, or belongs to another user. A process of another user can't be
+        // signalled, so the lock is held until it exits.
       }
     }
   }

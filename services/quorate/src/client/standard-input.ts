@@ -5,10 +5,17 @@ import { transactionText } from "./txn-text";
 import { trimGoSpace } from "./txn-args";
 
 /** The prompts that `etcdctl txn --interactive` prints before the three blocks of a transaction. */
-const TXN_BLOCK_TITLES = ["compares:", "success requests (get, put, del):", "failure requests (get, put, del):"];
+const TXN_BLOCK_TITLES = [
+  "compares:",
+  "success requests (get, put, del):",
+  "failure requests (get, put, del):",
+];
 /** The largest value that a member's `--max-request-bytes` can allow. */
 const VALUE_BYTES_MAX = 16 * 2 ** 20;
-/** The maximum size of a transaction's text. It is four times the maximum value, because an escaped byte (`\xNN`) takes four characters. */
+/**
+ * The maximum size of a transaction's text. It is four times the maximum value, because an escaped byte
+ * (`\xNN`) takes four characters.
+ */
 const TEXT_BYTES_MAX = 4 * VALUE_BYTES_MAX;
 /** The approximate memory overhead of one stored line, in addition to its text. */
 const LINE_OVERHEAD_BYTES = 64;
@@ -28,7 +35,8 @@ export async function readValue(): Promise<Uint8Array> {
 }
 
 /**
- * Reads the text of a transaction from standard input. From a pipe or file, reads all input. From a terminal or in interactive mode, stops at the empty line that ends the third block.
+ * Reads the text of a transaction from standard input. From a pipe or file, reads all input. From a terminal
+ * or in interactive mode, stops at the empty line that ends the third block.
  *
  * @param isInteractive Prints the title of each block before it is read.
  */

@@ -1,7 +1,10 @@
 import { usageError } from "../terminal/command-error";
 import { byteToArg } from "../terminal/arg-bytes";
 
-/** Matches one argument of a transaction line: a text in double or single quotes, or else everything up to the next space. */
+/**
+ * Matches one argument of a transaction line: a text in double or single quotes, or else everything up to the
+ * next space.
+ */
 const ARG_PATTERN = /"[^"\\]*(?:\\.[^"\\]*)*"|'[^']*'|[^\t\n\f\r ]+/gs;
 const QUOTED_ARG_PATTERN = /^(?:"[^"\\]*(?:\\.[^"\\]*)*"|'[^']*')$/s;
 const GO_ESCAPE_PATTERN = /\\(?:x(\p{AHex}{2})|([0-3][0-7]{2})|u(\p{AHex}{4})|U(\p{AHex}{8})|.)/gsu;
@@ -18,7 +21,10 @@ const SIMPLE_ESCAPES: Readonly<Record<string, string>> = {
 };
 const WHITESPACE_PATTERN = /\p{White_Space}/u;
 
-/** Trims whitespace from both ends of a line, as Go's `strings.TrimSpace` does. JavaScript's `trim` would also remove U+FEFF from the end of a value. */
+/**
+ * Trims whitespace from both ends of a line, as Go's `strings.TrimSpace` does. JavaScript's `trim` would also
+ * remove U+FEFF from the end of a value.
+ */
 export function trimGoSpace(line: string): string {
   let start = 0;
   let end = line.length;
@@ -49,7 +55,10 @@ export function unquote(arg: string): string {
   return arg.startsWith("'") ? inner : inner.replace(GO_ESCAPE_PATTERN, decodeEscape);
 }
 
-function decodeEscape(escape: string, ...[hex, octal, fourDigitHex, eightDigitHex]: (string | undefined)[]): string {
+function decodeEscape(
+  escape: string,
+  ...[hex, octal, fourDigitHex, eightDigitHex]: (string | undefined)[]
+): string {
   if (hex !== undefined) return byteToArg(parseInt(hex, 16));
   if (octal !== undefined) return byteToArg(parseInt(octal, 8));
   const codePoint = parseInt(fourDigitHex ?? eightDigitHex ?? "", 16);

@@ -28,13 +28,22 @@ import { wholeNumber } from "../terminal/whole-number";
 
 export interface TransactionRules {
   readonly dialect: Dialect;
-  /** Allows writes in the transaction's failure branch (the third block) even if the success branch (the second block) is empty. */
+  /**
+   * Allows writes in the transaction's failure branch (the third block) even if the success branch (the
+   * second block) is empty.
+   */
   readonly elseOnly?: boolean;
-  /** Called for each put that has no flag about its lease. Returns true if the put must keep the key's current lease. */
+  /**
+   * Called for each put that has no flag about its lease. Returns true if the put must keep the key's current
+   * lease.
+   */
   readonly keepsLease?: KeepsLease;
 }
 
-/** Decodes the bytes of a transaction file as an editor may have saved it. UTF-16 is converted. Otherwise all bytes are preserved, except that CR is treated as the line ending if the file contains no LF. */
+/**
+ * Decodes the bytes of a transaction file as an editor may have saved it. UTF-16 is converted. Otherwise all
+ * bytes are preserved, except that CR is treated as the line ending if the file contains no LF.
+ */
 export function transactionText(bytes: Buffer): string {
   if (detectTextEncoding(bytes) !== "utf-8") return decodeTextFile(bytes);
   const text = bytesToArg(bytes);
@@ -80,7 +89,8 @@ export function parseTransaction(
     then: parseLines(then, (line) => parseOperation(line, rules)),
     otherwise: parseLines(otherwise, (line) => parseOperation(line, rules)),
   };
-  const elseOnlyWriteLine = then.length === 0 ? otherwise.find((line) => splitLine(line)[0] !== "get") : undefined;
+  const elseOnlyWriteLine =
+    then.length === 0 ? otherwise.find((line) => splitLine(line)[0] !== "get") : undefined;
   if (elseOnlyWriteLine !== undefined && rules.dialect === "quorate" && rules.elseOnly !== true)
     throw usageError(
       `txn: "${elseOnlyWriteLine}" follows two empty lines, so it would run only if a condition fails. Remove one of them, or add --else-only.`,
@@ -100,7 +110,10 @@ function parseLines<T>(lines: readonly string[], parse: (line: string) => T): T[
   });
 }
 
-/** Matches a condition such as `mod("key") = "0"`. The compared value must not begin with an operator character, so that `>=` isn't read as `>` followed by a value. */
+/**
+ * Matches a condition such as `mod("key") = "0"`. The compared value must not begin with an operator
+ * character, so that `>=` isn't read as `>` followed by a value.
+ */
 const CONDITION_PATTERN =
   /^(\w+)\s*\(\s*("[^"\\]*(?:\\.[^"\\]*)*"|'[^']*'|`[^`]*`|[^"()\s]+)\s*\)\s*(=|!=|<|>)\s*([^\s=<>].*)$/s;
 
@@ -139,8 +152,19 @@ function unquoteOperand(text: string): string {
   return /^`([^`]*)`$/.exec(text)?.[1] ?? unquote(text);
 }
 
-/** The flags of a transaction's operations that take a value, as in `--limit=5` or `--limit 5`. All other flags are booleans, as in `--prefix` or `--prefix=false`. */
-const VALUE_FLAGS = new Set(["lease", "limit", "rev", "sort-by", "order", "consistency", ...REVISION_BOUND_FLAGS]);
+/**
+ * The flags of a transaction's operations that take a value, as in `--limit=5` or `--limit 5`. All other
+ * flags are booleans, as in `--prefix` or `--prefix=false`.
+ */
+const VALUE_FLAGS = new Set([
+  "lease",
+  "limit",
+  "rev",
+  "sort-by",
+  "order",
+  "consistency",
+  ...REVISION_BOUND_FLAGS,
+]);
 const OPERATION_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
   ["put", ["lease", "prev-kv", "ignore-value", "ignore-lease"]],
   [
@@ -212,7 +236,8 @@ function splitArgs(args: readonly string[], allowedFlags: readonly string[]): Sp
       positional.push(args[index]!);
       continue;
     }
-    if (!allowedFlags.includes(name)) throw usageError(`--${name} is not one of --${allowedFlags.join(", --")}.`);
+    if (!allowedFlags.includes(name))
+      throw usageError(`--${name} is not one of --${allowedFlags.join(", --")}.`);
     const isValueInNextArg = value === undefined && VALUE_FLAGS.has(name);
     if (isValueInNextArg) index += 1;
     const field = name.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase());

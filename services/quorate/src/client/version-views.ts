@@ -17,14 +17,19 @@ export interface VersionView extends KeyVersion {
   readonly writer?: string | undefined;
   /** The readable lines that are shown instead of the value's bytes. */
   readonly lines?: readonly string[] | undefined;
-  /** True if the value contains the data of a Kubernetes Secret. The value is then removed from `keyValue`. */
+  /**
+   * True if the value contains the data of a Kubernetes Secret. The value is then removed from `keyValue`.
+   */
   readonly isHidden?: boolean;
 }
 
 export interface ViewOptions extends DifferenceFlags {
   /** Shows full values instead of differences. */
   readonly full?: boolean;
-  /** False if a script may read the output. In that case only Kubernetes objects are reformatted, and other values are printed raw. */
+  /**
+   * False if a script may read the output. In that case only Kubernetes objects are reformatted, and other
+   * values are printed raw.
+   */
   readonly isHumanReadable: boolean;
 }
 
@@ -42,24 +47,31 @@ export function versionViews(versions: readonly KeyVersion[], options: ViewOptio
   });
 }
 
-function putView(version: KeyVersion, previousVersion: KeyVersion | undefined, options: ViewOptions): VersionView {
+function putView(
+  version: KeyVersion,
+  previousVersion: KeyVersion | undefined,
+  options: ViewOptions,
+): VersionView {
   const { keyValue, revision, isNew, time } = version;
   const { keyText: key, value } = keyValue;
   const compareOptions = { ...options, earliest: time?.earliest };
-  const comparison = previousVersion && compareValues(key, previousVersion.keyValue.value, value, compareOptions);
+  const comparison =
+    previousVersion && compareValues(key, previousVersion.keyValue.value, value, compareOptions);
   const creationChange = isNew
     ? describeChange({ key, before: undefined, after: value }, compareOptions)
     : undefined;
   const object = describeObject(key, value, { ...options, revision });
   const isHidden = object?.hasHidden === true;
-  // An application may store a Kubernetes manifest as JSON under its own key. Such a value isn't treated as a Kubernetes object, unless it contains a Secret.
+  // An application may store a Kubernetes manifest as JSON under its own key. Such a value isn't treated as a
+  // Kubernetes object, unless it contains a Secret.
   const isKubernetes =
     object !== undefined &&
     (isHidden || parseRegistryKey(key) !== undefined || decodeValue(value).format !== "json");
   const isStructuredValue =
     comparison?.differences.some(({ path, lines }) => path !== "" || lines !== undefined) === true;
   const showsDifferences =
-    options.full !== true && (isKubernetes ? object.text !== "" : isStructuredValue && options.isHumanReadable);
+    options.full !== true &&
+    (isKubernetes ? object.text !== "" : isStructuredValue && options.isHumanReadable);
   const fullLines = isKubernetes ? (object.text.trimEnd() || `(${object.title})`).split("\n") : undefined;
   return {
     ...version,

@@ -69,7 +69,11 @@ export function warnOfInterruption(): void {
   process.stderr.write("Nobody serves this watch: trying on. `quorate doctor` tells why.\n");
 }
 
-/** Renders a watch event as etcdctl does: the event's type, the previous key and value if requested, and the new key and value. In the `json` and `fields` formats, each event is a separate WatchResponse, with only a revision in the header. */
+/**
+ * Renders a watch event as etcdctl does: the event's type, the previous key and value if requested, and the
+ * new key and value. In the `json` and `fields` formats, each event is a separate WatchResponse, with only a
+ * revision in the header.
+ */
 export function renderEvent(event: WatchEvent, format: OutputFormat): Uint8Array {
   const { type, revision, keyValue, previous } = event;
   switch (format) {

@@ -1,6 +1,9 @@
 import { CommandError } from "../terminal/command-error";
 
-/** Matches a NATS inbox subject. Every user may subscribe to its inbox in its own cluster, so a denied inbox suggests that the cluster name is wrong. */
+/**
+ * Matches a NATS inbox subject. Every user may subscribe to its inbox in its own cluster, so a denied inbox
+ * suggests that the cluster name is wrong.
+ */
 const INBOX_SUBJECT_PATTERN = /^quorate\.[^.]+\.inbox\./;
 
 /**

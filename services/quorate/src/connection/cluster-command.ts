@@ -9,7 +9,10 @@ export interface OutputFlags extends ConnectionFlags {
   readonly writeOut?: string;
 }
 
-/** Creates a subcommand that connects to a running cluster, and adds the connection and login flags that all such commands have. */
+/**
+ * Creates a subcommand that connects to a running cluster, and adds the connection and login flags that all
+ * such commands have.
+ */
 export function clusterCommand(name: string): Command {
   return brokerOptions(endpointOptions(new Command(name)))
     .option(
@@ -56,7 +59,11 @@ export function exactOption(): Option {
 
 /** Adds the flags that select a range of keys. */
 export function keyOptions(command: Command): Command {
-  return addPrefixAndFromKeyFlags(command).option("--range-end <key>", "up to, but without, this key", argToBytes);
+  return addPrefixAndFromKeyFlags(command).option(
+    "--range-end <key>",
+    "up to, but without, this key",
+    argToBytes,
+  );
 }
 
 /** Adds the arguments `<key>` and `[range-end]`, and the flags that can replace the range end. */

@@ -6,13 +6,19 @@ import * as z from "zod";
 /** Default data directory of a development cluster. */
 export const DATA_DIR_DEFAULT = ".quorate/dev";
 
-/** The default name of the cluster that `quorate dev` starts. Other commands also use this name if the user names no cluster. */
+/**
+ * The default name of the cluster that `quorate dev` starts. Other commands also use this name if the user
+ * names no cluster.
+ */
 export const CLUSTER_DEFAULT = "dev";
 
 const SERVICES = ["nats-server", "raft-node", "watch-fanout", "kv-gateway", "backup-agent"] as const;
 export type ServiceName = (typeof SERVICES)[number];
 
-/** The contents of `cluster.json` in the data directory of a development cluster. The file lists the cluster's processes for other commands, scripts and tests. */
+/**
+ * The contents of `cluster.json` in the data directory of a development cluster. The file lists the cluster's
+ * processes for other commands, scripts and tests.
+ */
 export interface ClusterFile {
   readonly cluster: string;
   readonly natsUrl: string;
@@ -30,7 +36,10 @@ export interface ClusterProcess {
   readonly clientUrl?: string;
   readonly url?: string;
   readonly status: ProcessStatus;
-  /** The process's command line. It is used to recognize the process if it is still running after its supervisor was killed. */
+  /**
+   * The process's command line. It is used to recognize the process if it is still running after its
+   * supervisor was killed.
+   */
   readonly command: readonly string[];
 }
 
@@ -56,7 +65,9 @@ export function writeClusterFile(dataDir: string, file: ClusterFile): void {
   writeJsonFile(clusterFilePath(dataDir), CLUSTER_FILE_FORMAT, file, 0o644);
 }
 
-/** Reads the `cluster.json` of a development cluster. Returns `undefined` if the file is missing or corrupt. */
+/**
+ * Reads the `cluster.json` of a development cluster. Returns `undefined` if the file is missing or corrupt.
+ */
 export function readClusterFile(dataDir: string): ClusterFile | undefined {
   return tryReadJsonFile(clusterFilePath(dataDir), CLUSTER_FILE_FORMAT);
 }

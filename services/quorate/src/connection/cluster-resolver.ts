@@ -1,5 +1,6 @@
 /**
- * Decides which cluster a command connects to, and how the command logs in. The first of these sources that is present wins:
+ * Decides which cluster a command connects to, and how the command logs in. The first of these sources that
+ * is present wins:
  *
  * 1. `--endpoints`
  * 2. the broker flags, such as `--nats-url`, or `--data-dir`
@@ -25,7 +26,10 @@ import { clusterAt, isListening, localCluster, type DiscoveredCluster } from "./
 const DEFAULT_TIMEOUT_SECONDS = 5;
 
 /**
- * Returns the flags for connecting to etcd-style gRPC endpoints, with missing flags filled in from etcdctl's environment variables. Returns `undefined` if the command connects through a NATS broker instead. `ETCDCTL_ENDPOINTS` has low precedence, because people set it for a whole shell session, often to a more important cluster.
+ * Returns the flags for connecting to etcd-style gRPC endpoints, with missing flags filled in from etcdctl's
+ * environment variables. Returns `undefined` if the command connects through a NATS broker instead.
+ * `ETCDCTL_ENDPOINTS` has low precedence, because people set it for a whole shell session, often to a more
+ * important cluster.
  *
  * @throws {CommandError} A flag that needs `--endpoints` is given without it.
  */
@@ -49,7 +53,8 @@ export function resolveEndpointFlags(
 }
 
 /**
- * Returns the files that `quorate init` has set up for the cluster that the flags select: the administrator's directory, or this machine's member.
+ * Returns the files that `quorate init` has set up for the cluster that the flags select: the administrator's
+ * directory, or this machine's member.
  *
  * @throws {CommandError} `admin/` is missing or corrupt.
  */
@@ -78,7 +83,8 @@ export function findInstallation(
  * Returns the address of the cluster's brokers. With `--data-dir`, environment variables are ignored.
  *
  * @param user The broker user whose secret is read from a member's data directory.
- * @throws {CommandError} `--data-dir` has no development cluster, `--timeout` is invalid, or `--endpoints` is given.
+ * @throws {CommandError} `--data-dir` has no development cluster, `--timeout` is invalid, or `--endpoints` is
+ *   given.
  */
 export async function resolveClusterAddress(
   givenFlags: ConnectionFlags,
@@ -122,7 +128,10 @@ export async function resolveClusterAddress(
   };
 }
 
-/** Returns true if flags, variables, an installation or a running development cluster determine which brokers to use. Otherwise a command would try any broker on this machine. */
+/**
+ * Returns true if flags, variables, an installation or a running development cluster determine which brokers
+ * to use. Otherwise a command would try any broker on this machine.
+ */
 export function choosesCluster(flags: ConnectionFlags): boolean {
   const { natsUrl, dataDir } = { ...brokerFlagsFromEnv(process.env), ...flags };
   return (natsUrl ?? dataDir ?? findInstallation(flags)) !== undefined || runsDevelopmentCluster();
@@ -132,7 +141,11 @@ function runsDevelopmentCluster(): boolean {
   return readClusterFile(resolve(DATA_DIR_DEFAULT))?.supervisor !== undefined;
 }
 
-/** Returns the broker login that `quorate init` has set up. The login of an installed member is used only while that member's broker is listening, because another cluster may run on this machine while the member is stopped. */
+/**
+ * Returns the broker login that `quorate init` has set up. The login of an installed member is used only
+ * while that member's broker is listening, because another cluster may run on this machine while the member
+ * is stopped.
+ */
 async function installationLogin(
   installation: AdminDirectory | InstalledMember | undefined,
   user: MemberUser,
@@ -142,7 +155,10 @@ async function installationLogin(
   return login && (await isListening(login.natsUrl)) ? login : undefined;
 }
 
-/** Returns the path of the secret for a development cluster's broker. Only the backup user needs a secret there, to read the members' state. */
+/**
+ * Returns the path of the secret for a development cluster's broker. Only the backup user needs a secret
+ * there, to read the members' state.
+ */
 function developmentCredentials(dataDir: string, user: MemberUser): string | undefined {
   const path = serviceCredentialsPath(dataDir);
   return user === "backup" && existsSync(path) ? path : undefined;
@@ -157,7 +173,10 @@ async function discoverCluster(
   return { servers, cluster: cluster ?? (await clusterAt(servers, flags)) };
 }
 
-/** Adds the broker login to the flags. With `--data-dir`, the login comes from that member's data directory. Otherwise it comes from environment variables. */
+/**
+ * Adds the broker login to the flags. With `--data-dir`, the login comes from that member's data directory.
+ * Otherwise it comes from environment variables.
+ */
 function withBrokerLogin(flags: ConnectionFlags, env: NodeJS.ProcessEnv, user: MemberUser): ConnectionFlags {
   const { dataDir, ...otherFlags } = flags;
   if (dataDir === undefined) return { ...brokerFlagsFromEnv(env), ...flags };
@@ -175,7 +194,9 @@ const BROKER_VARIABLES = {
 } as const satisfies Partial<Record<keyof ConnectionFlags, string>>;
 const BROKER_FLAGS = Object.keys(BROKER_VARIABLES) as (keyof typeof BROKER_VARIABLES)[];
 
-/** Reads the broker connection flags from environment variables. Quorate's services use the same variables. */
+/**
+ * Reads the broker connection flags from environment variables. Quorate's services use the same variables.
+ */
 function brokerFlagsFromEnv(env: NodeJS.ProcessEnv): ConnectionFlags {
   return Object.fromEntries(
     Object.entries(BROKER_VARIABLES).flatMap(([flag, variable]) =>

@@ -77,7 +77,10 @@ export async function withEndpoints<T>(
   return await action(client, { servers: [], isDevelopment: false, transport });
 }
 
-/** Calls `connect`. If the broker rejects credentials that were found on this machine (and not given by the user), connects again without credentials. */
+/**
+ * Calls `connect`. If the broker rejects credentials that were found on this machine (and not given by the
+ * user), connects again without credentials.
+ */
 export async function withDiscoveredLogin<T>(
   address: ClusterAddress,
   connect: (address: ClusterAddress) => Promise<T>,
@@ -93,7 +96,10 @@ export async function withDiscoveredLogin<T>(
 
 async function connect(
   address: ClusterAddress,
-  { denied, credentials }: { readonly denied: BrokerDenialGuard; readonly credentials: Credentials | undefined },
+  {
+    denied,
+    credentials,
+  }: { readonly denied: BrokerDenialGuard; readonly credentials: Credentials | undefined },
 ): Promise<QuorateClient> {
   try {
     return await withDiscoveredLogin(address, ({ servers, cluster, timeoutMs, flags }) => {

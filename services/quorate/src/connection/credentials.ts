@@ -4,7 +4,10 @@ import { withTerminal } from "../terminal/prompt";
 import type { ConnectionFlags } from "./cluster-address";
 import { shellQuote } from "../terminal/command-name";
 
-/** The environment variables for the user and the password, in order of precedence. The `ETCDCTL_*` variables apply even if the command connects through a broker. */
+/**
+ * The environment variables for the user and the password, in order of precedence. The `ETCDCTL_*` variables
+ * apply even if the command connects through a broker.
+ */
 const LOGIN_VARIABLES = {
   user: ["QUORATE_USER", "ETCDCTL_USER"],
   password: ["QUORATE_PASSWORD", "ETCDCTL_PASSWORD"],
@@ -17,7 +20,8 @@ const LOGIN_VARIABLES = {
 const promptedPasswords = new Map<string, Promise<string>>();
 
 /**
- * Returns the credentials from `--user` or from the environment. As in etcdctl, `--user` may be `NAME:PASSWORD`, unless the password is given separately. If there is no password, prompts for it.
+ * Returns the credentials from `--user` or from the environment. As in etcdctl, `--user` may be
+ * `NAME:PASSWORD`, unless the password is given separately. If there is no password, prompts for it.
  *
  * @throws {CommandError} The password is missing, and there is no terminal.
  */
@@ -33,11 +37,13 @@ export async function resolveCredentials(
   }
   // A password in `--user NAME:PASSWORD` takes precedence over the variable.
   const separatePassword =
-    flags.password ?? (flags.user?.includes(":") ? undefined : firstSetVariable(env, LOGIN_VARIABLES.password));
+    flags.password ??
+    (flags.user?.includes(":") ? undefined : firstSetVariable(env, LOGIN_VARIABLES.password));
   if (separatePassword) return { user: userText, password: separatePassword };
   const colonIndex = userText.indexOf(":");
   if (colonIndex === 0) throw usageError("--user has no name before the colon.");
-  if (colonIndex > 0) return { user: userText.slice(0, colonIndex), password: userText.slice(colonIndex + 1) };
+  if (colonIndex > 0)
+    return { user: userText.slice(0, colonIndex), password: userText.slice(colonIndex + 1) };
   const password = promptedPasswords.get(userText) ?? prompt(userText);
   promptedPasswords.set(userText, password);
   return { user: userText, password: await password };

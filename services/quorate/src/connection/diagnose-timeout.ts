@@ -9,7 +9,10 @@ import { underlyingFailure } from "./error-advice";
 import { findUnresponsiveMembers } from "./unresponsive-members";
 
 const STATUS_TIMEOUT_MS = 2000;
-/** The timeout for fetching the cluster overview. The first such request after an idle period can take almost three seconds. */
+/**
+ * The timeout for fetching the cluster overview. The first such request after an idle period can take almost
+ * three seconds.
+ */
 const OVERVIEW_TIMEOUT_MS = 3500;
 const NO_MEMBER_RESPONDS_TEXT =
   "no member answers it. Start the members. If they have formed a new cluster, such as from a backup, restart all separate gateways and fan-outs.";
@@ -53,7 +56,10 @@ export async function diagnoseTimeout(connectionFlags: ConnectionFlags): Promise
     : `${noGatewayText} These clusters do: ${clusters.join(", ")}. Choose one with --cluster.`;
 }
 
-/** Returns the client library's explanation if it has detected that responses are being lost, and otherwise `undefined`. */
+/**
+ * Returns the client library's explanation if it has detected that responses are being lost, and otherwise
+ * `undefined`.
+ */
 function lostResponsesExplanation(error: unknown): string | undefined {
   if (underlyingFailure(error) !== "answers-lost") return undefined;
   return messageOf(error).replace("context deadline exceeded: ", "");

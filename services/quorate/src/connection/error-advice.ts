@@ -2,7 +2,10 @@ import type { QuorateError, Failure } from "@quorate/client";
 import { identifyFailure } from "@quorate/client/internal";
 import { commandName } from "../terminal/command-name";
 
-/** The advice to print for each error that the cluster can return. In these texts, `quorate` is replaced by the name under which the program was invoked. */
+/**
+ * The advice to print for each error that the cluster can return. In these texts, `quorate` is replaced by
+ * the name under which the program was invoked.
+ */
 const ADVICE_BY_FAILURE: Partial<Record<Failure, string>> = {
   compacted: "That history is deleted. Leave out --rev, or choose a later revision.",
   "future-revision":
@@ -36,14 +39,19 @@ const ADVICE_BY_FAILURE: Partial<Record<Failure, string>> = {
   "key-not-found": "--ignore-value and --ignore-lease need a key that exists.",
 };
 
-/** Returns the name of the cluster error behind `error`, such as "no-leader". This also works if a command has wrapped the original error, or has thrown etcd's error message itself. */
+/**
+ * Returns the name of the cluster error behind `error`, such as "no-leader". This also works if a command has
+ * wrapped the original error, or has thrown etcd's error message itself.
+ */
 export function underlyingFailure(error: unknown): Failure | undefined {
   if (!(error instanceof Error)) return undefined;
   const { failure } = error as Partial<QuorateError>;
   return failure ?? identifyFailure(undefined, error.message) ?? underlyingFailure(error.cause);
 }
 
-/** Returns advice on what the user can do after an error, or `undefined` if the error's message says enough. */
+/**
+ * Returns advice on what the user can do after an error, or `undefined` if the error's message says enough.
+ */
 export function adviceOn(error: Error): string | undefined {
   const failure = underlyingFailure(error);
   return failure && ADVICE_BY_FAILURE[failure]?.replaceAll("`quorate ", `\`${commandName()} `);

@@ -9,7 +9,9 @@ export function devClusterCommand(dataDir: string, args: string, cwd = process.c
   return `${commandName()} ${args}${dataDirFlag}`;
 }
 
-/** Returns a path for display: relative to `cwd` if the path is inside that directory, and otherwise absolute. */
+/**
+ * Returns a path for display: relative to `cwd` if the path is inside that directory, and otherwise absolute.
+ */
 export function displayPath(path: string, cwd = process.cwd()): string {
   const relativePath = relative(cwd, path);
   return relativePath === "" || relativePath.startsWith("..") ? path : relativePath;

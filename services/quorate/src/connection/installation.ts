@@ -38,7 +38,10 @@ export interface InstalledMember {
   readonly dataDir: string;
   /** The OS user that the member's systemd units run as. */
   readonly owner: { readonly uid: number; readonly gid: number };
-  /** All members of the cluster, in the format of `--initial-cluster`. `undefined` if the configuration doesn't list them. */
+  /**
+   * All members of the cluster, in the format of `--initial-cluster`. `undefined` if the configuration
+   * doesn't list them.
+   */
   readonly members: string | undefined;
   readonly backups: BackupAccess | undefined;
   /** The S3 settings with which the member accesses the witness, if the witness is stored in S3. */
@@ -52,7 +55,8 @@ export interface AdminDirectory {
 }
 
 /**
- * Returns the member that `install.sh` has set up on this machine, with the settings from its systemd environment files.
+ * Returns the member that `install.sh` has set up on this machine, with the settings from its systemd
+ * environment files.
  *
  * @param root The root of the file system. Tests pass a different directory.
  * @throws {CommandError} There is such a member, but this user may not read its settings.
@@ -76,9 +80,14 @@ export function installedMember(root = "/"): InstalledMember | undefined {
     owner: { uid, gid },
     dataDir: join(root, DATA_DIRECTORY),
     members:
-      readEnvironmentFiles([join(configDir, RESTORE_SETTINGS_FILE)])["MEMBERS"] ?? membersWithoutList(memberVariables),
+      readEnvironmentFiles([join(configDir, RESTORE_SETTINGS_FILE)])["MEMBERS"] ??
+      membersWithoutList(memberVariables),
     backups: target
-      ? { target, encryptionKeyFile: encryptionKeyPath || undefined, s3Files: toS3Settings(backupAgentVariables) }
+      ? {
+          target,
+          encryptionKeyFile: encryptionKeyPath || undefined,
+          s3Files: toS3Settings(backupAgentVariables),
+        }
       : undefined,
     witnessFiles: toS3Settings(memberVariables),
   };
@@ -88,9 +97,11 @@ let cachedMember: InstalledMember | undefined;
 let cachedAdminDirectory: ReturnType<typeof readAdminDirectory> | undefined;
 
 /**
- * Reads and caches the settings for {@link readableMember} and {@link adminDirectory}. Call this before dropping root privileges, because some of the files may be readable only by root.
+ * Reads and caches the settings for {@link readableMember} and {@link adminDirectory}. Call this before
+ * dropping root privileges, because some of the files may be readable only by root.
  *
- * @returns The object that {@link adminDirectory} returns from now on. The caller may replace the paths in it.
+ * @returns The object that {@link adminDirectory} returns from now on. The caller may replace the paths in
+ *   it.
  */
 export function cacheInstallation(): AdminDirectory | undefined {
   cachedMember = readableMember();
@@ -115,7 +126,9 @@ export function readableMember(): InstalledMember | undefined {
 }
 
 /**
- * Returns the administrator's directory that `QUORATE_ADMIN_DIR` names (`admin/env.sh` sets that variable). Returns `undefined` if `endpoints` contains an address of another cluster, because people point `ETCDCTL_ENDPOINTS` elsewhere in the same shell.
+ * Returns the administrator's directory that `QUORATE_ADMIN_DIR` names (`admin/env.sh` sets that variable).
+ * Returns `undefined` if `endpoints` contains an address of another cluster, because people point
+ * `ETCDCTL_ENDPOINTS` elsewhere in the same shell.
  *
  * @throws {CommandError} The directory is missing or corrupt.
  */
@@ -126,11 +139,15 @@ export function adminDirectory(
   const path = env["QUORATE_ADMIN_DIR"];
   if (!path) return undefined;
   const { addresses, directory } = cachedAdminDirectory ?? readAdminDirectory(path);
-  const belongsToCluster = (url: string): boolean => addresses.includes(url.replace(/^(?:https:\/\/)?/, "https://"));
+  const belongsToCluster = (url: string): boolean =>
+    addresses.includes(url.replace(/^(?:https:\/\/)?/, "https://"));
   return endpoints && !endpoints.split(",").every(belongsToCluster) ? undefined : directory;
 }
 
-/** Reads the administrator's directory that `quorate init` wrote. Also returns the client URLs of that cluster's members. */
+/**
+ * Reads the administrator's directory that `quorate init` wrote. Also returns the client URLs of that
+ * cluster's members.
+ */
 function readAdminDirectory(path: string): {
   readonly addresses: readonly string[];
   readonly directory: AdminDirectory;
@@ -172,7 +189,10 @@ function listEnvironmentFiles(root: string, unit: string): string[] {
   return [...lines].map(([, path]) => join(root, path!));
 }
 
-/** Reads environment files with lines of `NAME=VALUE`. Supports the quoting rules that systemd and shells have in common. */
+/**
+ * Reads environment files with lines of `NAME=VALUE`. Supports the quoting rules that systemd and shells have
+ * in common.
+ */
 function readEnvironmentFiles(files: readonly string[]): Record<string, string> {
   const lines = files.flatMap((file) => [...readSettingsText(file).matchAll(/^[ \t]*(\w+)[ \t]*=(.*)$/gm)]);
   const unquoted = (value: string): string =>

@@ -18,16 +18,21 @@ export interface DiscoveredCluster {
 
 interface BrokerProbe {
   readonly url: string;
-  /** The NATS cluster name that the broker reports. For the broker that `quorate member` runs, this is the name of the member's Quorate cluster. */
+  /**
+   * The NATS cluster name that the broker reports. For the broker that `quorate member` runs, this is the
+   * name of the member's Quorate cluster.
+   */
   readonly clusterName: string | undefined;
 }
 
 /**
- * Finds a cluster on this machine by probing local broker ports. Each member has its own broker, which uses a different port if other members or brokers run here too.
+ * Finds a cluster on this machine by probing local broker ports. Each member has its own broker, which uses a
+ * different port if other members or brokers run here too.
  *
  * @param requestedName The name of the cluster. Default: the cluster that runs here.
  * @param urls The addresses at which brokers may listen.
- * @returns The cluster's name and its broker's address. If no broker reports that name, the address is the first of `urls`, because a standalone broker may have any name.
+ * @returns The cluster's name and its broker's address. If no broker reports that name, the address is the
+ *   first of `urls`, because a standalone broker may have any name.
  * @throws {CommandError} No broker runs here, or brokers of several clusters do.
  */
 export async function localCluster(
@@ -47,7 +52,10 @@ export async function localCluster(
   return { cluster, servers: matchingBroker?.url ?? urls[0]! };
 }
 
-/** Returns the part of the error message that lists where `cluster-resolver.ts` looked for a cluster before the local ports were probed. */
+/**
+ * Returns the part of the error message that lists where `cluster-resolver.ts` looked for a cluster before
+ * the local ports were probed.
+ */
 function describeTriedSources(): string {
   const endpointsHint = process.env["ETCDCTL_ENDPOINTS"]
     ? " ETCDCTL_ENDPOINTS is set, but this command needs a broker."
@@ -73,7 +81,8 @@ export async function clusterAt(servers: string, flags: ConnectionFlags): Promis
 }
 
 /**
- * Returns the name of the only Quorate cluster that uses these brokers. The name that a broker reports isn't proof, because a standalone broker may have any name. So a gateway must confirm the name.
+ * Returns the name of the only Quorate cluster that uses these brokers. The name that a broker reports isn't
+ * proof, because a standalone broker may have any name. So a gateway must confirm the name.
  *
  * @throws {CommandError} There are several clusters.
  */
@@ -103,7 +112,8 @@ async function probeBrokers(urls: readonly string[], tls?: BrokerTlsSettings): P
     urls.map((url) =>
       fetchBrokerInfo(url, PROBE_TIMEOUT_MS, tls).then(
         ({ cluster }) => [{ url, clusterName: cluster && (parseBrokerName(cluster)?.cluster ?? cluster) }],
-        (error: unknown) => (isConnectionRefused((error as Error).cause) ? [] : [{ url, clusterName: undefined }]),
+        (error: unknown) =>
+          isConnectionRefused((error as Error).cause) ? [] : [{ url, clusterName: undefined }],
       ),
     ),
   );
@@ -114,7 +124,10 @@ function isConnectionRefused(cause: unknown): boolean {
   return (cause as NodeJS.ErrnoException | undefined)?.code === "ECONNREFUSED";
 }
 
-/** Returns a comma-separated list of the addresses at which applications can reach the brokers. The list has the given `servers`, and the other brokers that these servers advertise. */
+/**
+ * Returns a comma-separated list of the addresses at which applications can reach the brokers. The list has
+ * the given `servers`, and the other brokers that these servers advertise.
+ */
 export async function allBrokerAddresses(
   servers: readonly string[],
   tls?: BrokerTlsSettings,

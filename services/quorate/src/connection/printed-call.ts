@@ -20,7 +20,10 @@ export async function withHeader<T>(
 
 type Call<T> = (client: QuorateClient, options: CallOptions, connection: ConnectionInfo) => Promise<T>;
 
-/** Calls the cluster, and prints the result in the format that `-w` selects. `call` must pass its `options` on to the request whose response header should be printed. */
+/**
+ * Calls the cluster, and prints the result in the format that `-w` selects. `call` must pass its `options` on
+ * to the request whose response header should be printed.
+ */
 export async function printCall<T>(flags: OutputFlags, call: Call<T>, render: Renderer<T>): Promise<void> {
   if (flags.writeOut === "protobuf")
     return void process.stdout.write(await fetchEncodedResponse(flags, call));
@@ -42,7 +45,10 @@ function fetchEncodedResponse<T>(flags: OutputFlags, call: Call<T>): Promise<Uin
   });
 }
 
-/** Replaces an unsupported value of `-w` with "simple". This is for commands that accept any value of `-w`, and print their plain message if they don't support the format. */
+/**
+ * Replaces an unsupported value of `-w` with "simple". This is for commands that accept any value of `-w`,
+ * and print their plain message if they don't support the format.
+ */
 export function withKnownFormat(flags: OutputFlags): OutputFlags {
   const supportedFormats = ["json", "fields", ...(flags.endpoints === undefined ? [] : ["protobuf"])];
   return { ...flags, writeOut: supportedFormats.find((format) => format === flags.writeOut) ?? "simple" };

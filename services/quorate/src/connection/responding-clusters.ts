@@ -8,7 +8,8 @@ import type { ClusterAddress } from "./cluster-address";
 const RESPONSE_WAIT_MS = 500;
 
 /**
- * Connects to the broker, and returns the sorted names of the clusters whose gateways respond through that broker.
+ * Connects to the broker, and returns the sorted names of the clusters whose gateways respond through that
+ * broker.
  *
  * @param expected The name of a cluster. The function returns as soon as this cluster has responded.
  */

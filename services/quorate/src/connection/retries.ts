@@ -4,7 +4,10 @@ import { fetchHomeMemberStatus } from "./unresponsive-members";
 
 /** Time limit for the first attempt at each call of an export or import, in milliseconds. */
 export const CALL_TIMEOUT_MS = 15_000;
-/** The call timeout doubles each time it expires, up to this limit, because a large page of keys takes long on a slow link. */
+/**
+ * The call timeout doubles each time it expires, up to this limit, because a large page of keys takes long on
+ * a slow link.
+ */
 const CALL_TIMEOUT_MS_MAX = 120_000;
 
 /** The default number of calls that `forEachConcurrently` runs at the same time. */
@@ -32,12 +35,18 @@ export async function forEachConcurrently<T>(
   await Promise.all(Array.from({ length: concurrency }, worker));
 }
 
-/** Throws within the command's normal timeout if the cluster has no quorum. Call this before a long job, because the lengthy retries of `withRetries` are worthwhile only once the job has begun. */
+/**
+ * Throws within the command's normal timeout if the cluster has no quorum. Call this before a long job,
+ * because the lengthy retries of `withRetries` are worthwhile only once the job has begun.
+ */
 export async function requireQuorum(client: Pick<QuorateClient, "members">): Promise<void> {
   await client.members();
 }
 
-/** Throws within the command's timeout if no member responds. Call this before a watch, which needs no quorum but would try to connect forever. Other errors are ignored here, because the watch reports them itself. */
+/**
+ * Throws within the command's timeout if no member responds. Call this before a watch, which needs no quorum
+ * but would try to connect forever. Other errors are ignored here, because the watch reports them itself.
+ */
 export async function requireReachable(client: Pick<QuorateClient, "status" | "inspection">): Promise<void> {
   await fetchHomeMemberStatus(client).catch((error: unknown) => {
     if (error instanceof QuorateError && ["DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(error.code))
@@ -53,7 +62,8 @@ export async function withRetries<T>(call: (options: CallOptions) => Promise<T>)
       return await call({ timeoutMs });
     } catch (error) {
       if (error instanceof QuotaError) {
-        // A rate limit only slows the work down, so hitting it doesn't count as an attempt. Other quota errors have no `retryMs`, because waiting wouldn't help.
+        // A rate limit only slows the work down, so hitting it doesn't count as an attempt. Other quota
+        // errors have no `retryMs`, because waiting wouldn't help.
         if (error.retryMs === undefined) throw error;
         attempt -= 1;
         await pause(error.retryMs);

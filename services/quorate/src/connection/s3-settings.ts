@@ -3,14 +3,19 @@ import { locateBlobStore, useS3Files, type S3Files } from "@quorate/backup";
 import { adminDirectory, readableMember, type BackupAccess } from "./installation";
 import { CommandError } from "../terminal/command-error";
 
-/** The AWS variables that can choose the S3 endpoint. If one of them is set, it decides the endpoint of any bucket whose URL has no `endpoint=` parameter. */
+/**
+ * The AWS variables that can choose the S3 endpoint. If one of them is set, it decides the endpoint of any
+ * bucket whose URL has no `endpoint=` parameter.
+ */
 const ENDPOINT_VARIABLES = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_PROFILE"];
 
 /**
  * Applies the S3 settings for a backup or witness URL, until the result is disposed.
  *
- * @param knownFiles The S3 configuration files of the backup agent, member or installation that the URL came from. `undefined` if the operator typed the URL.
- * @param listInstalledTargets Returns the backup targets that `quorate init` has set up on this machine. If one of them equals `target`, its settings are used.
+ * @param knownFiles The S3 configuration files of the backup agent, member or installation that the URL came
+ *   from. `undefined` if the operator typed the URL.
+ * @param listInstalledTargets Returns the backup targets that `quorate init` has set up on this machine. If
+ *   one of them equals `target`, its settings are used.
  */
 export async function useS3Settings(
   target: string,

@@ -1,7 +1,12 @@
 /**
- * Drops root's privileges, and continues as the OS user of the Quorate service. A member's configuration and its backup agent supply file paths, such as those of the backups, their encryption key and the S3 credentials. The service's user can change those paths. So a command that opened them as root would let that user read or delete root's files.
+ * Drops root's privileges, and continues as the OS user of the Quorate service. A member's configuration and
+ * its backup agent supply file paths, such as those of the backups, their encryption key and the S3
+ * credentials. The service's user can change those paths. So a command that opened them as root would let
+ * that user read or delete root's files.
  *
- * Files that root has named in flags or variables must stay readable after the switch. Each such file is copied to an unlinked file, which only this process has open. Other processes of the service's user can't reach the copy through /proc, because the kernel protects a process that has changed its user.
+ * Files that root has named in flags or variables must stay readable after the switch. Each such file is
+ * copied to an unlinked file, which only this process has open. Other processes of the service's user can't
+ * reach the copy through /proc, because the kernel protects a process that has changed its user.
  */
 import {
   accessSync,
@@ -33,7 +38,8 @@ const FILE_VARIABLES = [
 /**
  * If the command runs as root, switches to the OS user `owner`.
  *
- * @param flags The command's flags. A path in the flags that `owner` can't read is replaced by the path of a readable copy. The same is done for paths in environment variables and in the administrator's directory.
+ * @param flags The command's flags. A path in the flags that `owner` can't read is replaced by the path of a
+ *   readable copy. The same is done for paths in environment variables and in the administrator's directory.
  */
 export async function becomeServiceUser(owner: Owner, flags: object = {}): Promise<void> {
   if (process.getuid?.() !== 0 || owner.uid === 0) return;
@@ -62,7 +68,8 @@ export async function becomeServiceUser(owner: Owner, flags: object = {}): Promi
 }
 
 /**
- * Copies a file to an unlinked file that the given OS user can read. In the result, `wasPipe` is true if the original was a pipe, which the copying has drained.
+ * Copies a file to an unlinked file that the given OS user can read. In the result, `wasPipe` is true if the
+ * original was a pipe, which the copying has drained.
  *
  * @returns `undefined` if the file can't be read. The code that needs the file reports that error later.
  */

@@ -30,7 +30,8 @@ export function brokerError(address: ClusterAddress, cause: unknown): CommandErr
   )
     return new CommandError(`${messageOf(cause)}.`, 1, errorOptions);
   const shownServers = hideCredentials(address.servers);
-  if (address.isDevelopment) return new CommandError(unreachableDevClusterMessage(address, shownServers), 1, errorOptions);
+  if (address.isDevelopment)
+    return new CommandError(unreachableDevClusterMessage(address, shownServers), 1, errorOptions);
   const servers = address.servers.split(",");
   const isClientAddress = servers.some((url) => /:2379$/.test(url));
   const advice = isClientAddress

@@ -1,9 +1,12 @@
 import { QuorateError, type CallOptions, type MemberStatus, type QuorateClient } from "@quorate/client";
 
 /**
- * Returns the names of the members that don't respond to the gateway. A standalone gateway keeps serving while its home member (the member whose status it reports) is down, but its Status call fails. So a failed Status call alone doesn't show that the cluster is unreachable.
+ * Returns the names of the members that don't respond to the gateway. A standalone gateway keeps serving
+ * while its home member (the member whose status it reports) is down, but its Status call fails. So a failed
+ * Status call alone doesn't show that the cluster is unreachable.
  *
- * @returns "all" if no member responds. `undefined` if all members respond, or if the cluster overview is unavailable.
+ * @returns "all" if no member responds. `undefined` if all members respond, or if the cluster overview is
+ *   unavailable.
  */
 export async function findUnresponsiveMembers(
   client: Pick<QuorateClient, "inspection">,
@@ -16,7 +19,10 @@ export async function findUnresponsiveMembers(
   return names.length === 0 ? undefined : names;
 }
 
-/** Returns the status of the gateway's home member (the member whose status the gateway reports). Returns `undefined` if that member is unresponsive while other members respond. */
+/**
+ * Returns the status of the gateway's home member (the member whose status the gateway reports). Returns
+ * `undefined` if that member is unresponsive while other members respond.
+ */
 export async function fetchHomeMemberStatus(
   client: Pick<QuorateClient, "status" | "inspection">,
 ): Promise<MemberStatus | undefined> {

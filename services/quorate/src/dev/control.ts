@@ -29,11 +29,17 @@ export interface ControlResponse {
   readonly isRelayed?: boolean;
 }
 
-/** The maximum length of a Unix socket path. The system's limit is 104 bytes on macOS and 108 on Linux, including the terminating zero. */
+/**
+ * The maximum length of a Unix socket path. The system's limit is 104 bytes on macOS and 108 on Linux,
+ * including the terminating zero.
+ */
 const SOCKET_PATH_BYTES_MAX = 103;
 const REQUEST_CHARACTERS_MAX = 4096;
 
-/** Returns the path of the supervisor's control socket. The socket is in `dataDir`, or in the temporary directory if that path would be too long for a Unix socket. */
+/**
+ * Returns the path of the supervisor's control socket. The socket is in `dataDir`, or in the temporary
+ * directory if that path would be too long for a Unix socket.
+ */
 export function controlPath(dataDir: string): string {
   const path = join(dataDir, "control.sock");
   if (Buffer.byteLength(path) <= SOCKET_PATH_BYTES_MAX) return path;
@@ -111,7 +117,9 @@ function serveControlConnection(socket: Socket, handle: ControlRequestHandler): 
     requestText += chunk;
     if (requestText.length > REQUEST_CHARACTERS_MAX) socket.destroy();
     if (!requestText.endsWith("\n")) return;
-    void handleRequestLine(requestText, handle).then((response) => socket.end(`${JSON.stringify(response)}\n`));
+    void handleRequestLine(requestText, handle).then((response) =>
+      socket.end(`${JSON.stringify(response)}\n`),
+    );
   });
 }
 

@@ -21,7 +21,8 @@ export interface DataDirectoryOptions extends RequestedTopology {
 }
 
 /**
- * Opens the data directory of a development cluster, and creates the directory if necessary. The caller must ensure that no supervisor is running in it.
+ * Opens the data directory of a development cluster, and creates the directory if necessary. The caller must
+ * ensure that no supervisor is running in it.
  *
  * @throws {CommandError} The directory holds other files or another cluster, or can't be written.
  */
@@ -53,7 +54,10 @@ export function readTopology(dataDir: string): Topology {
   return parseTopology(readSmallFile(topologyPath(dataDir)).toString(), topologyPath(dataDir));
 }
 
-/** Records that the cluster has been ready at least once. From then on, a member with an empty data directory has lost its data, and must not bootstrap again. */
+/**
+ * Records that the cluster has been ready at least once. From then on, a member with an empty data directory
+ * has lost its data, and must not bootstrap again.
+ */
 export function markInitialized(dataDir: string): void {
   const topology = readTopology(dataDir);
   if (!topology.initialized) writeTopology(dataDir, { ...topology, initialized: true });
@@ -63,7 +67,10 @@ export function writeTopology(dataDir: string, topology: Topology): void {
   writeJsonFile(topologyPath(dataDir), TOPOLOGY_JSON, topology, 0o644);
 }
 
-/** Empties the data directory. Refuses to empty a directory that `quorate dev` didn't create, because a typo in `--data-dir` must not delete unrelated files. */
+/**
+ * Empties the data directory. Refuses to empty a directory that `quorate dev` didn't create, because a typo
+ * in `--data-dir` must not delete unrelated files.
+ */
 function wipeDataDirectory(dataDir: string): void {
   if (!existsSync(dataDir)) return;
   if (!statSync(dataDir).isDirectory()) throw new CommandError(`--data-dir ${dataDir} is not a directory.`);

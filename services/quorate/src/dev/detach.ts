@@ -6,7 +6,10 @@ import { CommandError } from "../terminal/command-error";
 import { printIfTerminal, withProgress } from "../terminal/progress-line";
 import { toDevFlagNames, type DevOptions } from "./dev-options";
 
-/** The only message that the background supervisor of `quorate dev --detach` sends to the command that started it. The message says whether the cluster has started. */
+/**
+ * The only message that the background supervisor of `quorate dev --detach` sends to the command that started
+ * it. The message says whether the cluster has started.
+ */
 export interface StartReport {
   readonly kind: "ready" | "failed";
   readonly text: string;
@@ -43,7 +46,8 @@ export async function runDetached(options: DevOptions): Promise<string> {
     stdio: ["ignore", logDescriptor, logDescriptor, "ipc"],
   });
   closeSync(logDescriptor);
-  // Ctrl-C reaches only this process, not the detached supervisor. Pass the signal on, so that no half-started cluster stays behind.
+  // Ctrl-C reaches only this process, not the detached supervisor. Pass the signal on, so that no
+  // half-started cluster stays behind.
   let isInterrupted = false;
   const interrupt = (): void => {
     isInterrupted = true;
@@ -60,7 +64,8 @@ export async function runDetached(options: DevOptions): Promise<string> {
     (seconds) => printIfTerminal(`Still starting after ${seconds} s ...`),
     pendingStartReport,
   );
-  // The supervisor may have reported "ready" just before the signal reached it. The supervisor still stops, so the start counts as interrupted.
+  // The supervisor may have reported "ready" just before the signal reached it. The supervisor still stops,
+  // so the start counts as interrupted.
   if (report.kind === "failed" || isInterrupted) {
     if (child.exitCode === null && child.signalCode === null) await once(child, "exit");
     throw new CommandError(isInterrupted ? "The start was interrupted. No process is left." : report.text);
@@ -71,7 +76,10 @@ export async function runDetached(options: DevOptions): Promise<string> {
   return report.text;
 }
 
-/** Runs in the background supervisor. Sends the start report to the command that started the supervisor, and closes the IPC channel so that this command can exit. */
+/**
+ * Runs in the background supervisor. Sends the start report to the command that started the supervisor, and
+ * closes the IPC channel so that this command can exit.
+ */
 export function reportStart(report: StartReport): void {
   process.removeAllListeners("disconnect");
   process.send?.(report, () => {

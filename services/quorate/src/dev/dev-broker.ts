@@ -26,7 +26,8 @@ export interface DevBroker extends Disposable {
 }
 
 /**
- * Writes the broker's configuration, and starts the NATS proxy through which applications connect to the broker.
+ * Writes the broker's configuration, and starts the NATS proxy through which applications connect to the
+ * broker.
  *
  * @param ports Reserves the broker's own port until the broker starts and listens on it.
  */
@@ -42,7 +43,8 @@ export async function prepareDevBroker(
   const brokerUrl = localNatsUrl(await ports.choose("127.0.0.1", []));
   const credentials = serviceCredentialsPath(dataDir);
   const serviceKey = keepOrWriteCredentials(credentials);
-  // The proxy lets an application connect to the development broker with the same login that it uses in production.
+  // The proxy lets an application connect to the development broker with the same login that it uses in
+  // production.
   const proxy = new NatsProxy(
     { url, brokerUrl, tls: undefined, sharesInboxes: false, onlyKey: serviceKey },
     { logger: SILENT_LOGGER },
@@ -57,7 +59,8 @@ export async function prepareDevBroker(
 function writeBrokerConfig(dataDir: string, listenUrl: string, users?: string): void {
   const path = brokerConfigPath(dataDir);
   mkdirSync(dirname(path), { recursive: true });
-  rmSync(path, { force: true }); // remove the old file, because writing to an existing file wouldn't change its permissions
+  // Remove the old file, because writing to an existing file wouldn't change its permissions.
+  rmSync(path, { force: true });
   writeFileSync(
     path,
     brokerConfig({ name: DEVELOPMENT_BROKER, listenUrl, users, filesMax: openFilesMax() }),

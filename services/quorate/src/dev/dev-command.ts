@@ -33,7 +33,10 @@ import { Supervisor } from "./supervisor";
 import { currentMembers } from "./topology";
 
 const BROKER_PROBE_TIMEOUT_MS = 3_000;
-/** Signals that arrive within this time count as a single signal. Under `npm start`, one Ctrl-C arrives twice: once from the terminal, and once forwarded by npm. */
+/**
+ * Signals that arrive within this time count as a single signal. Under `npm start`, one Ctrl-C arrives twice:
+ * once from the terminal, and once forwarded by npm.
+ */
 const SIGNAL_DEBOUNCE_MS = 1000;
 
 /**
@@ -51,7 +54,8 @@ export async function devCommand(flags: DevFlags): Promise<void> {
     );
   }
   const stoppedOrphanNames = await stopOrphans(readClusterFile(options.dataDir));
-  if (stoppedOrphanNames.length > 0) console.log(`Stopped processes of a killed supervisor: ${stoppedOrphanNames.join(", ")}.`);
+  if (stoppedOrphanNames.length > 0)
+    console.log(`Stopped processes of a killed supervisor: ${stoppedOrphanNames.join(", ")}.`);
   await checkClientUrls(options.clientUrls);
   const natsServerPath = await checkBroker(options.natsUrl);
   prepareEngine();
@@ -61,7 +65,10 @@ export async function devCommand(flags: DevFlags): Promise<void> {
   else await supervise({ ...options, cluster: topology.cluster }, natsServerPath, flags.supervised ?? false);
 }
 
-/** Warns about unknown environment variables. The services inherit these variables and warn about them too, but only in their log files. */
+/**
+ * Warns about unknown environment variables. The services inherit these variables and warn about them too,
+ * but only in their log files.
+ */
 function warnOfUnknownVariables(): void {
   const parsers = [parseNodeOptions, parseGatewayOptions, parseFanoutOptions, parseAgentOptions];
   const knownVariables = parsers.flatMap(({ variables }) => variables);
@@ -70,7 +77,8 @@ function warnOfUnknownVariables(): void {
 }
 
 /**
- * Loads the native storage engine before the members start. The engine may have to be compiled first, which takes longer than the members' start timeout.
+ * Loads the native storage engine before the members start. The engine may have to be compiled first, which
+ * takes longer than the members' start timeout.
  *
  * @throws {CommandError} The engine can't be loaded.
  */
@@ -102,18 +110,21 @@ async function checkClientUrls(urls: readonly string[], isFree = isPortFree): Pr
 }
 
 /**
- * Validates the backup schedule before the cluster starts, because the backup agent would otherwise crash-loop.
+ * Validates the backup schedule before the cluster starts, because the backup agent would otherwise
+ * crash-loop.
  *
  * @throws {CommandError} The schedule is invalid.
  */
 function checkSchedule(schedule: string | undefined): void {
   if (schedule === undefined) return;
   const scheduleError = cronFault(schedule, "UTC");
-  if (scheduleError !== undefined) throw usageError(`--backup-schedule "${schedule}" is no schedule: ${scheduleError}`);
+  if (scheduleError !== undefined)
+    throw usageError(`--backup-schedule "${schedule}" is no schedule: ${scheduleError}`);
 }
 
 /**
- * Checks that a broker is available. If `natsUrl` is given, checks that a broker listens there, and returns `undefined`. Otherwise returns the path of the nats-server program to start.
+ * Checks that a broker is available. If `natsUrl` is given, checks that a broker listens there, and returns
+ * `undefined`. Otherwise returns the path of the nats-server program to start.
  *
  * @throws {CommandError} No broker listens at `natsUrl`, or nats-server is not installed.
  */
@@ -155,7 +166,8 @@ async function supervise(
       broker,
       natsServer: natsServerPath,
       node: process.execPath,
-      // This program's main file is in `services/quorate/bin` or `services/quorate/dist`, so the services directory is two levels up.
+      // This program's main file is in `services/quorate/bin` or `services/quorate/dist`, so the services
+      // directory is two levels up.
       servicesDir: resolve(dirname(require.main!.filename), "../.."),
     });
   const nameWidth = maxOf(planCurrentProcesses().map(({ name }) => name.length));
@@ -193,7 +205,8 @@ async function supervise(
   try {
     await supervisor.run();
     console.log("Stopped.");
-    // The `quorate dev --detach` command that started this supervisor is still waiting for a report. The open IPC channel to that command would keep this process alive.
+    // The `quorate dev --detach` command that started this supervisor is still waiting for a report. The open
+    // IPC channel to that command would keep this process alive.
     if (isBackgroundSupervisor && process.connected)
       reportStart({ kind: "failed", text: "The cluster was stopped before it was ready." });
   } catch (error) {
@@ -216,8 +229,10 @@ function stopOnSignals(supervisor: Supervisor, isBackgroundSupervisor: boolean):
   };
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, stop);
   process.once("exit", () => supervisor.killAll());
-  // A write to stdout or stderr fails once the reader has exited, as in `npm start | head`. Ignore such errors, so that the supervisor doesn't exit before its child processes.
+  // A write to stdout or stderr fails once the reader has exited, as in `npm start | head`. Ignore such
+  // errors, so that the supervisor doesn't exit before its child processes.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
-  // If the IPC channel disconnects, the command that started this supervisor was killed before the cluster was ready.
+  // If the IPC channel disconnects, the command that started this supervisor was killed before the cluster
+  // was ready.
   if (isBackgroundSupervisor) process.once("disconnect", stop);
 }

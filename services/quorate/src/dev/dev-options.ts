@@ -52,7 +52,9 @@ export interface BackupPlan {
 }
 
 export interface DevOptions {
-  /** The number of members. If it is `undefined`, an existing cluster keeps its number, and a new cluster gets 3. */
+  /**
+   * The number of members. If it is `undefined`, an existing cluster keeps its number, and a new cluster gets 3.
+   */
   readonly members: number | undefined;
   /** The client address of each gateway. */
   readonly clientUrls: readonly string[];
@@ -60,17 +62,29 @@ export interface DevOptions {
   readonly fanouts: number;
   /** Whether the `watch-fanout` processes also publish each change of a key as a plain NATS message. */
   readonly eventSubjects: EventSubjects;
-  /** Comma-separated key prefixes. Only changes of keys with these prefixes are published as plain NATS messages. */
+  /**
+   * Comma-separated key prefixes. Only changes of keys with these prefixes are published as plain NATS
+   * messages.
+   */
   readonly eventPrefixes?: string | undefined;
   /** The absolute path of the cluster's data directory. */
   readonly dataDir: string;
-  /** The address of a broker that is already running. If it is `undefined`, `quorate dev` starts its own broker. */
+  /**
+   * The address of a broker that is already running. If it is `undefined`, `quorate dev` starts its own
+   * broker.
+   */
   readonly natsUrl: string | undefined;
-  /** The port of the broker that `quorate dev` starts. Default: 4222 if that port is free, and otherwise any free port. */
+  /**
+   * The port of the broker that `quorate dev` starts. Default: 4222 if that port is free, and otherwise any
+   * free port.
+   */
   readonly brokerPort: number | undefined;
   /** True if every client may use every subject of the broker that `quorate dev` starts. */
   readonly openBroker: boolean;
-  /** The cluster's name. If it is `undefined`, an existing cluster keeps its name, and a new cluster is called "dev". */
+  /**
+   * The cluster's name. If it is `undefined`, an existing cluster keeps its name, and a new cluster is called
+   * "dev".
+   */
   readonly cluster: string | undefined;
   readonly autoHeal: boolean;
   /** Further flags for every raft-node. */
@@ -89,9 +103,15 @@ const MEMBERS_MAX = 7;
 const GATEWAYS_MAX = 16;
 const FANOUTS_DEFAULT = 1;
 const FANOUTS_MAX = 16;
-/** Dummy values for the flags that the raft-node's option parser requires, so that the other flags can be validated early. The real values are chosen later. */
+/**
+ * Dummy values for the flags that the raft-node's option parser requires, so that the other flags can be
+ * validated early. The real values are chosen later.
+ */
 const PLACEHOLDER_MEMBER_FLAGS = "--name=n --cluster=c --data-dir=.".split(" ");
-/** The default size of each member's ballast file, which reserves disk space. It is an eighth of the raft-node's own default, because all members share the disk of a developer's machine. */
+/**
+ * The default size of each member's ballast file, which reserves disk space. It is an eighth of the
+ * raft-node's own default, because all members share the disk of a developer's machine.
+ */
 const BALLAST_BYTES_DEFAULT = 8 * 1024 * 1024;
 
 /**
@@ -157,7 +177,9 @@ function parseAutoHeal({ autoHeal = true }: DevFlags): boolean {
  */
 function parseNodeFlags(flags: DevFlags): Record<string, string> {
   const { alarmClear, autoCompactionMode, autoCompactionRetention } = flags;
-  // `quorate dev` defaults to the compaction mode "space", but keeps etcd's default mode in two cases. As in etcd, a retention without a mode means "periodic". And `--alarm-clear manual` is meant for trying out how etcd behaves with a full store.
+  // `quorate dev` defaults to the compaction mode "space", but keeps etcd's default mode in two cases. As in
+  // etcd, a retention without a mode means "periodic". And `--alarm-clear manual` is meant for trying out how
+  // etcd behaves with a full store.
   const usesEtcdCompactionDefault = autoCompactionRetention !== undefined || alarmClear === "manual";
   const nodeFlags = Object.entries({
     "quota-backend-bytes": flags.quotaBackendBytes,
@@ -231,7 +253,9 @@ function parseClientUrls(flags: DevFlags): string[] {
   }
   const urls = flags.clientUrls.split(",").map((url) => parseClientUrl(url.trim()));
   if (gatewayCount !== undefined && gatewayCount !== urls.length) {
-    throw usageError(`--gateways ${gatewayCount} needs as many --client-urls, but ${urls.length} were given.`);
+    throw usageError(
+      `--gateways ${gatewayCount} needs as many --client-urls, but ${urls.length} were given.`,
+    );
   }
   if (new Set(urls).size < urls.length) throw usageError("--client-urls names an address twice.");
   return urls;

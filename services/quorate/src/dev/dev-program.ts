@@ -86,7 +86,10 @@ export function devProgram(): Command {
     subcommand(dev, name, description)
       .argument("<name>", "n1, gateway1, broker1, ...")
       .action((processName: string, flags: DevFlags) =>
-        sendAndPrint(flags, { command: name as keyof typeof PROCESS_COMMAND_DESCRIPTIONS, name: processName }),
+        sendAndPrint(flags, {
+          command: name as keyof typeof PROCESS_COMMAND_DESCRIPTIONS,
+          name: processName,
+        }),
       );
   }
   const addMemberCommand = dev
@@ -100,7 +103,11 @@ export function devProgram(): Command {
   subcommand(dev, "remove", "remove a member, and delete its data")
     .argument("<name>", "n1, ...")
     .action(async (name: string, flags: DevFlags) => {
-      await sendAndPrint(flags, { command: "remove", name, credentials: await resolveCredentials({}, process.env) });
+      await sendAndPrint(flags, {
+        command: "remove",
+        name,
+        credentials: await resolveCredentials({}, process.env),
+      });
     });
   subcommand(dev, "stop", "stop the whole cluster").action((flags: DevFlags) =>
     sendAndPrint(flags, { command: "stop" }),

@@ -18,7 +18,10 @@ interface LogRecord {
   readonly message: string;
 }
 
-/** The fields of a JSON log line that aren't printed as `key=value`. They are either shown in another form, or are the same in every line of a process. */
+/**
+ * The fields of a JSON log line that aren't printed as `key=value`. They are either shown in another form, or
+ * are the same in every line of a process.
+ */
 const OMITTED_FIELDS = new Set(["level", "time", "message", "name", "service", "error"]);
 const SHOWN_FIELDS_MAX = 6;
 const FIELD_CHARACTERS_MAX = 60;
@@ -40,16 +43,19 @@ const NATS_LEVELS: Readonly<Record<string, LogLevel>> = {
 };
 
 /**
- * Formats one line of a process's output for a terminal: time, name, level, message and a few fields. Understands the log formats of nats-server and of Quorate's services. Other lines are shown unchanged.
+ * Formats one line of a process's output for a terminal: time, name, level, message and a few fields.
+ * Understands the log formats of nats-server and of Quorate's services. Other lines are shown unchanged.
  *
- * @returns `undefined` for lines that aren't shown in the terminal: empty lines, and the broker's info and debug lines.
+ * @returns `undefined` for lines that aren't shown in the terminal: empty lines, and the broker's info and
+ *   debug lines.
  */
 export function renderLogLine(name: string, line: string, options: LogLineOptions): string | undefined {
   if (line.trim() === "") return undefined;
   const brokerRecord = parseNatsRecord(line);
   if (brokerRecord !== undefined && (brokerRecord.level === "info" || brokerRecord.level === "debug"))
     return undefined;
-  const record = parseServiceRecord(line) ?? brokerRecord ?? { time: undefined, level: undefined, message: line };
+  const record = parseServiceRecord(line) ??
+    brokerRecord ?? { time: undefined, level: undefined, message: line };
   const level = (record.level ?? "").padEnd(5);
   const coloredLevel =
     options.color && record.level !== undefined
@@ -98,6 +104,8 @@ function errorText(error: unknown): string {
 function timeOfDay(time: number): string {
   const date = new Date(time);
   const twoDigits = (value: number): string => String(value).padStart(2, "0");
-  const hoursMinutesSeconds = [date.getHours(), date.getMinutes(), date.getSeconds()].map(twoDigits).join(":");
+  const hoursMinutesSeconds = [date.getHours(), date.getMinutes(), date.getSeconds()]
+    .map(twoDigits)
+    .join(":");
   return `${hoursMinutesSeconds}.${String(date.getMilliseconds()).padStart(3, "0")}`;
 }

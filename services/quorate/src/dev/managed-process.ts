@@ -16,11 +16,17 @@ export interface ManagedProcessDependencies {
   readonly report: (message: string) => void;
 }
 
-/** The exit codes after which a raft-node isn't restarted. They mean that the node has fenced itself (stopped serving until an operator intervenes), or that it was removed from the cluster. */
+/**
+ * The exit codes after which a raft-node isn't restarted. They mean that the node has fenced itself (stopped
+ * serving until an operator intervenes), or that it was removed from the cluster.
+ */
 const NO_RESTART_EXIT_CODES: readonly (number | null)[] = [74, 77];
 const STOP_GRACE_MS = 5_000;
 
-/** One process of a development cluster. The process is restarted if it exits by itself, but not after the user has killed it with `quorate dev kill`. */
+/**
+ * One process of a development cluster. The process is restarted if it exits by itself, but not after the
+ * user has killed it with `quorate dev kill`.
+ */
 export class ManagedProcess {
   readonly process: SupervisedProcess;
   readonly log: ProcessLog;
@@ -84,13 +90,15 @@ export class ManagedProcess {
   #launch(): LaunchOptions {
     const { service, command, args, currentMemberId } = this.plan;
     this.#command = [command, ...args];
-    // The child processes don't inherit the metrics address, because they can't all listen on one port. The gateways serve the metrics of the whole cluster.
+    // The child processes don't inherit the metrics address, because they can't all listen on one port. The
+    // gateways serve the metrics of the whole cluster.
     const { QUORATE_LISTEN_METRICS_URLS: _shared, ...inheritedEnv } = process.env;
     const env = service === "nats-server" ? brokerEnvironment() : inheritedEnv;
     let memberId = currentMemberId?.();
     const onOutputLine = (line: string): void => {
       this.log.write(line);
-      // A member that has lost its data rejoins under a new id (auto-heal). Check for a new id after each log line, because the member logs something after it has stored the id.
+      // A member that has lost its data rejoins under a new id (auto-heal). Check for a new id after each log
+      // line, because the member logs something after it has stored the id.
       const previousMemberId = memberId;
       memberId = currentMemberId?.();
       if (memberId !== previousMemberId) this.dependencies.onChange();
@@ -98,7 +106,10 @@ export class ManagedProcess {
     return { command: this.#command, env, output: onOutputLine, isDetached: true };
   }
 
-  /** Handles an exit of the process. Returns the delay before the restart in milliseconds, or `undefined` if the process isn't restarted. */
+  /**
+   * Handles an exit of the process. Returns the delay before the restart in milliseconds, or `undefined` if
+   * the process isn't restarted.
+   */
   #onExit({ code, reason: exitReason }: Exit): number | undefined {
     const { report, startHint } = this.dependencies;
     const exitText = `${this.plan.name} ended (${exitReason})`;

@@ -64,9 +64,12 @@ export async function removeMember(
     throw new CommandError(`There is no member "${name}" here. Choose from ${names}.`);
   }
   await using client = await connect(options);
-  // A member that has rejoined after losing its data (auto-heal) has a new id, and is listed under both ids while it rejoins. So match by name too.
+  // A member that has rejoined after losing its data (auto-heal) has a new id, and is listed under both ids
+  // while it rejoins. So match by name too.
   const id = parseHexId(member.memberId);
-  const matchingMembers = (await client.members()).filter((listedMember) => listedMember.id === id || listedMember.name === name);
+  const matchingMembers = (await client.members()).filter(
+    (listedMember) => listedMember.id === id || listedMember.name === name,
+  );
   for (const matchingMember of matchingMembers) await client.membership.remove(matchingMember.id);
   writeTopology(dataDir, withoutMember(readTopology(dataDir), name));
   await stopProcess();
@@ -74,7 +77,10 @@ export async function removeMember(
   return `Removed ${name} and deleted its data.`;
 }
 
-/** Waits until the new member's name appears in the member list. A new member publishes its name once it has received the Raft log. */
+/**
+ * Waits until the new member's name appears in the member list. A new member publishes its name once it has
+ * received the Raft log.
+ */
 async function waitUntilMemberStarted(client: QuorateClient, name: string, id: bigint): Promise<void> {
   const deadline = performance.now() + CATCH_UP_TIMEOUT_MS;
   while (!(await hasMatchingMember(client, id, (member) => member.name !== ""))) {
@@ -84,7 +90,10 @@ async function waitUntilMemberStarted(client: QuorateClient, name: string, id: b
   }
 }
 
-/** Promotes the learner, with retries. The cluster refuses the promotion until the learner has caught up, and while another membership change is in progress. */
+/**
+ * Promotes the learner, with retries. The cluster refuses the promotion until the learner has caught up, and
+ * while another membership change is in progress.
+ */
 async function promote(client: QuorateClient, name: string, id: bigint, dataDir: string): Promise<void> {
   const deadline = performance.now() + CATCH_UP_TIMEOUT_MS;
   for (;;) {

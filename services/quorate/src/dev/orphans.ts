@@ -7,7 +7,9 @@ const STOP_GRACE_MS = 5_000;
 const POLL_INTERVAL_MS = 50;
 
 /**
- * Stops the processes listed in `cluster.json` that are still running after their supervisor was killed. A process is stopped only if its command line matches the recorded one, because the system may have reused the pid.
+ * Stops the processes listed in `cluster.json` that are still running after their supervisor was killed. A
+ * process is stopped only if its command line matches the recorded one, because the system may have reused
+ * the pid.
  *
  * @returns The names of the stopped processes.
  */

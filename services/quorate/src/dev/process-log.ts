@@ -40,12 +40,16 @@ export class ProcessLog {
     this.show(this.name, line);
   }
 
-  /** Opens the log file. If the file is too large, it is first rotated to `.log.1`, which replaces any older rotated file. */
+  /**
+   * Opens the log file. If the file is too large, it is first rotated to `.log.1`, which replaces any older
+   * rotated file.
+   */
   #open(): WriteStream {
     const size = statSync(this.path, { throwIfNoEntry: false })?.size ?? 0;
     if (size > LOG_ROTATION_BYTES) renameSync(this.path, `${this.path}.1`);
     const file = createWriteStream(this.path, { flags: "a" });
-    // Ignore write errors. A full disk must not crash the supervisor, because the supervisor still has to stop the processes that filled the disk.
+    // Ignore write errors. A full disk must not crash the supervisor, because the supervisor still has to
+    // stop the processes that filled the disk.
     file.on("error", () => undefined);
     return file;
   }

@@ -6,14 +6,20 @@ import { brokerConfigPath, type ServiceName } from "../connection/cluster-file";
 import type { BackupPlan, DevOptions } from "./dev-options";
 import { initialCluster, currentMembers, type Topology, type TopologyMember } from "./topology";
 
-/** How to start one process of a development cluster, plus the details that `cluster.json` lists for that process. */
+/**
+ * How to start one process of a development cluster, plus the details that `cluster.json` lists for that
+ * process.
+ */
 export interface ProcessPlan {
   readonly service: ServiceName;
   readonly name: string;
   readonly command: string;
   readonly args: readonly string[];
   readonly memberId?: string;
-  /** Returns the member's current id. That is `memberId`, unless the member has lost its data and rejoined under a new id (auto-heal). */
+  /**
+   * Returns the member's current id. That is `memberId`, unless the member has lost its data and rejoined
+   * under a new id (auto-heal).
+   */
   readonly currentMemberId?: () => string;
   readonly clientUrl?: string;
   readonly url?: string;
@@ -29,7 +35,9 @@ export interface PlanOptions extends Pick<
   readonly natsUrl: string;
   /** How the services reach the broker. */
   readonly broker: { readonly url: string; readonly credentials?: string };
-  /** The path of the nats-server program, or `undefined` if the cluster uses a broker that is already running. */
+  /**
+   * The path of the nats-server program, or `undefined` if the cluster uses a broker that is already running.
+   */
   readonly natsServer: string | undefined;
   /** The path of the Node.js executable. */
   readonly node: string;
@@ -46,7 +54,8 @@ export function planProcesses(options: PlanOptions): ProcessPlan[] {
     const gatewayUrls = clientUrls.filter((_, index) => homeMembersByGateway[index]?.name === member.name);
     return planNode(options, member, gatewayUrls);
   });
-  // With several gateways, each gateway reports the status of one fixed member (its home member), as each etcd endpoint does. A single gateway reports the status of whichever member responds.
+  // With several gateways, each gateway reports the status of one fixed member (its home member), as each
+  // etcd endpoint does. A single gateway reports the status of whichever member responds.
   const assignsHomeMembers = clientUrls.length > 1;
   const gateways = clientUrls.map((clientUrl, index) => {
     const homeMemberId = assignsHomeMembers ? homeMembersByGateway[index]?.memberId : undefined;
@@ -59,12 +68,17 @@ export function planProcesses(options: PlanOptions): ProcessPlan[] {
   return [...broker, ...nodes, ...fanouts, ...gateways, ...agents];
 }
 
-/** Returns a gateway's home member (the member whose status the gateway reports). The choice changes only when that member is removed. */
+/**
+ * Returns a gateway's home member (the member whose status the gateway reports). The choice changes only when
+ * that member is removed.
+ */
 function homeMemberOf(topology: Topology, gatewayIndex: number): TopologyMember | undefined {
   const initialMembers = topology.members.filter(({ joined }) => joined !== true);
   const originalHomeMember = initialMembers[gatewayIndex % initialMembers.length];
   const remainingMembers = currentMembers(topology);
-  return originalHomeMember?.removed === true ? remainingMembers[gatewayIndex % remainingMembers.length] : originalHomeMember;
+  return originalHomeMember?.removed === true
+    ? remainingMembers[gatewayIndex % remainingMembers.length]
+    : originalHomeMember;
 }
 
 function planBroker(options: PlanOptions, natsServer: string): ProcessPlan {
@@ -110,7 +124,8 @@ function planGateway(
   const flags: Record<string, string> = {
     "listen-client-urls": clientUrl,
     "advertise-client-urls": clientUrl,
-    "shutdown-delay-ms": "0", // a development cluster has no load balancer that needs time to notice the shutdown
+    // A development cluster has no load balancer that needs time to notice the shutdown.
+    "shutdown-delay-ms": "0",
   };
   if (homeMember !== undefined) flags["home-member"] = homeMember;
   return { ...planService(options, "kv-gateway", name, flags), clientUrl };

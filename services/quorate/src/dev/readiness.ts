@@ -17,9 +17,11 @@ const ATTEMPT_TIMEOUT_MS = 2_000;
 /**
  * Waits until a test write succeeds, and until every gateway listens and its URL appears in the member list.
  *
- * The test write deletes a key that doesn't exist. Such a delete needs a quorum like any other write, but creates no revision. So the user's first write still gets the first revision.
+ * The test write deletes a key that doesn't exist. Such a delete needs a quorum like any other write, but
+ * creates no revision. So the user's first write still gets the first revision.
  *
- * @param getAbortReason Called before each attempt, with the failure of the previous attempt. Returns a reason to stop waiting, if there is one.
+ * @param getAbortReason Called before each attempt, with the failure of the previous attempt. Returns a
+ *   reason to stop waiting, if there is one.
  * @throws {CommandError} The cluster wasn't ready in time, or `getAbortReason` returned a reason.
  */
 export async function waitUntilReady(
@@ -55,7 +57,8 @@ async function checkReady({ cluster, natsUrl, clientUrls }: ReadinessOptions): P
   });
   const advertisedUrls = await testWriteAndListUrls(client);
   for (const url of clientUrls) {
-    if (advertisedUrls?.includes(url) === false) throw new CommandError(`no member has made ${url} known yet`);
+    if (advertisedUrls?.includes(url) === false)
+      throw new CommandError(`no member has made ${url} known yet`);
     const { host, port } = parseHostAndPort(url);
     if (!(await acceptsConnections(host, port, ATTEMPT_TIMEOUT_MS)))
       throw new CommandError(`no gateway listens on ${url}`);
@@ -70,7 +73,8 @@ async function checkReady({ cluster, natsUrl, clientUrls }: ReadinessOptions): P
 async function testWriteAndListUrls(client: QuorateClient): Promise<readonly string[] | undefined> {
   try {
     await client.delete("quorate/dev/ready");
-    // The cluster is ready only when the member list has all client URLs, because clients may request that list immediately.
+    // The cluster is ready only when the member list has all client URLs, because clients may request that
+    // list immediately.
     return (await client.members()).flatMap((member) => member.clientUrls);
   } catch (error) {
     if (error instanceof AccessError) return undefined;

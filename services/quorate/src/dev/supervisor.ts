@@ -20,7 +20,10 @@ export interface SupervisorOptions {
   /** The URL on which the broker itself listens, behind the NATS proxy for applications. */
   readonly brokerUrl: string;
   readonly clientUrls: readonly string[];
-  /** Returns the plans of the processes for the current `topology.json`, in the order in which they are started. */
+  /**
+   * Returns the plans of the processes for the current `topology.json`, in the order in which they are
+   * started.
+   */
   readonly plan: () => readonly ProcessPlan[];
 }
 
@@ -34,7 +37,10 @@ export interface SupervisorDependencies {
 
 const BROKER_START_TIMEOUT_MS = 10_000;
 const BROKER_POLL_MS = 50;
-/** How long a removed member may take to exit by itself before it is killed. The other members may still need its vote during that time. */
+/**
+ * How long a removed member may take to exit by itself before it is killed. The other members may still need
+ * its vote during that time.
+ */
 const REMOVED_MEMBER_GRACE_MS = 10_000;
 /** Each service is stopped before those that it depends on. */
 const STOP_ORDER = ["backup-agent", "kv-gateway", "watch-fanout", "raft-node", "nats-server"] as const;
@@ -98,7 +104,10 @@ export class Supervisor {
     this.#stopRequested.resolve(undefined);
   }
 
-  /** Kills all child processes immediately. The method is synchronous, so that it also works while this process is exiting. */
+  /**
+   * Kills all child processes immediately. The method is synchronous, so that it also works while this
+   * process is exiting.
+   */
   killAll(): void {
     for (const managedProcess of this.#processes) void managedProcess.process.kill();
   }
@@ -129,7 +138,8 @@ export class Supervisor {
   #refreshProcessPlans(): void {
     const plans = this.options.plan();
     for (const managedProcess of this.#processes)
-      managedProcess.plan = plans.find(({ name }) => name === managedProcess.plan.name) ?? managedProcess.plan;
+      managedProcess.plan =
+        plans.find(({ name }) => name === managedProcess.plan.name) ?? managedProcess.plan;
   }
 
   #createManagedProcess(plan: ProcessPlan): ManagedProcess {
@@ -170,7 +180,10 @@ export class Supervisor {
     }
   }
 
-  /** Starts the planned processes that the supervisor doesn't manage yet, such as the raft-node of an added member. */
+  /**
+   * Starts the planned processes that the supervisor doesn't manage yet, such as the raft-node of an added
+   * member.
+   */
   #startNewProcesses(): void {
     const newPlans = this.options.plan().filter(({ name }) => this.#findProcess(name) === undefined);
     const newProcesses = newPlans.map((plan) => this.#createManagedProcess(plan));
@@ -232,7 +245,8 @@ export class Supervisor {
     if (this.#isStopping) throw new CommandError("The cluster is being stopped.");
     if (command === "add" || command === "remove") return await this.#changeMembers(request);
     const managedProcess = this.#findProcess(name);
-    if (managedProcess !== undefined) return await controlProcess(command, managedProcess, this.options.dataDir);
+    if (managedProcess !== undefined)
+      return await controlProcess(command, managedProcess, this.options.dataDir);
     const names = this.#processes.map(({ plan }) => plan.name).join(", ");
     throw new CommandError(`There is no "${name}" here. Choose from ${names}.`);
   }

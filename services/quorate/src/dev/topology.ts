@@ -5,13 +5,20 @@ import * as z from "zod";
 import { CommandError } from "../terminal/command-error";
 import { CLUSTER_DEFAULT } from "../connection/cluster-file";
 
-/** The members of a development cluster and their original ids, as stored in `topology.json`. If a member loses its data and rejoins under a new id (auto-heal), that id is stored only in the member's own directory. */
+/**
+ * The members of a development cluster and their original ids, as stored in `topology.json`. If a member
+ * loses its data and rejoins under a new id (auto-heal), that id is stored only in the member's own
+ * directory.
+ */
 export interface Topology {
   readonly cluster: string;
   readonly clusterId: string;
   /** All members. Removed members stay in the list, so that no name is used twice. */
   readonly members: readonly TopologyMember[];
-  /** Whether the cluster has been ready at least once. From then on, a member with an empty data directory has lost its data. Such a member must not bootstrap again, because it has voted before. */
+  /**
+   * Whether the cluster has been ready at least once. From then on, a member with an empty data directory has
+   * lost its data. Such a member must not bootstrap again, because it has voted before.
+   */
   readonly initialized: boolean;
 }
 

@@ -14,7 +14,10 @@ export interface EndpointFlags {
   readonly maxRecvBytes?: string;
 }
 
-/** Adds the flags for connecting to gRPC endpoints. The flags have the same names and environment variables as in etcdctl. */
+/**
+ * Adds the flags for connecting to gRPC endpoints. The flags have the same names and environment variables as
+ * in etcdctl.
+ */
 export function endpointOptions(command: Command): Command {
   return command
     .option(

@@ -3,10 +3,16 @@ import { type GrpcAddress, GrpcConnection } from "@quorate/grpc";
 import { CommandError } from "../terminal/command-error";
 import type { EndpointSettings } from "./endpoint-settings";
 
-/** Keeps a gRPC connection to one of the addresses in `--endpoints`. If that connection is lost, connects to another of the addresses. */
+/**
+ * Keeps a gRPC connection to one of the addresses in `--endpoints`. If that connection is lost, connects to
+ * another of the addresses.
+ */
 export class EndpointPool implements Disposable {
   #currentConnection: Promise<GrpcConnection> | undefined;
-  /** All connections that may still be open. After a failover, the previous connection stays open for its running calls and watches. */
+  /**
+   * All connections that may still be open. After a failover, the previous connection stays open for its
+   * running calls and watches.
+   */
   readonly #openedConnections = new Set<GrpcConnection>();
   #isClosed = false;
 
@@ -24,7 +30,8 @@ export class EndpointPool implements Disposable {
   async connection(): Promise<GrpcConnection> {
     const awaitedConnection = this.#currentConnection;
     const current = await awaitedConnection?.catch(() => undefined);
-    // The client may still retry a login after the command has given up. Don't open a new connection for that retry, because it would keep the process alive.
+    // The client may still retry a login after the command has given up. Don't open a new connection for that
+    // retry, because it would keep the process alive.
     if (this.#isClosed) throw new CommandError("The command has ended.");
     // Another call has replaced the connection during the wait, so start over.
     if (awaitedConnection !== this.#currentConnection) return await this.connection();
@@ -32,19 +39,26 @@ export class EndpointPool implements Disposable {
     return await this.#connect(this.addresses);
   }
 
-  /** Opens a separate connection that the pool doesn't track, so the caller must close it. Rejects with the reason if the address can't be reached. */
+  /**
+   * Opens a separate connection that the pool doesn't track, so the caller must close it. Rejects with the
+   * reason if the address can't be reached.
+   */
   open(address: GrpcAddress, signal?: AbortSignal): Promise<GrpcConnection> {
     return GrpcConnection.open(address, this.settings, signal);
   }
 
-  /** Switches the pool to another address, if there is more than one. Call this when the server behind `connection` can't serve requests. */
+  /**
+   * Switches the pool to another address, if there is more than one. Call this when the server behind
+   * `connection` can't serve requests.
+   */
   failOver(connection: GrpcConnection): void {
     const otherAddresses = this.addresses.filter((address) => address !== connection.address);
     if (otherAddresses.length === 0) return;
     void this.#currentConnection?.then(
       (current) => {
         if (current !== connection || this.#isClosed) return;
-        this.#connect(otherAddresses).catch(() => undefined); // if this fails, the next call tries all addresses
+        // If this fails, the next call tries all addresses.
+        this.#connect(otherAddresses).catch(() => undefined);
       },
       () => undefined,
     );
@@ -74,7 +88,8 @@ export class EndpointPool implements Disposable {
           () => undefined,
         );
       }
-      for (const connection of this.#openedConnections) if (!connection.isOpen) this.#openedConnections.delete(connection);
+      for (const connection of this.#openedConnections)
+        if (!connection.isOpen) this.#openedConnections.delete(connection);
       this.#openedConnections.add(fastestConnection);
       if (this.#isClosed) fastestConnection[Symbol.dispose]();
       return fastestConnection;

@@ -66,7 +66,10 @@ export function endpointSettings(flags: EndpointFlags & { readonly endpoints: st
       request: wholeNumber("--max-request-bytes", flags.maxRequestBytes || "0") || Infinity,
       response: wholeNumber("--max-recv-bytes", flags.maxRecvBytes || "0") || Infinity,
     },
-    tls: hasTlsFiles || addresses.some(({ isTls }) => isTls) ? createDialer({ files, expects: expectedPeer }) : undefined,
+    tls:
+      hasTlsFiles || addresses.some(({ isTls }) => isTls)
+        ? createDialer({ files, expects: expectedPeer })
+        : undefined,
   };
 }
 
@@ -120,9 +123,12 @@ function parseEndpoint(text: string, usesTls: boolean, list: string): GrpcAddres
   if (path !== undefined) return { text, isTls: tlsSuffix === "s" || usesTls, target: { path } };
   const [, scheme, host, port] = HOST_AND_PORT_PATTERN.exec(text) ?? [];
   if (host === undefined || !(Number(port) > 0 && Number(port) < 65_536)) {
-    // A password may contain a comma, so `text` may contain only a fragment of the password, which couldn't be hidden. So if the list contains credentials, show the whole list with the password hidden.
+    // A password may contain a comma, so `text` may contain only a fragment of the password, which couldn't
+    // be hidden. So if the list contains credentials, show the whole list with the password hidden.
     const redactedAddress = hideCredentials(list.includes("@") ? list : text);
-    throw usageError(`--endpoints "${redactedAddress}" is not an address such as 127.0.0.1:2379 or https://HOST:2379.`);
+    throw usageError(
+      `--endpoints "${redactedAddress}" is not an address such as 127.0.0.1:2379 or https://HOST:2379.`,
+    );
   }
   const isTls = scheme === undefined ? usesTls : scheme === "https";
   // An empty host means 127.0.0.1, because etcd's manual uses `--endpoints=:2379`.

@@ -30,7 +30,10 @@ const LEADER_NOT_IN_ENDPOINTS_MESSAGE =
 
 type CallResult = BatchCallResult & { readonly wasNotSent?: boolean };
 
-/** A transport that lets the client library use gRPC endpoints. The library addresses its requests to NATS subjects, and this class translates them to gRPC calls. */
+/**
+ * A transport that lets the client library use gRPC endpoints. The library addresses its requests to NATS
+ * subjects, and this class translates them to gRPC calls.
+ */
 export class EndpointTransport implements EndpointConnection {
   /** The encoded bytes of the last response, for `-w protobuf`. */
   lastResponse: Uint8Array = EMPTY_BYTES;
@@ -63,7 +66,11 @@ export class EndpointTransport implements EndpointConnection {
     const operationName = operationForSubject(operation);
     if (operationName === undefined) {
       return toRequestResult(
-        failedCallResult(GrpcCode.UNIMPLEMENTED, `${operation} is only served by a broker: give --nats-url`, false),
+        failedCallResult(
+          GrpcCode.UNIMPLEMENTED,
+          `${operation} is only served by a broker: give --nats-url`,
+          false,
+        ),
       );
     }
     const path = grpcPathOf(operationName);
@@ -84,7 +91,10 @@ export class EndpointTransport implements EndpointConnection {
     return result.wasNotSent === true && mayRetry ? await this.#call(path, request, options, false) : result;
   }
 
-  /** Sends a call to each endpoint in turn, until the leader accepts it. etcd's members accept some requests, such as MoveLeader, only if they are the leader. */
+  /**
+   * Sends a call to each endpoint in turn, until the leader accepts it. etcd's members accept some requests,
+   * such as MoveLeader, only if they are the leader.
+   */
   async #callLeader(path: string, request: Uint8Array, options: CallOptions): Promise<CallResult> {
     for (const address of this.pool.addresses) {
       const connection = await this.pool.open(address).catch(() => undefined);
@@ -93,7 +103,10 @@ export class EndpointTransport implements EndpointConnection {
       const result = await this.#callOnConnection(ownedConnection, path, request, options);
       if (!isNotLeader(result)) return result;
     }
-    return { ...failedCallResult(GrpcCode.FAILED_PRECONDITION, LEADER_NOT_IN_ENDPOINTS_MESSAGE, false), name: "not-leader" };
+    return {
+      ...failedCallResult(GrpcCode.FAILED_PRECONDITION, LEADER_NOT_IN_ENDPOINTS_MESSAGE, false),
+      name: "not-leader",
+    };
   }
 
   #callOnConnection(
@@ -140,7 +153,11 @@ function isNotLeader(result: CallResult): boolean {
   return !result.ok && result.name === "not-leader";
 }
 
-function failedCallResult(code: number, message: string, unknownOutcome: boolean): BatchCallResult & { ok: false } {
+function failedCallResult(
+  code: number,
+  message: string,
+  unknownOutcome: boolean,
+): BatchCallResult & { ok: false } {
   return { ok: false, code, message, unknownOutcome };
 }
 

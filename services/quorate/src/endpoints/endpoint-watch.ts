@@ -26,7 +26,12 @@ import {
   grpcPathOf,
 } from "@quorate/protocol";
 import type { EndpointPool } from "./endpoint-pool";
-import { hasReliableProgress, isSelectedBy, ALL_EVENTS_SELECTION, UNFILTERED_ADVICE } from "./progress-fallback";
+import {
+  hasReliableProgress,
+  isSelectedBy,
+  ALL_EVENTS_SELECTION,
+  UNFILTERED_ADVICE,
+} from "./progress-fallback";
 
 type WatcherNumber = ReturnType<WatchStream["create"]>;
 type WatcherSpec = Parameters<WatchStream["create"]>[0] & { readonly progressNotify?: boolean };
@@ -38,26 +43,40 @@ export interface EndpointWatchListener extends Omit<WatchListener, "receive" | "
   /** If true, the watch switches to another endpoint (if there is one) when its member has no leader. */
   readonly needsLeader?: boolean;
   readonly receive?: WatchListener["receive"];
-  /** An alternative to `receive`, for a listener that needs the server's raw responses. `delivery` is the response's sequence number, which the listener passes to `consumed`. */
+  /**
+   * An alternative to `receive`, for a listener that needs the server's raw responses. `delivery` is the
+   * response's sequence number, which the listener passes to `consumed`.
+   */
   readonly onResponse?: (response: WatchResponse, delivery: number) => void;
 }
 
 interface Watcher {
   readonly spec: WatcherSpec;
-  /** The first revision that the watcher hasn't received yet. 0 means that the watcher wants only new events. */
+  /**
+   * The first revision that the watcher hasn't received yet. 0 means that the watcher wants only new events.
+   */
   next: Revision;
 }
 
-/** The flow-control window. While this many received bytes haven't been consumed by the listener, the stream is paused, which makes the server wait. */
+/**
+ * The flow-control window. While this many received bytes haven't been consumed by the listener, the stream
+ * is paused, which makes the server wait.
+ */
 const UNCONSUMED_BYTES_MAX = 1024 * 1024;
 
 /** Matches the prefix that etcd puts before the error text in a watch response's `cancel_reason`. */
 const GO_STATUS_PREFIX = /^rpc error: code = \w+ desc = /;
 
-/** A gRPC watch stream to one of `--endpoints`. When the stream breaks, it is reopened, and each watcher resumes after its last event. */
+/**
+ * A gRPC watch stream to one of `--endpoints`. When the stream breaks, it is reopened, and each watcher
+ * resumes after its last event.
+ */
 export class EndpointWatch implements WatchStream {
   readonly #watchers = new Map<WatcherNumber, Watcher>();
-  /** The watchers that this client has canceled because their start revision was compacted, until the server confirms the cancellation. */
+  /**
+   * The watchers that this client has canceled because their start revision was compacted, until the server
+   * confirms the cancellation.
+   */
   readonly #watchersBeingCanceled = new Set<WatcherNumber>();
   #stream: GrpcStream | undefined;
   #lastWatcherNumber = 0;
@@ -67,9 +86,15 @@ export class EndpointWatch implements WatchStream {
   #reopenTimer: Timer | undefined;
   #isClosed = false;
   #session: LoginSession | undefined;
-  /** True after the login was renewed, until the new stream delivers a response. If the stream is refused again in that time, the watch fails instead of logging in endlessly. */
+  /**
+   * True after the login was renewed, until the new stream delivers a response. If the stream is refused
+   * again in that time, the watch fails instead of logging in endlessly.
+   */
   #hasRenewedLogin = false;
-  /** True if the watchers request all events of the store and this class filters them. This is the fallback for servers that don't report watch progress reliably. */
+  /**
+   * True if the watchers request all events of the store and this class filters them. This is the fallback
+   * for servers that don't report watch progress reliably.
+   */
   #isUnfiltered = false;
 
   constructor(
@@ -100,7 +125,9 @@ export class EndpointWatch implements WatchStream {
   }
 
   consumed(delivery: number): void {
-    this.#unconsumedDeliveries = this.#unconsumedDeliveries.filter((unconsumedDelivery) => unconsumedDelivery.delivery > delivery);
+    this.#unconsumedDeliveries = this.#unconsumedDeliveries.filter(
+      (unconsumedDelivery) => unconsumedDelivery.delivery > delivery,
+    );
     if (!this.#isWindowFull) this.#stream?.resume();
   }
 
@@ -117,7 +144,8 @@ export class EndpointWatch implements WatchStream {
   /**
    * Opens the stream, and creates all watchers on it.
    *
-   * @param rejectedSession A login session that the server has rejected. If given, the client logs in again first.
+   * @param rejectedSession A login session that the server has rejected. If given, the client logs in again
+   *   first.
    */
   async #open(rejectedSession?: LoginSession): Promise<void> {
     let connection: GrpcConnection;
@@ -125,7 +153,8 @@ export class EndpointWatch implements WatchStream {
       if (this.login !== undefined && (rejectedSession !== undefined || !this.login.isReady))
         await this.login.renew(rejectedSession ?? this.login.session);
       connection = await this.pool.connection();
-      // Check the server's version for each new stream, because members have different versions during an upgrade.
+      // Check the server's version for each new stream, because members have different versions during an
+      // upgrade.
       if (this.listener.needsReliableProgress === true && !this.#isClosed)
         this.#isUnfiltered = !(await hasReliableProgress(connection, this.login?.session?.token));
     } catch (error) {
@@ -149,11 +178,15 @@ export class EndpointWatch implements WatchStream {
       needsLeader,
     );
     this.#stream = stream;
-    for (const [watcherNumber, watcher] of this.#watchers) stream.send(this.#createRequest(watcherNumber, watcher));
+    for (const [watcherNumber, watcher] of this.#watchers)
+      stream.send(this.#createRequest(watcherNumber, watcher));
   }
 
   #createRequest(watcherNumber: WatcherNumber, { spec, next }: Watcher): Uint8Array {
-    return createRequest(watcherNumber, { spec: this.#isUnfiltered ? { ...spec, ...ALL_EVENTS_SELECTION } : spec, next });
+    return createRequest(watcherNumber, {
+      spec: this.#isUnfiltered ? { ...spec, ...ALL_EVENTS_SELECTION } : spec,
+      next,
+    });
   }
 
   #openLater(): void {
@@ -165,7 +198,8 @@ export class EndpointWatch implements WatchStream {
     this.#stream = undefined;
     if (this.#isClosed) return;
     if (status.code !== 0 && status.code !== GrpcCode.UNAVAILABLE) return this.#handleRefusal(status);
-    // Tell the user only about these two failures. Other failures come from a shutdown or an election, and pass quickly.
+    // Tell the user only about these two failures. Other failures come from a shutdown or an election, and
+    // pass quickly.
     if (status.name === "no-fanout" || status.name === "audit-log-behind") this.listener.interrupted?.();
     this.pool.failOver(connection);
     this.#openLater();
@@ -177,7 +211,8 @@ export class EndpointWatch implements WatchStream {
     if (quotaError !== undefined) return this.#endWithError(quotaError);
     const failure = identifyFailure(refusal.name, refusal.message.replace(GO_STATUS_PREFIX, ""));
     const accessReason = accessReasonOf(failure);
-    if (accessReason === undefined) return this.#endWithError(new QuorateError("UNKNOWN", message, "definite", { failure }));
+    if (accessReason === undefined)
+      return this.#endWithError(new QuorateError("UNKNOWN", message, "definite", { failure }));
     if (accessReason === "permission-denied" && this.#isUnfiltered)
       return this.#endWithError(
         new AccessError(accessReason, "PERMISSION_DENIED", `${message}. ${UNFILTERED_ADVICE}`, { failure }),
@@ -224,7 +259,9 @@ export class EndpointWatch implements WatchStream {
     const watcher = this.#watchers.get(watcherNumber);
     if (watcher === undefined) {
       // The id -1 stands for all watchers.
-      return watcherNumber === -1 ? [{ kind: "progress", revision, watchers: [...this.#watchers.keys()] }] : [];
+      return watcherNumber === -1
+        ? [{ kind: "progress", revision, watchers: [...this.#watchers.keys()] }]
+        : [];
     }
     if (response.canceled === true) {
       this.#cancelCompactedWatcher(watcherNumber);
@@ -237,7 +274,8 @@ export class EndpointWatch implements WatchStream {
     }
     const events = response.events ?? [];
     if (events.length === 0) {
-      // Advance the revision to resume from. Otherwise a watcher of keys that never change would fall behind the compaction, and couldn't resume.
+      // Advance the revision to resume from. Otherwise a watcher of keys that never change would fall behind
+      // the compaction, and couldn't resume.
       if (watcher.spec.progressNotify === true)
         watcher.next = Math.max(watcher.next, revision + 1) as Revision;
       return [{ kind: "progress", revision, watchers: [watcherNumber] }];
@@ -252,7 +290,11 @@ export class EndpointWatch implements WatchStream {
     return [{ kind: "events", watchers: [watcherNumber], revision, next: watcher.next, events: encoded }];
   }
 
-  /** Cancels a watcher whose start revision was compacted. etcd keeps such a watcher in its stream until the client cancels it. The watcher never catches up, and etcd answers a progress request only when all watchers of the stream have caught up. */
+  /**
+   * Cancels a watcher whose start revision was compacted. etcd keeps such a watcher in its stream until the
+   * client cancels it. The watcher never catches up, and etcd answers a progress request only when all
+   * watchers of the stream have caught up.
+   */
   #cancelCompactedWatcher(watcherNumber: WatcherNumber): void {
     this.#watchers.delete(watcherNumber);
     this.#watchersBeingCanceled.add(watcherNumber);

@@ -1,6 +1,9 @@
 import { goBoolean } from "@quorate/member";
 
-/** etcdctl's global flags, which may come before the command name. Each flag maps to true if it takes a value, given either after "=" or as the next argument. */
+/**
+ * etcdctl's global flags, which may come before the command name. Each flag maps to true if it takes a value,
+ * given either after "=" or as the next argument.
+ */
 const GLOBAL_FLAGS: ReadonlyMap<string, boolean> = new Map([
   ...["--endpoints", "--cacert", "--cert", "--key", "--dial-timeout", "--command-timeout"].map(
     (flag) => [flag, true] as const,
@@ -43,7 +46,8 @@ export function normalizeEtcdctlArgs(
   const flagCount = countLeadingFlags(normalized);
   const [commandName, subcommandName] = normalized.slice(flagCount);
   if (flagCount === 0 || commandName === undefined) return [...normalized, ...afterDashes];
-  const commandNamesEnd = flagCount + (COMMAND_GROUPS.has(commandName) && subcommandName?.startsWith("-") === false ? 2 : 1);
+  const commandNamesEnd =
+    flagCount + (COMMAND_GROUPS.has(commandName) && subcommandName?.startsWith("-") === false ? 2 : 1);
   return [
     ...normalized.slice(flagCount, commandNamesEnd),
     ...normalized.slice(0, flagCount),
@@ -52,7 +56,10 @@ export function normalizeEtcdctlArgs(
   ];
 }
 
-/** Counts the global flags and their values that precede the command name. Returns 0 if any flag before the command name isn't a global flag. */
+/**
+ * Counts the global flags and their values that precede the command name. Returns 0 if any flag before the
+ * command name isn't a global flag.
+ */
 function countLeadingFlags(args: readonly string[]): number {
   let index = 0;
   while (args[index]?.startsWith("-") === true) {
@@ -64,7 +71,10 @@ function countLeadingFlags(args: readonly string[]): number {
   return index;
 }
 
-/** Normalizes one argument, and appends it to the earlier arguments. As in Go, the last occurrence of a boolean flag wins. */
+/**
+ * Normalizes one argument, and appends it to the earlier arguments. As in Go, the last occurrence of a
+ * boolean flag wins.
+ */
 function appendArg(earlierArgs: string[], arg: string, switches: ReadonlySet<string>): string[] {
   if (arg.startsWith("-w=")) return [...earlierArgs, "-w", arg.slice(3)];
   const [, flag = "", text = ""] = /^(--[a-z-]+)=(.*)$/s.exec(arg) ?? [];

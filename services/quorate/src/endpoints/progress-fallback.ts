@@ -1,7 +1,12 @@
 /**
- * When the client replays past events, it knows that it has all of them once the server reports progress up to the current revision. Old releases of etcd report progress unreliably. Most of them answer a progress request immediately, ahead of the events, so the history looks empty. Some never answer for a range without events.
+ * When the client replays past events, it knows that it has all of them once the server reports progress up
+ * to the current revision. Old releases of etcd report progress unreliably. Most of them answer a progress
+ * request immediately, ahead of the events, so the history looks empty. Some never answer for a range without
+ * events.
  *
- * With such a server, a watcher requests all events of the store, and the client filters them. Every revision has an event, so the events themselves show the progress. It would be cheaper to wait for a pause in the events, but then a slow server would truncate the history unnoticed.
+ * With such a server, a watcher requests all events of the store, and the client filters them. Every revision
+ * has an event, so the events themselves show the progress. It would be cheaper to wait for a pause in the
+ * events, but then a slow server would truncate the history unnoticed.
  */
 import { compareBytes, EMPTY_BYTES } from "@quorate/base";
 import type { WatchStream } from "@quorate/client/internal";
@@ -20,7 +25,11 @@ export const UNFILTERED_ADVICE =
   "Unless the server reports etcd 3.4.31, 3.5.13 or later, reading the history needs a user who may read all keys";
 
 const STATUS_TIMEOUT_MS = 5000;
-/** The gRPC status codes which mean that the Status call got no real response, so the server's version is unknown. Any other error means that the server refused the call. That rules out an old etcd release, because old releases give their status to everybody. */
+/**
+ * The gRPC status codes which mean that the Status call got no real response, so the server's version is
+ * unknown. Any other error means that the server refused the call. That rules out an old etcd release,
+ * because old releases give their status to everybody.
+ */
 const NO_RESPONSE_CODES: ReadonlySet<number> = new Set([
   GrpcCode.CANCELLED,
   GrpcCode.DEADLINE_EXCEEDED,
@@ -28,7 +37,10 @@ const NO_RESPONSE_CODES: ReadonlySet<number> = new Set([
   GrpcCode.UNAVAILABLE,
 ]);
 
-/** Returns true if the server's version is known to report watch progress reliably. Returns false if the server doesn't respond, because client-side filtering is correct with every server. */
+/**
+ * Returns true if the server's version is known to report watch progress reliably. Returns false if the
+ * server doesn't respond, because client-side filtering is correct with every server.
+ */
 export async function hasReliableProgress(
   connection: Pick<GrpcConnection, "call">,
   token: string | undefined,

@@ -32,7 +32,8 @@ export interface PerfMeasurement {
   readonly errors: ReadonlyMap<string, number>;
 }
 
-// The load profiles, the key and value sizes, and the pass thresholds are the same as in `etcdctl check perf`.
+// The load profiles, the key and value sizes, and the pass thresholds are the same as in
+// `etcdctl check perf`.
 const LOAD_PROFILES: readonly LoadProfile[] = [
   { names: ["s", "small"], writesPerSecond: 150, writers: 50 },
   { names: ["m", "medium"], writesPerSecond: 1000, writers: 200 },

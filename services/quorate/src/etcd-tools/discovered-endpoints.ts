@@ -10,7 +10,11 @@ export interface DiscoveryFlags {
   readonly insecureDiscovery?: string;
 }
 
-/** Rejects `--insecure-discovery=false`. With that setting, etcdctl requires each server certificate to contain the discovery domain. Quorate doesn't implement that check, and continuing without it would be less secure than the user asked for. */
+/**
+ * Rejects `--insecure-discovery=false`. With that setting, etcdctl requires each server certificate to
+ * contain the discovery domain. Quorate doesn't implement that check, and continuing without it would be less
+ * secure than the user asked for.
+ */
 export function refuseSecureDiscovery({ discoverySrv, insecureDiscovery }: DiscoveryFlags): void {
   if (discoverySrv && !parseBooleanFlag("--insecure-discovery", insecureDiscovery || "true"))
     throw usageError(

@@ -93,7 +93,8 @@ async function checkHealth(address: GrpcAddress, access: EndpointAccess): Promis
     await endpoint
       .call(grpcPathOf("etcdserverpb.KV/Range"), RangeRequest.encode({ key: utf8("health") }).finish())
       .catch((error: unknown) => {
-        // "Permission denied" also counts as healthy, because a member checks permissions only after a majority has confirmed the read.
+        // "Permission denied" also counts as healthy, because a member checks permissions only after a
+        // majority has confirmed the read.
         if ((error as EndpointError).code !== GrpcCode.PERMISSION_DENIED) throw error;
       });
     const { alarms } = decodeMessage(
@@ -142,7 +143,10 @@ async function printHashes(flags: MemberFlags): Promise<void> {
   process.stdout.write(renderHashes(hashes, format));
 }
 
-/** Calls the members one after the other. If a call fails, the error is printed and the exit code is set, but the remaining members are still called. */
+/**
+ * Calls the members one after the other. If a call fails, the error is printed and the exit code is set, but
+ * the remaining members are still called.
+ */
 async function callEachMember<T>(
   flags: MemberFlags,
   describeAction: (text: string) => string,

@@ -45,7 +45,10 @@ export function addEtcdctlFlags(command: Command): void {
     );
 }
 
-/** Sets `--endpoints` from the environment, from DNS discovery, or to etcdctl's default. The commands shared with `quorate` would look for a NATS broker if the flag stayed unset. */
+/**
+ * Sets `--endpoints` from the environment, from DNS discovery, or to etcdctl's default. The commands shared
+ * with `quorate` would look for a NATS broker if the flag stayed unset.
+ */
 export async function findEndpoints(command: Command): Promise<void> {
   const flags = command.opts<OutputFlags & DiscoveryFlags>();
   if (flags.natsUrl !== undefined) return;

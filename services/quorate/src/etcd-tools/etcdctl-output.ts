@@ -22,7 +22,10 @@ import { renderTransaction } from "../output/kv-output";
 import { wantsHex, type HexFlags } from "../output/simple-text";
 import { fieldLines, jsonLine, textLines, withoutZeros, type OutputFormat } from "../output/output-format";
 
-/** Renders rows as comma-separated lines, or as a table in etcdctl's style. The table uses etcdctl's ASCII borders, because scripts split its lines at "|". */
+/**
+ * Renders rows as comma-separated lines, or as a table in etcdctl's style. The table uses etcdctl's ASCII
+ * borders, because scripts split its lines at "|".
+ */
 export function renderRows(
   columnTitles: readonly string[],
   rows: readonly (readonly (string | number | boolean)[])[],
@@ -36,11 +39,21 @@ export function renderRows(
   const borderLine = `+${widths.map((width) => "-".repeat(width + 2)).join("+")}+`;
   const formatRow = (cells: readonly string[]): string =>
     `| ${cells.map((cell, column) => cell.padStart(widths[column]!)).join(" | ")} |`;
-  const centredTitles = columnTitles.map((title, column) => title.padEnd(Math.ceil((widths[column]! + title.length) / 2)));
-  return textLines([borderLine, formatRow(centredTitles), borderLine, ...cellTexts.map(formatRow), borderLine]);
+  const centredTitles = columnTitles.map((title, column) =>
+    title.padEnd(Math.ceil((widths[column]! + title.length) / 2)),
+  );
+  return textLines([
+    borderLine,
+    formatRow(centredTitles),
+    borderLine,
+    ...cellTexts.map(formatRow),
+    borderLine,
+  ]);
 }
 
-/** Formats a size as etcdctl does: in units of powers of 1000, with one decimal place if the number is below 10. */
+/**
+ * Formats a size as etcdctl does: in units of powers of 1000, with one decimal place if the number is below 10.
+ */
 export function sizeText(bytes: number): string {
   if (bytes < 10) return `${bytes} B`;
   const power = Math.floor(Math.log10(bytes) / 3);
@@ -105,15 +118,24 @@ function renderMembersInHex(
       ID: hexId(id),
       name,
       peerURLs: peerUrls,
-      // With --hex, etcdctl 3.5 misspells this field as `clientURLS`, and omits `isLearner`. Print both spellings, because scripts may read either.
+      // With --hex, etcdctl 3.5 misspells this field as `clientURLS`, and omits `isLearner`. Print both
+      // spellings, because scripts may read either.
       clientURLS: clientUrls.length === 0 ? null : clientUrls,
       ...withoutZeros({ clientURLs: clientUrls, isLearner }),
     })),
   });
 }
 
-/** Formats the result of `member add` as etcdctl does. Start scripts evaluate these lines in a shell, so any advice goes to standard error. A standalone raft-node doesn't read etcd's variables, so for a cluster of raft-nodes Quorate's own format is used. */
-export function renderEtcdctlAddition(name: string, addition: NamedAddition, format: OutputFormat): Uint8Array {
+/**
+ * Formats the result of `member add` as etcdctl does. Start scripts evaluate these lines in a shell, so any
+ * advice goes to standard error. A standalone raft-node doesn't read etcd's variables, so for a cluster of
+ * raft-nodes Quorate's own format is used.
+ */
+export function renderEtcdctlAddition(
+  name: string,
+  addition: NamedAddition,
+  format: OutputFormat,
+): Uint8Array {
   const isThroughBroker = addition.cluster !== undefined;
   if (format !== "simple" || isThroughBroker || areRaftNodes(addition.members))
     return renderAddition(name, addition, format);

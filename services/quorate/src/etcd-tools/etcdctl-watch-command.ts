@@ -67,8 +67,12 @@ function parseWatchRequest(
   const countAfterDashes = argv.includes("--") ? argv.length - argv.indexOf("--") - 1 : 0;
   const argsBeforeDashes = args.slice(0, args.length - countAfterDashes);
   const argsAfterDashes = args.slice(args.length - countAfterDashes);
-  const keyArgs = argsBeforeDashes.length > 0 || !presetKey ? argsBeforeDashes : [presetKey, ...(presetEnd ? [presetEnd] : [])];
-  // If no key precedes `--`, the arguments after it are the key and range end, not a command. That allows a key that begins with a dash.
+  const keyArgs =
+    argsBeforeDashes.length > 0 || !presetKey
+      ? argsBeforeDashes
+      : [presetKey, ...(presetEnd ? [presetEnd] : [])];
+  // If no key precedes `--`, the arguments after it are the key and range end, not a command. That allows a
+  // key that begins with a dash.
   const keys = keyArgs.length === 0 ? argsAfterDashes : keyArgs;
   const command = keyArgs.length === 0 ? [] : argsAfterDashes;
   const [key, end, extraArg] = keys.map(argToBytes);
@@ -83,7 +87,10 @@ function parseWatchRequest(
   };
 }
 
-function watchThroughBroker(request: PrintedWatchRequest | undefined, flags: EtcdctlWatchFlags): Promise<void> {
+function watchThroughBroker(
+  request: PrintedWatchRequest | undefined,
+  flags: EtcdctlWatchFlags,
+): Promise<void> {
   if (request === undefined || request.command.length > 0 || request.progressNotify)
     throw usageError("A command, --interactive and --progress-notify need --endpoints.");
   return printEvents(request.range, flags);

@@ -67,7 +67,8 @@ export function makeMirrorCommand(): Command {
           new Mirror(source, target, flags).run(transport!),
         );
       };
-      // Pass an empty environment, because the environment variables hold the source cluster's login, which must not be sent to the destination.
+      // Pass an empty environment, because the environment variables hold the source cluster's login, which
+      // must not be sent to the destination.
       await withEndpoints(destinationFlags, mirrorTo, {}).catch((error: unknown) => {
         throw isConnected ? error : destinationError(error);
       });
@@ -77,7 +78,8 @@ export function makeMirrorCommand(): Command {
 async function resolveDestinationFlags(endpoints: string, flags: MirrorFlags): Promise<EtcdctlFlags> {
   let password = flags.destPassword;
   if (flags.destUser && !flags.destUser.includes(":") && !password) {
-    // Prompt directly. The usual prompt caches passwords by user name, and both clusters may have a user with the same name, such as root.
+    // Prompt directly. The usual prompt caches passwords by user name, and both clusters may have a user with
+    // the same name, such as root.
     password = await withTerminal((terminal) => terminal.promptSecret("Destination Password: "));
     if (!password) throw usageError("The password for the destination is missing. Give --dest-password.");
   }
@@ -94,7 +96,10 @@ async function resolveDestinationFlags(endpoints: string, flags: MirrorFlags): P
   return { ...Object.fromEntries(flagEntries.filter(([, value]) => value)), endpoints };
 }
 
-/** Wraps an error from the destination cluster. Connection errors mention flags such as `--cacert`, which apply to the source, so the message is rewritten to mention the `--dest-` flags. */
+/**
+ * Wraps an error from the destination cluster. Connection errors mention flags such as `--cacert`, which
+ * apply to the source, so the message is rewritten to mention the `--dest-` flags.
+ */
 function destinationError(cause: unknown): CommandError {
   const text = messageOf(cause)
     .replace(/--(?=cacert|cert|key|user|password|insecure)/g, "--dest-")
@@ -102,7 +107,10 @@ function destinationError(cause: unknown): CommandError {
   return new CommandError(`The destination has failed: ${text}`, 1, { cause });
 }
 
-/** Runs a write, and retries it while the destination is unavailable. A write whose outcome is unknown stops the mirror, because that write might still be applied later and overwrite a newer value. */
+/**
+ * Runs a write, and retries it while the destination is unavailable. A write whose outcome is unknown stops
+ * the mirror, because that write might still be applied later and overwrite a newer value.
+ */
 async function writeWithRetries(write: () => Promise<unknown>): Promise<unknown> {
   for (let attempt = 1; ; attempt += 1) {
     try {
@@ -140,7 +148,10 @@ class Mirror {
   }
 
   async run(transport: EndpointTransport): Promise<void> {
-    using _reports = setInterval(() => process.stdout.write(`${this.#copiedCount}\n`), COUNT_REPORT_INTERVAL_MS);
+    using _reports = setInterval(
+      () => process.stdout.write(`${this.#copiedCount}\n`),
+      COUNT_REPORT_INTERVAL_MS,
+    );
     const firstWatchedRevision = this.#firstRevision > 1 ? this.#firstRevision : (await this.#copyKeys()) + 1;
     using stream = new WatchResponses(transport, this.source.watchLogin(), (response) =>
       this.#copyChanges(response),
@@ -162,7 +173,10 @@ class Mirror {
     return revision;
   }
 
-  /** Copies the events of a watch response to the destination. A response contains only complete revisions. Each revision becomes one transaction, unless it has more changes than `--max-txn-ops`. */
+  /**
+   * Copies the events of a watch response to the destination. A response contains only complete revisions.
+   * Each revision becomes one transaction, unless it has more changes than `--max-txn-ops`.
+   */
   async #copyChanges(response: WatchResponse): Promise<void> {
     if (response.canceled) throw new CommandError("etcdserver: mvcc: required revision has been compacted");
     const events = response.events.map(toWatchEvent);

@@ -33,7 +33,10 @@ export class PrintedWatch implements Disposable {
   readonly failure: Promise<never>;
   readonly #stream: WatchResponses;
   readonly #watchers = new Map<number, Watcher>();
-  /** The watchers whose creation the server hasn't confirmed yet. A progress request is held back until they are confirmed, because it would overtake them. */
+  /**
+   * The watchers whose creation the server hasn't confirmed yet. A progress request is held back until they
+   * are confirmed, because it would overtake them.
+   */
   readonly #unconfirmedWatchers = new Set<number>();
   #isProgressRequestPending = false;
 
@@ -46,7 +49,10 @@ export class PrintedWatch implements Disposable {
     this.failure = this.#stream.failure;
   }
 
-  /** Adds a watcher. The promise resolves only if the server cancels the watcher because its next revision has been compacted. */
+  /**
+   * Adds a watcher. The promise resolves only if the server cancels the watcher because its next revision has
+   * been compacted.
+   */
   add({ command, ...keys }: PrintedWatchRequest): Promise<void> {
     const watchId = this.#stream.add(keys);
     this.#unconfirmedWatchers.add(watchId);
@@ -114,7 +120,8 @@ export function responseRenderer(flags: WatchFlags): ResponseRenderer {
 }
 
 /**
- * Runs the watch's command for one event. As in etcdctl, the event is passed in environment variables, whose values are quoted in Go's syntax.
+ * Runs the watch's command for one event. As in etcdctl, the event is passed in environment variables, whose
+ * values are quoted in Go's syntax.
  *
  * @throws {CommandError} The command fails, which ends the watch.
  */

@@ -12,7 +12,8 @@ import { KEEP_REVISIONS_FILE } from "@quorate/member";
 import { CommandError } from "../terminal/command-error";
 
 /**
- * Writes a data directory in etcd's format, which a Quorate member converts when it starts. A failure leaves no files behind.
+ * Writes a data directory in etcd's format, which a Quorate member converts when it starts. A failure leaves
+ * no files behind.
  *
  * @throws {CommandError} The directory is not empty.
  * @throws {CorruptDatabaseError}
@@ -37,7 +38,11 @@ export async function writeRestoredDirectory(
     for (const directory of [join(memberDirectory, "snap"), `${walDirectory}.tmp`]) {
       const topmostCreatedDirectory = mkdirSync(directory, { recursive: true, mode: 0o700 }) ?? directory;
       createdDirectories.push(topmostCreatedDirectory);
-      for (let createdDirectory = directory; createdDirectory !== dirname(topmostCreatedDirectory); createdDirectory = dirname(createdDirectory))
+      for (
+        let createdDirectory = directory;
+        createdDirectory !== dirname(topmostCreatedDirectory);
+        createdDirectory = dirname(createdDirectory)
+      )
         syncDirectory(dirname(createdDirectory));
     }
     if (keepRevisions === true) {
@@ -51,7 +56,10 @@ export async function writeRestoredDirectory(
   }
 }
 
-/** Writes etcd's database file and write-ahead log. The log directory is renamed into place last, so that no member can start from the leftovers of an interrupted restore. */
+/**
+ * Writes etcd's database file and write-ahead log. The log directory is renamed into place last, so that no
+ * member can start from the leftovers of an interrupted restore.
+ */
 async function writeDataFiles(
   snapDirectory: string,
   walDirectory: string,

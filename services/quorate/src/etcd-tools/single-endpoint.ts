@@ -47,7 +47,10 @@ export async function resolveEndpointAccess(
   };
 }
 
-/** A gRPC connection for calls that concern one specific member. Unlike the client library, this class never retries a call or fails over to another member. */
+/**
+ * A gRPC connection for calls that concern one specific member. Unlike the client library, this class never
+ * retries a call or fails over to another member.
+ */
 export class SingleEndpoint implements Disposable {
   #token: string | undefined;
 

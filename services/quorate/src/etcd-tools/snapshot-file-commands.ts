@@ -73,7 +73,11 @@ export function snapshotRestoreCommand(): Command {
       "another directory for the write-ahead log; it must be missing, and the member needs this flag too",
     )
     .option("--name <name>", "name of this member", "default")
-    .option("--initial-cluster <members>", "all members, as NAME=URL with commas", `default=${DEFAULT_PEER_URL}`)
+    .option(
+      "--initial-cluster <members>",
+      "all members, as NAME=URL with commas",
+      `default=${DEFAULT_PEER_URL}`,
+    )
     .option("--initial-advertise-peer-urls <urls>", "peer URLs of this member", DEFAULT_PEER_URL)
     .option("--initial-cluster-token <token>", "gives the cluster and its members other ids", "etcd-cluster")
     .option("--skip-hash-check", "accept a database that was copied from a data directory of etcd")
@@ -100,7 +104,8 @@ export function snapshotRestoreCommand(): Command {
 }
 
 /**
- * Builds the restore request from the flags. The cluster id and member ids are derived as in etcd, so that members which are restored separately form one cluster.
+ * Builds the restore request from the flags. The cluster id and member ids are derived as in etcd, so that
+ * members which are restored separately form one cluster.
  *
  * @throws {CommandError} The flags are invalid, or contradict each other.
  */

@@ -25,10 +25,13 @@ export function snapshotSaveCommand(): Command {
           `snapshot must be requested to one selected node, not multiple [${access.addresses.map(({ text }) => text).join(" ")}]`,
           EXIT_NOT_SAVED,
         );
-      // Saving a large snapshot takes long, so there is a deadline only if `--command-timeout` is set explicitly.
+      // Saving a large snapshot takes long, so there is a deadline only if `--command-timeout` is set
+      // explicitly.
       const hasDeadline = Boolean(flags.commandTimeout ?? process.env.ETCDCTL_COMMAND_TIMEOUT);
       try {
-        await interruptible((signal) => saveSnapshot(path, { address: address!, access, hasDeadline, signal }));
+        await interruptible((signal) =>
+          saveSnapshot(path, { address: address!, access, hasDeadline, signal }),
+        );
       } catch (cause) {
         throw new CommandError(
           `Cannot save a snapshot of ${address!.text}: ${messageOf(cause)}`,
@@ -49,7 +52,10 @@ interface SnapshotSource {
   readonly signal: AbortSignal;
 }
 
-async function saveSnapshot(path: string, { address, access, hasDeadline, signal }: SnapshotSource): Promise<number> {
+async function saveSnapshot(
+  path: string,
+  { address, access, hasDeadline, signal }: SnapshotSource,
+): Promise<number> {
   await using file = await OutputFile.create(path, { replace: true, argument: "file" });
   using endpoint = await SingleEndpoint.open(address, access);
   signal.throwIfAborted();

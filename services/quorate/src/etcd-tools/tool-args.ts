@@ -31,13 +31,16 @@ export function normalizeToolArgs(argv: readonly string[], program: Command): st
   }
   const args = [...commandNames, ...flags, ...argv.slice(index)];
   const doubleDashIndex = args.includes("--") ? args.indexOf("--") : args.length;
-  // Flags such as `--insecure-transport` are on by default, and take an optional value. The parser would mistake a following key for that value, so `=true` is appended unless a boolean follows.
+  // Flags such as `--insecure-transport` are on by default, and take an optional value. The parser would
+  // mistake a following key for that value, so `=true` is appended unless a boolean follows.
   const optionalValueFlags = collectFlagNames(command, ({ required, optional }) => optional && !required);
   const isFollowedByBoolean = (position: number): boolean =>
     position >= index && goBoolean(args[position + 1] ?? "") !== undefined;
   return normalizeEtcdctlArgs(
     args.map((arg, position) =>
-      position < doubleDashIndex && optionalValueFlags.has(arg) && !isFollowedByBoolean(position) ? `${arg}=true` : arg,
+      position < doubleDashIndex && optionalValueFlags.has(arg) && !isFollowedByBoolean(position)
+        ? `${arg}=true`
+        : arg,
     ),
     collectFlagNames(command, ({ required, optional }) => !required && !optional),
   );

@@ -1,4 +1,5 @@
-// Scripts branch on the exit codes of etcdctl and etcdutl, so this file reproduces them. In etcd's tools the code depends on where a failure occurs, which is why the rules here have so many special cases.
+// Scripts branch on the exit codes of etcdctl and etcdutl, so this file reproduces them. In etcd's tools the
+// code depends on where a failure occurs, which is why the rules here have so many special cases.
 import { accessReasonOf } from "@quorate/client/internal";
 import type { Command } from "commander";
 import { underlyingFailure } from "../connection/error-advice";
@@ -25,7 +26,8 @@ export function parserExitCode(code: string): number {
  * @param command The command that has failed.
  */
 export function toolExitCode(error: Error, command: Command | undefined): number {
-  // etcdctl's `compact` is the only command that reports an invalid argument with the exit code of an ordinary failure.
+  // etcdctl's `compact` is the only command that reports an invalid argument with the exit code of an
+  // ordinary failure.
   if (error instanceof UsageError)
     return command?.name() === "compact" ? ToolExit.FAILED : error.toolExitCode;
   const failure = underlyingFailure(error);

@@ -54,7 +54,8 @@ export function toolProgram(name: EtcdTool, argv: readonly string[]): Command {
     .description("work with snapshot files")
     .addCommand(snapshotStatusCommand())
     .addCommand(snapshotRestoreCommand());
-  // `runProgram` handles `version` itself. The command is registered here only so that it appears in the help text and can be abbreviated.
+  // `runProgram` handles `version` itself. The command is registered here only so that it appears in the help
+  // text and can be abbreviated.
   program.addCommand(snapshot).addCommand(new Command("version").description("print the version"));
   if (name === "etcdctl") {
     const withEndpointLookup = (command: Command): Command =>

@@ -16,7 +16,10 @@ const UNSUPPORTED_COMMAND_REASONS = {
   check: "This command checks etcd's v2 store, which Quorate doesn't have.",
 } as const;
 
-/** Builds a command that always fails with the reason why Quorate doesn't support it, regardless of its arguments. */
+/**
+ * Builds a command that always fails with the reason why Quorate doesn't support it, regardless of its
+ * arguments.
+ */
 export function unsupportedCommand(name: keyof typeof UNSUPPORTED_COMMAND_REASONS): Command {
   return new Command(name)
     .summary("not with Quorate")

@@ -1,4 +1,5 @@
-// The client library delivers the events of a watch one by one. etcdctl's commands instead need whole WatchResponse messages, with their headers and their grouping of events.
+// The client library delivers the events of a watch one by one. etcdctl's commands instead need whole
+// WatchResponse messages, with their headers and their grouping of events.
 import type { KeyRange } from "@quorate/client";
 import type { RequestLogin } from "@quorate/client/internal";
 import { warnOfInterruption } from "../client/watch-command";
@@ -13,7 +14,10 @@ export interface WatchedKeys {
   readonly progressNotify?: boolean;
 }
 
-/** Passes the responses of a watch stream to `handle`, one after the other. The stream is paused if `handle` falls behind. */
+/**
+ * Passes the responses of a watch stream to `handle`, one after the other. The stream is paused if `handle`
+ * falls behind.
+ */
 export class WatchResponses implements Disposable {
   /** Rejects if the server refuses a watcher, or if `handle` fails. */
   readonly failure: Promise<never>;

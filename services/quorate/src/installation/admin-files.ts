@@ -8,7 +8,10 @@ import { SECRET_FILE_NAMES } from "./layout";
 
 const MEMBER_SCHEMA = z.object({
   name: z.string(),
-  /** The member's host names and addresses. Other members connect to the first entry. The remaining entries are used only in the member's certificates. */
+  /**
+   * The member's host names and addresses. Other members connect to the first entry. The remaining entries
+   * are used only in the member's certificates.
+   */
   hosts: z.array(z.string()).min(1).readonly(),
   /** False if a later run of `quorate init` added the member. Such a member joins the running cluster. */
   isInitial: z.boolean(),
@@ -18,23 +21,37 @@ const MEMBER_SCHEMA = z.object({
 const CLUSTER_PLAN_SCHEMA = z.object({
   cluster: z.string(),
   members: z.array(MEMBER_SCHEMA).readonly(),
-  /** Initial members that were decommissioned. They stay in the `--initial-cluster` of the other members, so that a smaller set of members can't bootstrap an empty cluster. */
+  /**
+   * Initial members that were decommissioned. They stay in the `--initial-cluster` of the other members, so
+   * that a smaller set of members can't bootstrap an empty cluster.
+   */
   forgotten: z.array(MEMBER_SCHEMA).readonly().default([]),
   witness: z.string().optional(),
-  /** Earlier witness addresses. The cluster keeps using an earlier address until `quorate witness set` moves the witness, so the members must still be able to write there. */
+  /**
+   * Earlier witness addresses. The cluster keeps using an earlier address until `quorate witness set` moves
+   * the witness, so the members must still be able to write there.
+   */
   formerWitnesses: z.array(z.string()).readonly().default([]),
-  /** Where the backups are stored. Missing in plans written by version 0.4.0 that keep the backups on the members' own disks. */
+  /**
+   * Where the backups are stored. Missing in plans written by version 0.4.0 that keep the backups on the
+   * members' own disks.
+   */
   backupTarget: z.string().optional(),
 });
 
 export type ClusterPlan = z.infer<typeof CLUSTER_PLAN_SCHEMA>;
 export type PlannedMember = z.infer<typeof MEMBER_SCHEMA>;
 
-/** The name in the administrator's client certificate. The name is also the administrator's user name, so the certificate still works once RBAC is enabled. */
+/**
+ * The name in the administrator's client certificate. The name is also the administrator's user name, so the
+ * certificate still works once RBAC is enabled.
+ */
 export const ADMINISTRATOR_NAME = "root";
 export const PLAN_FILE = "cluster.json";
 
-/** The paths of the files that `quorate init` writes to the `admin/` directory and that other commands read. */
+/**
+ * The paths of the files that `quorate init` writes to the `admin/` directory and that other commands read.
+ */
 export class AdminFiles {
   readonly #path: string;
 

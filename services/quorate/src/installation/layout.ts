@@ -1,7 +1,13 @@
-/** The standard paths and ports of a cluster that `quorate init` has set up. Other commands use them to find that cluster. */
+/**
+ * The standard paths and ports of a cluster that `quorate init` has set up. Other commands use them to find
+ * that cluster.
+ */
 import { isIPv6 } from "node:net";
 
-/** The names of the files and directories with secrets, within the directory that `quorate init` writes for each machine. */
+/**
+ * The names of the files and directories with secrets, within the directory that `quorate init` writes for
+ * each machine.
+ */
 export const SECRET_FILE_NAMES = {
   tls: "tls",
   applications: "credentials",
@@ -9,10 +15,15 @@ export const SECRET_FILE_NAMES = {
   s3: "s3-credentials",
 } as const;
 
-/** The directories for local backups and for the member's data. The systemd units in `infra/systemd` use the same paths. */
+/**
+ * The directories for local backups and for the member's data. The systemd units in `infra/systemd` use the
+ * same paths.
+ */
 export const LOCAL_BACKUPS_DIRECTORY = "/var/lib/quorate-backups";
 export const DATA_DIRECTORY = "/var/lib/quorate/member";
-/** The name of the member's systemd unit: the first in the release archive, the second in the Debian package. */
+/**
+ * The name of the member's systemd unit: the first in the release archive, the second in the Debian package.
+ */
 export const MEMBER_UNITS = ["quorate-member", "quorate"] as const;
 /** The file with the settings that `quorate restore` needs in addition to those of the units. */
 export const RESTORE_SETTINGS_FILE = "restore.env";

@@ -14,7 +14,10 @@ export function differenceOptions(command: Command): Command {
     .option("--show-noise", "also show Kubernetes' leases, events, status and managedFields");
 }
 
-/** Returns the differences between two values as JSON. Unlike the text output, the JSON contains the full values. */
+/**
+ * Returns the differences between two values as JSON. Unlike the text output, the JSON contains the full
+ * values.
+ */
 export function differencesJson({ differences, note, noiseCount }: Comparison): JsonObject {
   return {
     differences: differences.map(({ isHidden, ...difference }) => ({ ...difference, hidden: isHidden })),

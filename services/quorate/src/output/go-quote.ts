@@ -11,7 +11,10 @@ const ESCAPES: Readonly<Record<string, string>> = {
   "\v": "\\v",
 };
 
-/** Quotes text as Go's `%q` does, which etcdctl uses for `-w fields`. Bytes that aren't valid UTF-8 are escaped, as in `\xff`. */
+/**
+ * Quotes text as Go's `%q` does, which etcdctl uses for `-w fields`. Bytes that aren't valid UTF-8 are
+ * escaped, as in `\xff`.
+ */
 export function goQuoted(text: string | Uint8Array): string {
   const bytes = Buffer.from(text as Uint8Array).toString("latin1");
   return `"${bytes.replace(UTF8_SEQUENCE, escapeSequence)}"`;

@@ -14,7 +14,10 @@ import { fieldLines, jsonLine, table, textLine, type OutputFormat } from "./outp
 
 const NEWLINE = Buffer.from("\n");
 
-/** Formats the result of a read. The "simple" format prints the bytes of keys and values unchanged, so the caller escapes them first with `resultEscaper`. */
+/**
+ * Formats the result of a read. The "simple" format prints the bytes of keys and values unchanged, so the
+ * caller escapes them first with `resultEscaper`.
+ */
 export function renderRange(result: RangeResult, format: OutputFormat, countOnly = false): Uint8Array {
   switch (format) {
     case "json":
@@ -63,7 +66,10 @@ export function renderTransaction(result: TransactionResult, format: OutputForma
   if (format === "json") return jsonLine(transactionJson(result));
   if (format === "fields") return fieldLines(transactionFields(result));
   const outcomeLine = textLine(result.succeeded ? "SUCCESS" : "FAILURE");
-  return Buffer.concat([outcomeLine, ...result.results.flatMap((operationResult) => [NEWLINE, renderOperation(operationResult, format)])]);
+  return Buffer.concat([
+    outcomeLine,
+    ...result.results.flatMap((operationResult) => [NEWLINE, renderOperation(operationResult, format)]),
+  ]);
 }
 
 function renderOperation(result: OperationResult, format: OutputFormat): Uint8Array {
@@ -79,7 +85,10 @@ function renderOperation(result: OperationResult, format: OutputFormat): Uint8Ar
   }
 }
 
-/** Formats the success of a command without other output. The `json` and `fields` formats print the response header, and the other formats print `sentence`. */
+/**
+ * Formats the success of a command without other output. The `json` and `fields` formats print the response
+ * header, and the other formats print `sentence`.
+ */
 export function renderDone(sentence: string, format: OutputFormat, header: ResponseHeader): Uint8Array {
   if (format === "json") return jsonLine({ header: headerJson(header) });
   return format === "fields" ? fieldLines(headerFields(header)) : textLine(sentence);

@@ -12,7 +12,8 @@ import {
   type OutputFormat,
 } from "./output-format";
 
-// The output of the lease commands matches etcdctl's. The `json` and `fields` formats begin with the response header.
+// The output of the lease commands matches etcdctl's. The `json` and `fields` formats begin with the response
+// header.
 
 export function renderGrant(
   { id, ttlSeconds }: LeaseGrant,
@@ -52,7 +53,13 @@ export function renderTimeToLive(
   switch (format) {
     case "json": {
       const base64Keys = keys.length === 0 ? null : keys.map(base64);
-      return jsonLine({ ...headerJson(header), id, ttl: remainingSeconds, "granted-ttl": grantedSeconds, keys: base64Keys });
+      return jsonLine({
+        ...headerJson(header),
+        id,
+        ttl: remainingSeconds,
+        "granted-ttl": grantedSeconds,
+        keys: base64Keys,
+      });
     }
     case "fields":
       return fieldLines([
@@ -73,7 +80,14 @@ export function renderTimeToLive(
     case "table":
       return table(
         ["LEASE", "GRANTED TTL", "REMAINING", "KEYS"],
-        [[leaseText(id), `${grantedSeconds}`, `${remainingSeconds}`, keys.map((key) => Buffer.from(key).toString())]],
+        [
+          [
+            leaseText(id),
+            `${grantedSeconds}`,
+            `${remainingSeconds}`,
+            keys.map((key) => Buffer.from(key).toString()),
+          ],
+        ],
       );
   }
 }

@@ -3,7 +3,10 @@ import stringWidth from "fast-string-width";
 import { ToolExit, usageError } from "../terminal/command-error";
 import { goQuoted } from "./go-quote";
 
-/** The values of `-w`. "simple" is for people and pipes, and "table" is for people. "json" and "fields" are for scripts, and match etcdctl's output. */
+/**
+ * The values of `-w`. "simple" is for people and pipes, and "table" is for people. "json" and "fields" are
+ * for scripts, and match etcdctl's output.
+ */
 export type OutputFormat = "simple" | "json" | "fields" | "table";
 
 const FORMATS: readonly string[] = ["simple", "json", "fields", "table"] satisfies OutputFormat[];
@@ -35,12 +38,18 @@ export interface JsonObject {
   readonly [name: string]: Json;
 }
 
-/** Renders a value as one line of JSON, without `undefined` fields. As in etcdctl, 64-bit ids are written as JSON numbers, although many JSON parsers round such numbers. */
+/**
+ * Renders a value as one line of JSON, without `undefined` fields. As in etcdctl, 64-bit ids are written as
+ * JSON numbers, although many JSON parsers round such numbers.
+ */
 export function jsonLine(value: Json): Uint8Array {
   return textLine(jsonText(value));
 }
 
-/** Like {@link jsonLine}, for an object whose last field (`listFieldName`) is a long list. Only one chunk of the text is in memory at a time. */
+/**
+ * Like {@link jsonLine}, for an object whose last field (`listFieldName`) is a long list. Only one chunk of
+ * the text is in memory at a time.
+ */
 export function* jsonLineChunks<T>(
   fields: JsonObject,
   listFieldName: string,
@@ -108,7 +117,10 @@ function fieldText(value: Field[1]): string {
   return typeof value === "string" || value instanceof Uint8Array ? goQuoted(value) : String(value);
 }
 
-/** Renders the result of a command that etcdctl doesn't have. The simple format prints `sentence`, and the other formats print `counts`. */
+/**
+ * Renders the result of a command that etcdctl doesn't have. The simple format prints `sentence`, and the
+ * other formats print `counts`.
+ */
 export function renderCounts(
   sentence: string,
   counts: Readonly<Record<string, number>>,
@@ -129,7 +141,10 @@ export function renderCounts(
   }
 }
 
-/** Renders one line of text, with all control characters escaped. All human-readable output goes through this function or through {@link table}. */
+/**
+ * Renders one line of text, with all control characters escaped. All human-readable output goes through this
+ * function or through {@link table}.
+ */
 export function textLine(text: string): Uint8Array {
   return textLines([text]);
 }
@@ -141,13 +156,21 @@ export function textLines(lines: readonly string[]): Uint8Array {
 /** A table cell: one line, or several. */
 type Cell = string | readonly string[];
 
-/** Renders rows as a table with borders. Each column is as wide as its widest line, measured in terminal columns. */
+/**
+ * Renders rows as a table with borders. Each column is as wide as its widest line, measured in terminal
+ * columns.
+ */
 export function table(columnTitles: readonly string[], rows: readonly (readonly Cell[])[]): Uint8Array {
-  const [headerRow, ...bodyRows] = [columnTitles, ...rows].map((row) => row.map((cell) => [cell].flat().map(printable)));
+  const [headerRow, ...bodyRows] = [columnTitles, ...rows].map((row) =>
+    row.map((cell) => [cell].flat().map(printable)),
+  );
   const widths: number[] = [];
   for (const row of [headerRow!, ...bodyRows])
     row.forEach((lines, column) => {
-      widths[column] = lines.reduce((widest, line) => Math.max(widest, displayWidth(line)), widths[column] ?? 0);
+      widths[column] = lines.reduce(
+        (widest, line) => Math.max(widest, displayWidth(line)),
+        widths[column] ?? 0,
+      );
     });
   const borderLine = (left: string, middle: string, right: string): Uint8Array =>
     Buffer.from(`${left}${widths.map((width) => "─".repeat(width + 2)).join(middle)}${right}\n`);

@@ -1,7 +1,8 @@
 import type { Writable } from "node:stream";
 
 /**
- * Writes chunks with backpressure. Without backpressure, all chunks would be buffered in memory if the reader of a pipe is slow.
+ * Writes chunks with backpressure. Without backpressure, all chunks would be buffered in memory if the reader
+ * of a pipe is slow.
  *
  * This function doesn't listen for write errors, because the program exits when its output is closed.
  */

@@ -12,7 +12,10 @@ export function timeJson(time: RevisionTime | undefined): { time?: { earliest: s
   };
 }
 
-/** Describes the period in which these changes were made. Returns `undefined` if the time of any change is unknown. */
+/**
+ * Describes the period in which these changes were made. Returns `undefined` if the time of any change is
+ * unknown.
+ */
 export function periodText(changes: readonly { readonly time?: RevisionTime }[]): string | undefined {
   const times = changes.flatMap(({ time }) => time ?? []);
   if (times.length === 0 || times.length < changes.length) return undefined;

@@ -28,7 +28,11 @@ export function wantsHex({ hex }: HexFlags): boolean {
   return hex ?? goBoolean(process.env["ETCDCTL_HEX"] ?? "") ?? false;
 }
 
-/** Returns a function that escapes the keys and values of a result for printing. Only the "simple" format needs that: `--hex` escapes all bytes, and on a terminal control characters are escaped. Otherwise the raw bytes are printed, as in etcdctl. */
+/**
+ * Returns a function that escapes the keys and values of a result for printing. Only the "simple" format
+ * needs that: `--hex` escapes all bytes, and on a terminal control characters are escaped. Otherwise the raw
+ * bytes are printed, as in etcdctl.
+ */
 export function resultEscaper(
   flags: HexFlags,
   format: OutputFormat,
@@ -42,15 +46,20 @@ export function resultEscaper(
 type KeyValueEscaper = (kv: KeyValue) => { readonly key: string; readonly value: string };
 
 function escapeResult<T extends AnyResult>(result: T, escaping: KeyValueEscaper): T {
-  const escapeIfPresent = (kv: KeyValue | undefined): KeyValue | undefined => kv && escapeKeyValue(kv, escaping);
+  const escapeIfPresent = (kv: KeyValue | undefined): KeyValue | undefined =>
+    kv && escapeKeyValue(kv, escaping);
   return {
     ...result,
     ...("keyValue" in result && { keyValue: escapeIfPresent(result.keyValue) }),
     ...("keyValues" in result && { keyValues: result.keyValues.map(escapeIfPresent) }),
     ...("previous" in result && {
-      previous: isList(result.previous) ? result.previous.map(escapeIfPresent) : escapeIfPresent(result.previous),
+      previous: isList(result.previous)
+        ? result.previous.map(escapeIfPresent)
+        : escapeIfPresent(result.previous),
     }),
-    ...("results" in result && { results: result.results.map((nestedResult) => escapeResult(nestedResult, escaping)) }),
+    ...("results" in result && {
+      results: result.results.map((nestedResult) => escapeResult(nestedResult, escaping)),
+    }),
   };
 }
 
@@ -67,7 +76,10 @@ function escapeKeyValue(kv: KeyValue, escaping: KeyValueEscaper): KeyValue {
   return new KeyValue({ ...bytes, createRevision, modRevision, version, lease });
 }
 
-/** Escapes control characters for a terminal. Values keep their line breaks and tabs, because a value may be a multi-line document. */
+/**
+ * Escapes control characters for a terminal. Values keep their line breaks and tabs, because a value may be a
+ * multi-line document.
+ */
 const escapeForTerminal: KeyValueEscaper = ({ keyText, text }) => ({
   key: printable(keyText),
   value: text.replace(/[^\n\t]+/g, printable),

@@ -3,13 +3,17 @@ import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { usageError } from "./command-error";
 
-// Keys and values are bytes, but command lines are parsed as text. So within an argument, a byte that isn't valid UTF-8 is represented by the lone surrogate U+DC00 + byte. Valid text never contains a lone surrogate.
+// Keys and values are bytes, but command lines are parsed as text. So within an argument, a byte that isn't
+// valid UTF-8 is represented by the lone surrogate U+DC00 + byte. Valid text never contains a lone surrogate.
 
 const ESCAPED_BYTE_BASE = 0xdc00;
 const ESCAPED_BYTE = /([\udc80-\udcff])/u;
 const REPLACEMENT_CHARACTER = "\ufffd";
 
-/** Matches one valid UTF-8 sequence, a run of printable ASCII, or else a single byte. The input must be a latin1 string, in which each character stands for one byte. */
+/**
+ * Matches one valid UTF-8 sequence, a run of printable ASCII, or else a single byte. The input must be a
+ * latin1 string, in which each character stands for one byte.
+ */
 export const UTF8_SEQUENCE =
   /[\x20-\x7e]+|[\xc2-\xdf][\x80-\xbf]|\xe0[\xa0-\xbf][\x80-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]{2}|\xed[\x80-\x9f][\x80-\xbf]|\xf0[\x90-\xbf][\x80-\xbf]{2}|[\xf1-\xf3][\x80-\xbf]{3}|\xf4[\x80-\x8f][\x80-\xbf]{2}|[^]/g;
 
@@ -31,12 +35,15 @@ export function byteToArg(byte: number): string {
 export function argToBytes(arg: string): Uint8Array {
   const parts = arg
     .split(ESCAPED_BYTE)
-    .map((part, index) => (index % 2 === 0 ? Buffer.from(part) : Buffer.of(part.charCodeAt(0) - ESCAPED_BYTE_BASE)));
+    .map((part, index) =>
+      index % 2 === 0 ? Buffer.from(part) : Buffer.of(part.charCodeAt(0) - ESCAPED_BYTE_BASE),
+    );
   return new Uint8Array(Buffer.concat(parts));
 }
 
 /**
- * Returns the arguments of this process with their original bytes. In `process.argv`, Node has replaced bytes that aren't valid UTF-8 with U+FFFD.
+ * Returns the arguments of this process with their original bytes. In `process.argv`, Node has replaced bytes
+ * that aren't valid UTF-8 with U+FFFD.
  *
  * @throws {CommandError} Bytes may have been replaced, and the system doesn't provide the originals.
  */
@@ -62,7 +69,8 @@ function readCommandLine(commandLineFile: string): Buffer[] {
 }
 
 /**
- * Checks that all text arguments are valid UTF-8, because a name, password or path would otherwise be silently altered. Keys and values aren't affected, because they have already been converted to bytes.
+ * Checks that all text arguments are valid UTF-8, because a name, password or path would otherwise be
+ * silently altered. Keys and values aren't affected, because they have already been converted to bytes.
  *
  * @throws {CommandError} An argument isn't valid UTF-8.
  */

@@ -5,9 +5,15 @@ export class CommandError extends Error {
   override readonly name = "CommandError";
 
   constructor(
-    /** The message, as one line or several. The lines may quote untrusted text, so control characters are escaped. */
+    /**
+     * The message, as one line or several. The lines may quote untrusted text, so control characters are
+     * escaped.
+     */
     message: string | readonly string[],
-    /** The process's exit code. 1: the command failed. 2: a flag or an argument has an invalid value. 5: a snapshot or a watch of `etcdctl` was interrupted. */
+    /**
+     * The process's exit code. 1: the command failed. 2: a flag or an argument has an invalid value. 5: a
+     * snapshot or a watch of `etcdctl` was interrupted.
+     */
     readonly exitCode: 1 | 2 | 5 = 1,
     options?: ErrorOptions,
   ) {
@@ -15,7 +21,10 @@ export class CommandError extends Error {
   }
 }
 
-/** A `CommandError` that relays an error message of the cluster. The usual advice for that cluster error is printed after the message. */
+/**
+ * A `CommandError` that relays an error message of the cluster. The usual advice for that cluster error is
+ * printed after the message.
+ */
 export class RelayedError extends CommandError {}
 
 /** The exit codes of etcdctl and etcdutl. */
@@ -28,7 +37,10 @@ export const ToolExit = {
   BAD_ARGUMENTS: 128,
 } as const;
 
-/** The error for an invalid flag or argument. `quorate` always exits with 2 after it. etcd's tools use several exit codes, and `toolExitCode` says which applies. */
+/**
+ * The error for an invalid flag or argument. `quorate` always exits with 2 after it. etcd's tools use several
+ * exit codes, and `toolExitCode` says which applies.
+ */
 export class UsageError extends CommandError {
   constructor(
     message: string | readonly string[],

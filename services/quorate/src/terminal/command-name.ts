@@ -9,7 +9,10 @@ export interface CommandEnvironment {
   readonly root: string;
 }
 
-/** Returns the command by which the user runs this program, such as `quorate` or `npx quorate`. Hints use it, so that they can be pasted into the shell. */
+/**
+ * Returns the command by which the user runs this program, such as `quorate` or `npx quorate`. Hints use it,
+ * so that they can be pasted into the shell.
+ */
 export function commandName(
   { env, root }: CommandEnvironment = { env: process.env, root: programRoot() },
 ): string {
@@ -22,7 +25,10 @@ export function commandName(
   return findProgram("quorate", searchedDirectories(env.PATH)) === undefined ? "npx quorate" : "quorate";
 }
 
-/** Returns the root of the checkout or package. The program's main file is three levels below the root, in `services/quorate/bin` or `services/quorate/dist`. */
+/**
+ * Returns the root of the checkout or package. The program's main file is three levels below the root, in
+ * `services/quorate/bin` or `services/quorate/dist`.
+ */
 function programRoot(): string {
   return resolve(dirname(require.main?.filename ?? __filename), "../../..");
 }

@@ -2,10 +2,16 @@ import { durationText } from "@quorate/inspection";
 
 type Output = Pick<NodeJS.WriteStream, "isTTY" | "write">;
 
-/** The minimum time between two progress updates: on a terminal, where one line is overwritten, and in a log, where each update adds a line. */
+/**
+ * The minimum time between two progress updates: on a terminal, where one line is overwritten, and in a log,
+ * where each update adds a line.
+ */
 const TERMINAL_INTERVAL_MS = 200;
 const LOG_INTERVAL_MS = 10_000;
-/** The remaining time is estimated only after a step has run this long. A shorter sample says too little about the rate. */
+/**
+ * The remaining time is estimated only after a step has run this long. A shorter sample says too little about
+ * the rate.
+ */
 const ESTIMATE_AFTER_MS = 1000;
 const BAR_WIDTH = 20;
 
@@ -16,7 +22,10 @@ const BAR_WIDTH = 20;
 export class ProgressBar {
   #lastShownAt: number;
   #isBarOnScreen = false;
-  /** The time and progress of the first update in the current step. The remaining time is estimated from the progress made since then. */
+  /**
+   * The time and progress of the first update in the current step. The remaining time is estimated from the
+   * progress made since then.
+   */
   #stepStart: { readonly timeMs: number; readonly fraction: number } | undefined;
   #fractionDone = 0;
 
@@ -39,7 +48,8 @@ export class ProgressBar {
       this.#stepStart = { timeMs: now, fraction };
     const hasJustCompleted = fraction >= 1 && this.#fractionDone < 1 && this.#isBarOnScreen;
     this.#fractionDone = fraction;
-    if (now - this.#lastShownAt < (isTTY ? TERMINAL_INTERVAL_MS : LOG_INTERVAL_MS) && !hasJustCompleted) return;
+    if (now - this.#lastShownAt < (isTTY ? TERMINAL_INTERVAL_MS : LOG_INTERVAL_MS) && !hasJustCompleted)
+      return;
     this.#lastShownAt = now;
     this.#isBarOnScreen = isTTY;
     const bar = "#".repeat(Math.floor(fraction * BAR_WIDTH)).padEnd(BAR_WIDTH, "-");
@@ -86,7 +96,10 @@ export class ProgressLine {
 
   set(label: string, doneCount: number, total: number): void {
     this.#doneCount = doneCount;
-    this.#bar.show(`${doneCount} of ${total} ${this.unit} ${label}`, total === 0 ? 1 : Math.min(1, doneCount / total));
+    this.#bar.show(
+      `${doneCount} of ${total} ${this.unit} ${label}`,
+      total === 0 ? 1 : Math.min(1, doneCount / total),
+    );
   }
 
   /** Ends the progress line with a newline, and resets the count to 0. */
@@ -115,7 +128,10 @@ export async function withProgress<T>(onWait: (seconds: number) => void, pending
   }
 }
 
-/** Prints a progress message to standard error, but only if standard error is a terminal, so that scripts don't see the message. */
+/**
+ * Prints a progress message to standard error, but only if standard error is a terminal, so that scripts
+ * don't see the message.
+ */
 export function printIfTerminal(text: string): void {
   if (process.stderr.isTTY) console.error(text);
 }

@@ -26,7 +26,9 @@ export function rewriteCommandLine(
       keptArgs.push(withoutLogins(arg));
     else if (arg !== "--yes" || !addedArgs.includes(arg)) keptArgs.push(arg);
   }
-  return [commandName(), ...[...keptArgs, ...addedArgs, ...args.slice(doubleDashIndex)].map(shellQuote)].join(" ");
+  return [commandName(), ...[...keptArgs, ...addedArgs, ...args.slice(doubleDashIndex)].map(shellQuote)].join(
+    " ",
+  );
 }
 
 /**

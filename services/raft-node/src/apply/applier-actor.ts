@@ -274,7 +274,10 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     const traces = guardTelemetry("tracing", () =>
       revisionTraces(messages, result.outcomes, positionBefore.revision),
     );
-    pushAll(pendingReports, this.#watchFeed.encodeBatch(positionBefore, result, messages.at(-1)!.raftTerm, traces));
+    pushAll(
+      pendingReports,
+      this.#watchFeed.encodeBatch(positionBefore, result, messages.at(-1)!.raftTerm, traces),
+    );
     const { position, condition } = stateMachine;
     this.#retainedHistory.applied(positionBefore.compactRevision, position.compactRevision);
     const { leases, effectHashes } = result;
@@ -320,7 +323,8 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
    * such request.
    */
   #serveHistoryRequest(): void {
-    if (this.#watchFeed.serveNextHistoryRequest()) this.dependencies.clock.setTimer(0, () => this.turnEnded());
+    if (this.#watchFeed.serveNextHistoryRequest())
+      this.dependencies.clock.setTimer(0, () => this.turnEnded());
   }
 
   #encodeResponses(

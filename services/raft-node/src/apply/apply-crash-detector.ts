@@ -19,7 +19,10 @@ export interface ApplyCrashDetector {
    * crashed the process too often. Must be called before each entry while `isSingleStepping` is true.
    */
   recordAttemptAndCheckCrashLoop(index: number): boolean;
-  /** Records that the entry of the last `recordAttemptAndCheckCrashLoop` call has failed without crashing the process. */
+  /**
+   * Records that the entry of the last `recordAttemptAndCheckCrashLoop` call has failed without crashing the
+   * process.
+   */
   recordSurvival(): void;
 }
 

@@ -226,7 +226,9 @@ export class BackgroundWork {
     const shouldCompact = this.#isCompacting && (waitMs ?? 0) === 0;
     if (this.#isHashing && (this.#shouldHashNext || !shouldCompact)) this.#tryHashStep();
     else if (shouldCompact)
-      this.#tryCompactionStep(waitMs === undefined ? rowsPerStep : Math.ceil(rowsPerStep * PACED_WORK_FRACTION));
+      this.#tryCompactionStep(
+        waitMs === undefined ? rowsPerStep : Math.ceil(rowsPerStep * PACED_WORK_FRACTION),
+      );
     this.#shouldHashNext = !this.#shouldHashNext;
     this.#usageQueries.step(rowsPerStep);
     if (this.#isHashing && !this.#isCompacting && this.#usageQueries.isIdle)
@@ -289,10 +291,12 @@ export class BackgroundWork {
     this.#isCompactionBlocked = compactedBeforeStep >= targetRevision && targetRevision < compactRevision;
     if (this.#isCompactionBlocked) return;
     const batch = store.batch();
-    this.#isCompacting = stateMachine.compactStep(batch, work, targetRevision) || targetRevision < compactRevision;
+    this.#isCompacting =
+      stateMachine.compactStep(batch, work, targetRevision) || targetRevision < compactRevision;
     // A client that waits for the compaction must get its response only when the result is durable, as in
     // etcd.
-    const isAwaited = stateMachine.physicallyCompacted > compactedBeforeStep && this.#compactionWaiters.size > 0;
+    const isAwaited =
+      stateMachine.physicallyCompacted > compactedBeforeStep && this.#compactionWaiters.size > 0;
     if (batch.size > 0) {
       batch.write({ sync: isAwaited });
       const { condition, physicallyCompacted: freedRevision } = stateMachine;

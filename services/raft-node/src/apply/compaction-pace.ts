@@ -11,7 +11,9 @@ import type { StoreCondition } from "@quorate/state-machine";
 export interface CompactionPaceOptions {
   /** The storage quota in bytes. `Infinity` means no quota. */
   readonly quotaBytes: number;
-  /** A number from 0 to 1 that differs between members. It sets this member's delay within `START_SPREAD_MS`. */
+  /**
+   * A number from 0 to 1 that differs between members. It sets this member's delay within `START_SPREAD_MS`.
+   */
   readonly phase: number;
 }
 

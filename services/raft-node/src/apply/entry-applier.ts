@@ -146,12 +146,15 @@ export class EntryApplier {
 
   apply(messages: readonly ApplyMessage[]): void {
     if (this.#heldEntry !== undefined) return this.#readAhead(messages);
-    const messagesToApply = this.#voidDecision === undefined ? messages : this.#skipUntilRedelivered(messages);
+    const messagesToApply =
+      this.#voidDecision === undefined ? messages : this.#skipUntilRedelivered(messages);
     if (messagesToApply.length === 0) return;
     const lastIndex = messagesToApply.at(-1)!.entries.at(-1)!.index;
-    const isHeldEntryUnapplied = this.#holdMarker !== undefined && this.#holdMarker.index > this.#appliedIndex;
+    const isHeldEntryUnapplied =
+      this.#holdMarker !== undefined && this.#holdMarker.index > this.#appliedIndex;
     const needsSingleSteps =
-      this.dependencies.crashDetector.isSingleStepping || (isHeldEntryUnapplied && this.#holdMarker!.index <= lastIndex);
+      this.dependencies.crashDetector.isSingleStepping ||
+      (isHeldEntryUnapplied && this.#holdMarker!.index <= lastIndex);
     if (needsSingleSteps) return this.#applyOneByOne(messagesToApply.flatMap(splitByEntry), undefined);
     const failure = this.#tryApplyAll(messagesToApply);
     if (failure !== undefined) this.#applyOneByOne(failure.messages.flatMap(splitByEntry), failure.error);
@@ -209,7 +212,11 @@ export class EntryApplier {
   #checkCrashLoop(message: ApplyMessage): CrashingEntryError | undefined {
     const { crashDetector } = this.dependencies;
     const { index, commands } = this.#decodeEntry(message.entries[0]!);
-    if (!crashDetector.isSingleStepping || commands.length === 0 || commands.some(({ kind }) => kind === "voided"))
+    if (
+      !crashDetector.isSingleStepping ||
+      commands.length === 0 ||
+      commands.some(({ kind }) => kind === "voided")
+    )
       return undefined;
     return crashDetector.recordAttemptAndCheckCrashLoop(index) ? new CrashingEntryError(index) : undefined;
   }
@@ -250,7 +257,10 @@ export class EntryApplier {
         return { error: asError(error), messages: remainingMessages };
       }
       if (result.outcomes.length === decodedEntries.length)
-        return void this.#write({ messages: remainingMessages, entries: decodedEntries, result, positionBefore }, startedAt);
+        return void this.#write(
+          { messages: remainingMessages, entries: decodedEntries, result, positionBefore },
+          startedAt,
+        );
       const entries = decodedEntries.slice(0, result.outcomes.length);
       const [messages, laterMessages] = splitAfter(remainingMessages, entries.length);
       this.#write({ messages, entries, result, positionBefore }, startedAt);
@@ -312,7 +322,10 @@ export class EntryApplier {
     this.#holdMarker = { index, attempt: (previousMarker?.attempt ?? 0) + 1, mayHaveApplied };
     holdMarkers.write(this.#holdMarker);
     const { configuration } = state.stateMachine.membership;
-    this.#heldEntry = new HeldEntry({ ...this.#holdMarker, memberId, failing: failingPositions }, membersOf(configuration));
+    this.#heldEntry = new HeldEntry(
+      { ...this.#holdMarker, memberId, failing: failingPositions },
+      membersOf(configuration),
+    );
     this.#voidDecision = undefined;
     if (error !== undefined)
       reports.tell({
@@ -330,7 +343,8 @@ export class EntryApplier {
    */
   #readAhead(messages: readonly ApplyMessage[]): void {
     const heldEntry = this.#heldEntry!;
-    for (const { entries } of messages) for (const entry of entries) heldEntry.read(decodeCommittedEntry(entry));
+    for (const { entries } of messages)
+      for (const entry of entries) heldEntry.read(decodeCommittedEntry(entry));
     const { voidedPositions } = heldEntry;
     if (voidedPositions === undefined) return this.#reportHeldEntry();
     this.#heldEntry = undefined;

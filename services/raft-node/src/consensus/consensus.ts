@@ -242,15 +242,7 @@ export class Consensus implements ActorRef<RaftMessage> {
   }
 
   #createPeerLink(): PeerLink {
-    const {
-      transport,
-      subjects,
-      logger,
-      start,
-      onRemoved,
-      integrity,
-      outdated,
-    } = this.dependencies;
+    const { transport, subjects, logger, start, onRemoved, integrity, outdated } = this.dependencies;
     const { raft, bootNonce, publishBytesMax, clusterVersionMax } = this.options;
     const { identity, incarnation } = start;
     const { memberId } = raft;
@@ -276,7 +268,8 @@ export class Consensus implements ActorRef<RaftMessage> {
           this.#leaderLossDetector.onMessages(from, messages);
           this.#heartbeatThrottle.onMessages(from, messages);
         },
-        outdated: (reporter, version) => outdated(describeOutdatedBuild(reporter, version, clusterVersionMax)),
+        outdated: (reporter, version) =>
+          outdated(describeOutdatedBuild(reporter, version, clusterVersionMax)),
         integrity,
       },
     );

@@ -7,7 +7,10 @@ export interface PeerSender {
 
 /** Delays at most one message for each member, and sends it after `delayMs` unless it was dropped before. */
 export class DelayedMessages {
-  readonly #delayedByReceiver = new Map<MemberId, { readonly envelope: Envelope; readonly deadline: Instant }>();
+  readonly #delayedByReceiver = new Map<
+    MemberId,
+    { readonly envelope: Envelope; readonly deadline: Instant }
+  >();
   readonly #timer: DeadlineTimer;
 
   constructor(
@@ -29,7 +32,8 @@ export class DelayedMessages {
   }
 
   drop(isObsolete: (envelope: Envelope) => boolean): void {
-    for (const [to, { envelope }] of this.#delayedByReceiver) if (isObsolete(envelope)) this.#delayedByReceiver.delete(to);
+    for (const [to, { envelope }] of this.#delayedByReceiver)
+      if (isObsolete(envelope)) this.#delayedByReceiver.delete(to);
   }
 
   /** Sends the delayed messages whose deadline is at or before `time`. */

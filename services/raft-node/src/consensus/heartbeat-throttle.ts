@@ -127,7 +127,9 @@ export class HeartbeatThrottle {
 
   #quickestVoters(now: Instant): readonly MemberId[] {
     const expectedLatencyMs = (member: MemberId): number => this.#latencyOf(member).expectedMs(now);
-    return [...this.#otherVoters].sort((a, b) => expectedLatencyMs(a) - expectedLatencyMs(b)).slice(0, this.#acksNeeded);
+    return [...this.#otherVoters]
+      .sort((a, b) => expectedLatencyMs(a) - expectedLatencyMs(b))
+      .slice(0, this.#acksNeeded);
   }
 
   #isRoundAckedByMajority(round: number): boolean {

@@ -42,8 +42,8 @@ export class MembershipChanges {
   #membership: Membership;
   #nextTransferId = 1;
   /**
-   * The last membership change that {@link proposeSetupChangeIfDue} has proposed. `undefined` if that proposal has
-   * failed.
+   * The last membership change that {@link proposeSetupChangeIfDue} has proposed. `undefined` if that
+   * proposal has failed.
    */
   #proposedSetupChange: { readonly term: Term; readonly kind: MembershipChange["kind"] } | undefined;
 
@@ -76,7 +76,13 @@ export class MembershipChanges {
    * A duplicate of any such entry has no effect. A failed proposal is repeated in the next turn of the Raft
    * loop. A proposal fails if another change is not applied yet, or if no member can apply the entry.
    */
-  proposeSetupChangeIfDue({ term, established }: { readonly term: Term; readonly established: boolean }): void {
+  proposeSetupChangeIfDue({
+    term,
+    established,
+  }: {
+    readonly term: Term;
+    readonly established: boolean;
+  }): void {
     const change = established ? this.#nextSetupChange() : undefined;
     if (change === undefined) return;
     if (this.#proposedSetupChange?.term === term && this.#proposedSetupChange.kind === change.kind) return;

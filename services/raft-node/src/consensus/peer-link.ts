@@ -304,14 +304,19 @@ export class PeerLink {
     // Only a sender with this cluster's nonce is trusted. A sender with another nonce may remember a member
     // with the same id from before a restore.
     const isTrusted = mark === (this.options.mark ?? mark);
-    if (knownStart.incarnation >= incarnation && !isThisStart && isTrusted) this.dependencies.rolledBack?.(from);
+    if (knownStart.incarnation >= incarnation && !isThisStart && isTrusted)
+      this.dependencies.rolledBack?.(from);
   }
 
   #drop(subject: string, why: string): void {
     this.#droppedMessageCount += 1;
     // Logs only at powers of two, because a misconfigured peer sends many messages a second.
     if ((this.#droppedMessageCount & (this.#droppedMessageCount - 1)) === 0) {
-      this.dependencies.logger.warn("dropped a peer message", { subject, why, dropped: this.#droppedMessageCount });
+      this.dependencies.logger.warn("dropped a peer message", {
+        subject,
+        why,
+        dropped: this.#droppedMessageCount,
+      });
     }
   }
 }

@@ -25,7 +25,11 @@ export class Proposals {
    */
   readonly #pendingByIndex = new Map<LogIndex, PendingProposal[]>();
   /** The proposals whose latency is being measured, and which are not synced on this member's disk yet. */
-  #unsyncedProposals: { readonly index: LogIndex; readonly span: RequestSteps; persistId: number | undefined }[] = [];
+  #unsyncedProposals: {
+    readonly index: LogIndex;
+    readonly span: RequestSteps;
+    persistId: number | undefined;
+  }[] = [];
   #nextId = 1;
 
   get size(): number {

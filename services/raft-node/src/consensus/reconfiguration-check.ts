@@ -47,14 +47,19 @@ export function checkReconfiguration(
   // never campaigns, and the other members may be unable to. So a new member must then have caught up to the
   // commit index.
   const isLeaderLeaving = !result.configuration.incoming.includes(memberId);
-  const minMatchIndex = (id: MemberId): number => (isLeaderLeaving && unnamedMembers.includes(id) ? status.commit : 1);
+  const minMatchIndex = (id: MemberId): number =>
+    isLeaderLeaving && unnamedMembers.includes(id) ? status.commit : 1;
   const isStarted = (id: MemberId): boolean =>
     id === memberId || startedMembers.includes(id) || (findPeer(id)?.match ?? 0) >= minMatchIndex(id);
   const isActive = (id: MemberId): boolean => id === memberId || isHealthy(findPeer(id));
   if (!isQuorum(result.configuration, isStarted, witness?.claims)) return "not-enough-started";
   // Removing an unresponsive member can only help, unless the removal costs the other voters their witness
   // (the external tie-breaker).
-  if (configChange.kind === "remove" && !isActive(configChange.member) && configuration.incomingObject === undefined)
+  if (
+    configChange.kind === "remove" &&
+    !isActive(configChange.member) &&
+    configuration.incomingObject === undefined
+  )
     return undefined;
   return isQuorum(result.configuration, isActive, witness?.claims) ? undefined : "unhealthy-cluster";
 }

@@ -63,7 +63,9 @@ export class ExpectedVoters implements Disposable {
    */
   get unmetVoterCount(): number | undefined {
     const expectedCount = this.#expectedVoterCount;
-    return expectedCount !== undefined && (this.dependencies.voters() ?? 1) < expectedCount ? expectedCount : undefined;
+    return expectedCount !== undefined && (this.dependencies.voters() ?? 1) < expectedCount
+      ? expectedCount
+      : undefined;
   }
 
   [Symbol.dispose](): void {

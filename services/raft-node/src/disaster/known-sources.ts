@@ -107,7 +107,9 @@ export function withAgentReport(
 ): KnownBackups[] {
   const { active, targetAddress: target, encryptionKeyFile, s3Files, last, lagMs, unconfirmed } = report;
   const isConfirmed = last !== undefined && lagMs !== undefined && unconfirmed === undefined;
-  const previousEntry = knownBackups.find((backups) => backups.agent === active.name && backups.target === target);
+  const previousEntry = knownBackups.find(
+    (backups) => backups.agent === active.name && backups.target === target,
+  );
   const revision = isConfirmed ? last.revision : Math.max(previousEntry?.revision ?? 0, last?.revision ?? 0);
   const history = revision === last?.revision ? report.histories?.own : previousEntry?.history;
   const otherEntries = knownBackups.filter(
@@ -145,7 +147,8 @@ export class SourcesFile implements AsyncDisposable {
     }
     // If the data directory was copied to form a cluster of another name, the old cluster's backups don't
     // belong to the new cluster.
-    const isOfThisCluster = ({ cluster }: Pick<KnownBackups, "cluster">): boolean => cluster === options.cluster;
+    const isOfThisCluster = ({ cluster }: Pick<KnownBackups, "cluster">): boolean =>
+      cluster === options.cluster;
     const backups = this.#savedSources.backups.filter(isOfThisCluster);
     const seen = this.#savedSources.seen?.filter(isOfThisCluster);
     this.#sources = { backups, ...(seen && { seen }), ...(witnessFiles && { witnessFiles }) };
@@ -183,7 +186,10 @@ export class SourcesFile implements AsyncDisposable {
         ({ target, agent, host }) =>
           target !== remember.target || agent !== remember.agent || host !== remember.host,
       );
-      const seen = [{ ...remember, cluster: this.options.cluster }, ...otherTargets].slice(0, SEEN_TARGETS_MAX);
+      const seen = [{ ...remember, cluster: this.options.cluster }, ...otherTargets].slice(
+        0,
+        SEEN_TARGETS_MAX,
+      );
       this.#sources = { ...this.#sources, seen };
       this.#saveIfDue();
     }
@@ -206,8 +212,13 @@ export class SourcesFile implements AsyncDisposable {
     const sources = this.#sources;
     const now = this.clock.now();
     const selectComparedFields =
-      now - this.#savedAt < REVISION_SAVE_INTERVAL_MS ? withoutRevisions : (allSources: KnownSources): unknown => allSources;
-    if (this.#pendingSave !== undefined || isDeepStrictEqual(selectComparedFields(sources), selectComparedFields(this.#savedSources)))
+      now - this.#savedAt < REVISION_SAVE_INTERVAL_MS
+        ? withoutRevisions
+        : (allSources: KnownSources): unknown => allSources;
+    if (
+      this.#pendingSave !== undefined ||
+      isDeepStrictEqual(selectComparedFields(sources), selectComparedFields(this.#savedSources))
+    )
       return;
     this.#savedAt = now;
     this.#pendingSave = replaceFileAsync(

@@ -40,7 +40,10 @@ export class BackgroundPace {
   /** Called for the writes and reads that reach the applier. */
   recordRequests(count = 1): void {
     const now = this.dependencies.clock.now();
-    this.#busyUntil = Math.min(Math.max(this.#busyUntil, now) + count * BUSY_MS_PER_REQUEST, now + BUSY_MS_MAX);
+    this.#busyUntil = Math.min(
+      Math.max(this.#busyUntil, now) + count * BUSY_MS_PER_REQUEST,
+      now + BUSY_MS_MAX,
+    );
   }
 
   get pauseMs(): number {

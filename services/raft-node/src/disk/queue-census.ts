@@ -64,7 +64,11 @@ export class QueueCensus {
     }
     const lastOffset = Math.min(QUEUE_NAME_BYTES_MAX, key.length - JOB_SEGMENT_BYTES - JOB_ID_DIGITS);
     for (let offset = 1; offset <= lastOffset; offset += 1) {
-      if (key[offset] !== SLASH || key[offset + JOB_SEGMENT_BYTES - 1] !== SLASH || !hasJobSegmentAt(key, offset))
+      if (
+        key[offset] !== SLASH ||
+        key[offset + JOB_SEGMENT_BYTES - 1] !== SLASH ||
+        !hasJobSegmentAt(key, offset)
+      )
         continue;
       this.#lastJobPrefix = copyBytes(key.subarray(0, offset + JOB_SEGMENT_BYTES));
       const name = binaryString(key.subarray(0, offset));
@@ -109,7 +113,8 @@ export class QueueCensus {
 }
 
 function matchesAt(key: Uint8Array, offset: number, expectedBytes: Uint8Array): boolean {
-  for (let index = 0; index < expectedBytes.length; index += 1) if (key[offset + index] !== expectedBytes[index]) return false;
+  for (let index = 0; index < expectedBytes.length; index += 1)
+    if (key[offset + index] !== expectedBytes[index]) return false;
   return true;
 }
 
@@ -159,7 +164,8 @@ function readKeys(
 }
 
 function countQueue(name: string, store: Pick<StateMachine, "inspect">): CountedQueue {
-  const readSection = (section: string, limit = 0): RangeResponse => readQueueSection(store, name, section, limit);
+  const readSection = (section: string, limit = 0): RangeResponse =>
+    readQueueSection(store, name, section, limit);
   const readyJobs = readSection("ready", HEAD_JOBS_TO_READ).kvs;
   const delayed = readSection("delayed", 1);
   // A delayed job also has a key under `taken/`, so subtract the delayed jobs.
@@ -167,8 +173,10 @@ function countQueue(name: string, store: Pick<StateMachine, "inspect">): Counted
   const waiting = Math.max(0, readSection("jobs").count - running - delayed.count);
   // If no worker is left, nobody requeues the jobs of a dead worker. These jobs have waited since about the
   // time that worker last took a job.
-  const abandonedJobs = waiting > 0 && readyJobs.length + running === 0 ? readSection("jobs", HEAD_JOBS_TO_READ).kvs : [];
-  const lastTakeRevision = abandonedJobs.length === 0 ? undefined : maxOf(abandonedJobs.map(({ modRevision }) => modRevision));
+  const abandonedJobs =
+    waiting > 0 && readyJobs.length + running === 0 ? readSection("jobs", HEAD_JOBS_TO_READ).kvs : [];
+  const lastTakeRevision =
+    abandonedJobs.length === 0 ? undefined : maxOf(abandonedJobs.map(({ modRevision }) => modRevision));
   const timeOffset = `${name}/delayed/`.length;
   const [nextDueTime] = delayed.kvs.map(({ key }) =>
     Number(decodeUtf8(key.subarray(timeOffset, timeOffset + JOB_ID_DIGITS))),
@@ -180,7 +188,8 @@ function countQueue(name: string, store: Pick<StateMachine, "inspect">): Counted
     running,
     dead: readSection("dead").count,
     isPaused: readKeys(store, binaryStringToBytes(name + PAUSE_SUFFIX), undefined).count > 0 || undefined,
-    readyRevision: readyJobs.length === 0 ? lastTakeRevision : minOf(readyJobs.map(({ modRevision }) => modRevision)),
+    readyRevision:
+      readyJobs.length === 0 ? lastTakeRevision : minOf(readyJobs.map(({ modRevision }) => modRevision)),
     dueTime: Number.isNaN(nextDueTime) ? undefined : nextDueTime,
   };
 }

@@ -100,7 +100,12 @@ describe("Scrub", () => {
     };
     const scrub = new Scrub(
       { database: "state", intervalMs: DAY_MS },
-      { createPass, estimateBytes: () => bytes, reports: { tell: (report) => reports.push(report) }, clock: time },
+      {
+        createPass,
+        estimateBytes: () => bytes,
+        reports: { tell: (report) => reports.push(report) },
+        clock: time,
+      },
     );
     return { time, reports, began, scrub };
   }

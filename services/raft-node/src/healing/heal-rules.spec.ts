@@ -285,7 +285,11 @@ describe("a machine with a new name", () => {
 
   it.each<readonly [string, HealInput, Partial<Applicant>]>([
     ["that runs", seen(three), {}],
-    ["without --auto-heal", seen(three, { 3: GONE }, { limits: { ...LIMITS, admitsOnlyReplacements: true } }), {}],
+    [
+      "without --auto-heal",
+      seen(three, { 3: GONE }, { limits: { ...LIMITS, admitsOnlyReplacements: true } }),
+      {},
+    ],
     ["under the name of a third one", seen(three, { 3: GONE }), { name: "m2" }],
   ])("can't take the peer URL of a voter %s", (_, situation, applicant) => {
     expect(asks(situation, { ...atAddress, ...applicant })).toEqual(refused("url-taken", "same peer URL"));

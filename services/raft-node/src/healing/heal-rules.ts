@@ -156,7 +156,9 @@ function withListedPeerUrls(applicant: Applicant, input: HealInput): Applicant {
   const lastMovedMember = findLastMovedMember(applicant.peerUrls, input);
   const sameNameMember = input.membership.members.find(({ name }) => name === applicant.name);
   const wereVolumesSwapped =
-    lastMovedMember !== undefined && sameNameMember !== undefined && shareAnyUrl(lastMovedMember.runsAt, sameNameMember.peerUrls);
+    lastMovedMember !== undefined &&
+    sameNameMember !== undefined &&
+    shareAnyUrl(lastMovedMember.runsAt, sameNameMember.peerUrls);
   return wereVolumesSwapped ? { ...applicant, peerUrls: sameNameMember.peerUrls } : applicant;
 }
 
@@ -203,7 +205,8 @@ export function immediateVerdict(request: HealRequest, membership: Membership): 
       : grantedVerdict(membership);
   if (request.kind === "leave") return isMember(request.id) ? undefined : grantedVerdict(membership);
   const { id, formerId, clusterId: expectedClusterId = clusterId, clusterVersionMax } = request.applicant;
-  if (expectedClusterId !== clusterId) return refusedVerdict({ kind: "other-cluster", expected: expectedClusterId, found: clusterId });
+  if (expectedClusterId !== clusterId)
+    return refusedVerdict({ kind: "other-cluster", expected: expectedClusterId, found: clusterId });
   if (isMember(id)) return grantedVerdict(membership);
   if (removed.includes(id)) return expiredVerdict(id);
   if (clusterVersionMax < membership.clusterVersion) return refusedVerdict({ kind: "build-too-old" });
@@ -252,7 +255,8 @@ function evaluateApplicant(applicant: Applicant, input: HealInput): AdmissionVer
       ? roleForNewcomer(applicant, input)
       : inheritedRole(formerMember, applicant, membership);
   if ("kind" in role) return refusedVerdict(role);
-  if (formerMember === undefined && limits.admitsOnlyReplacements === true) return refusedVerdict({ kind: "needs-auto-heal" });
+  if (formerMember === undefined && limits.admitsOnlyReplacements === true)
+    return refusedVerdict({ kind: "needs-auto-heal" });
   for (const member of formerMembers) {
     const { unresponsiveMs, stableMs } = healthOf(member.id);
     // A member that runs steadily is not lost, so an applicant with its name or peer URL is refused. If the
@@ -270,7 +274,8 @@ function evaluateApplicant(applicant: Applicant, input: HealInput): AdmissionVer
       return waitBecause(`the members make sure that ${memberLabel(member)} is gone`);
   }
   const waitVerdict =
-    findReasonToWait(input) ?? (formerMember && checkReplacementRate(formerMember, ["lost", "silent"], input));
+    findReasonToWait(input) ??
+    (formerMember && checkReplacementRate(formerMember, ["lost", "silent"], input));
   if (waitVerdict !== undefined) return waitVerdict;
   const joiningMember = membership.members.find(
     (other) => other.standing === "joining" && healthOf(other.id).unresponsiveMs === undefined,
@@ -290,7 +295,11 @@ function evaluateApplicant(applicant: Applicant, input: HealInput): AdmissionVer
   };
 }
 
-function describeRole(member: ClusterMember, formerMember: ClusterMember | undefined, { wish: requestedRole }: Applicant): string {
+function describeRole(
+  member: ClusterMember,
+  formerMember: ClusterMember | undefined,
+  { wish: requestedRole }: Applicant,
+): string {
   const isSpare = member.standing === "spare" && !isJoining(member);
   let role = "a learner";
   if (isSpare) role = "a spare";
@@ -356,7 +365,11 @@ function urlConflictRefusal(urlOwner: ClusterMember, input: HealInput): Admissio
   const lastMovedMember = findLastMovedMember(urlOwner.peerUrls, input);
   return lastMovedMember === undefined
     ? { kind: "url-taken", holder: urlOwner, isUnresponsive: !isResponsive(urlOwner.id, input) }
-    : { kind: "url-outdated", holder: urlOwner, first: { id: lastMovedMember.member.id, runsAt: lastMovedMember.runsAt } };
+    : {
+        kind: "url-outdated",
+        holder: urlOwner,
+        first: { id: lastMovedMember.member.id, runsAt: lastMovedMember.runsAt },
+      };
 }
 
 function shareAnyUrl(urls: readonly string[], otherUrls: readonly string[]): boolean {
@@ -395,7 +408,9 @@ function roleForNewcomer(applicant: Applicant, input: HealInput): LearnerRole | 
   // member is listed without a name. Starting it again under the listed id would not help: it would give up
   // that id again.
   const unnamedMember = members.find((member) => member.id === applicant.formerId && member.name === "");
-  return unnamedMember === undefined ? { kind: "unknown-name", name } : { kind: "unnamed", listed: unnamedMember, name };
+  return unnamedMember === undefined
+    ? { kind: "unknown-name", name }
+    : { kind: "unnamed", listed: unnamedMember, name };
 }
 
 /**
@@ -426,7 +441,9 @@ function evaluateJoiningLearner(
   const { stableMs, unresponsiveMs = 0 } = healthOf(learner.id);
   if (voterToReplace !== undefined && isResponsive(voterToReplace.id, input)) {
     if (unresponsiveMs < limits.spareAfterMs)
-      return waitBecause(`${memberLabel(voterToReplace)} answers again, so ${memberLabel(learner)} does not replace it`);
+      return waitBecause(
+        `${memberLabel(voterToReplace)} answers again, so ${memberLabel(learner)} does not replace it`,
+      );
     const text = `${memberLabel(learner)} is removed, because ${memberLabel(voterToReplace)} is back with its data`;
     return { kind: "step", change: { kind: "remove", id: learner.id }, text };
   }
@@ -472,8 +489,7 @@ function evaluateVoter(voter: ClusterMember, input: HealInput): HealStep | WaitV
     replacements.length > 0
       ? replacements
       : membership.members.filter(
-          (member) =>
-            member.standing === "spare" && !isJoining(member) && !isAtStandbySite(member, input),
+          (member) => member.standing === "spare" && !isJoining(member) && !isAtStandbySite(member, input),
         );
   if (spares.length === 0 || isReplacementJoining || isResponsive(voter.id, input)) return undefined;
   const replacementLabel = replacements.map(memberLabel)[0] ?? "A spare";
@@ -591,7 +607,9 @@ function checkReplacementRate(
       Math.abs(now - departure.at) < HOUR_MS,
   );
   if (recentDepartures.length < limits.replacementsPerHourMax) return undefined;
-  const blockedUntil = new Date(recentDepartures.at(-limits.replacementsPerHourMax)!.at + HOUR_MS).toISOString();
+  const blockedUntil = new Date(
+    recentDepartures.at(-limits.replacementsPerHourMax)!.at + HOUR_MS,
+  ).toISOString();
   return waitBecause(
     `${name} was replaced ${recentDepartures.length} times within an hour (--auto-heal-limit), and not again before ${blockedUntil}. ` +
       "Check that its volume is mounted and sound",

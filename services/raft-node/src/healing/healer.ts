@@ -250,7 +250,8 @@ export class Healer {
     )
       return true;
     const hasSpare = members.some(({ standing }) => standing === "spare");
-    if (hasSpare && this.dependencies.clock.now() - this.#surveyedAt >= ROUTINE_SURVEY_INTERVAL_MS) return true;
+    if (hasSpare && this.dependencies.clock.now() - this.#surveyedAt >= ROUTINE_SURVEY_INTERVAL_MS)
+      return true;
     const isVoterSuspected = peers.some(
       ({ member, active }) =>
         configuration.incoming.includes(member) &&
@@ -317,12 +318,15 @@ export class Healer {
     const verdict = immediateVerdict(message, this.#membership);
     if (verdict !== undefined) return respond(verdict);
     this.#lastRequestAt = this.dependencies.clock.now();
-    if (this.#pendingRequests.length < PENDING_REQUESTS_MAX) this.#pendingRequests.push({ request: message, respond });
+    if (this.#pendingRequests.length < PENDING_REQUESTS_MAX)
+      this.#pendingRequests.push({ request: message, respond });
   };
 
   async #buildReport(membersToPing: readonly MemberId[]): Promise<SurveyReport> {
     const { view, isServing, isStoppedAtFailedEntry } = this.dependencies;
-    const pings = await Promise.all(membersToPing.map((member) => this.#requestReport(member, [], PING_TIMEOUT_MS)));
+    const pings = await Promise.all(
+      membersToPing.map((member) => this.#requestReport(member, [], PING_TIMEOUT_MS)),
+    );
     const respondingMembers = membersToPing.filter((_, index) => pings[index] !== undefined);
     const { memberId, clusterIdentity, incarnation, peerUrls, initialMembers } = this.options;
     const isStuck = isStoppedAtFailedEntry() || this.#logStalls.isStalled(memberId);

@@ -70,7 +70,9 @@ export class HealthTracker {
       const keepsUp = isHealthy && report.applied >= (previousSurvey ?? survey).applied;
       const isSameIncarnation = previousHistory?.incarnation === report?.incarnation;
       const unresponsiveSince = isUnresponsive ? (previousHistory?.unresponsiveSince ?? endedAt) : undefined;
-      const stableSince = keepsUp ? ((isSameIncarnation ? previousHistory?.stableSince : undefined) ?? endedAt) : undefined;
+      const stableSince = keepsUp
+        ? ((isSameIncarnation ? previousHistory?.stableSince : undefined) ?? endedAt)
+        : undefined;
       const health = {
         isHealthy,
         unresponsiveMs:
@@ -119,7 +121,10 @@ export class LogStalls {
     this.#laggingLogs = new Map(
       laggingMembers.map(({ member, match }) => {
         const previousProgress = this.#laggingLogs.get(member);
-        return [member, previousProgress?.synced === match ? previousProgress : { synced: match, since: now }];
+        return [
+          member,
+          previousProgress?.synced === match ? previousProgress : { synced: match, since: now },
+        ];
       }),
     );
     this.#now = now;

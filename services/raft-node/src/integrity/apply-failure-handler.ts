@@ -57,7 +57,9 @@ export class ApplyFailureHandler {
    */
   alarms(activeAlarms: readonly Alarm[]): readonly Alarm[] {
     const { memberId } = this.options;
-    const hasOwnCorruptAlarm = activeAlarms.some((alarm) => alarm.type === "corrupt" && alarm.memberId === memberId);
+    const hasOwnCorruptAlarm = activeAlarms.some(
+      (alarm) => alarm.type === "corrupt" && alarm.memberId === memberId,
+    );
     if (this.heldIndex === 0 || hasOwnCorruptAlarm) return activeAlarms;
     return [...activeAlarms, { type: "corrupt", memberId }];
   }
@@ -151,7 +153,8 @@ export class ApplyFailureHandler {
   #transferToNextTarget(): void {
     const { raft, logger } = this.dependencies;
     const [target] = this.#transferTargets;
-    if (target === undefined || this.#isTransferring || !this.#recordAttemptIfDue(`transfer to ${target}`)) return;
+    if (target === undefined || this.#isTransferring || !this.#recordAttemptIfDue(`transfer to ${target}`))
+      return;
     this.#isTransferring = true;
     logger.warn("transferring the leadership to a member that has applied the entry", { to: hexId(target) });
     const onTransferEnded = (): void => {

@@ -158,7 +158,8 @@ export class CorruptionMonitor {
   #trackClearedAlarms(): void {
     const alarmedIds = this.#corruptAlarmMemberIds();
     if (this.#leaderTerm === undefined) {
-      for (const id of this.#membersWithAlarm) if (!alarmedIds.includes(id)) this.#corruptMembers.delete(id as MemberId);
+      for (const id of this.#membersWithAlarm)
+        if (!alarmedIds.includes(id)) this.#corruptMembers.delete(id as MemberId);
     }
     this.#membersWithAlarm = alarmedIds;
   }
@@ -188,7 +189,11 @@ export class CorruptionMonitor {
     if (this.#leaderTerm === undefined) return;
     // A different hash doesn't mean corruption if the member's log doesn't match the leader's log at that
     // index. The member may hold writes that this leader lacks, which Raft detects.
-    if (this.#effectHistory.at(digest.index)?.hash !== digest.hash && this.#isMatchIndexBelow(from, digest.index)) return;
+    if (
+      this.#effectHistory.at(digest.index)?.hash !== digest.hash &&
+      this.#isMatchIndexBelow(from, digest.index)
+    )
+      return;
     const agrees = this.#comparison.compare(from, digest, this.dependencies.clock.now());
     if (agrees === undefined) return;
     this.#resolveDispute(this.dependencies.view().raft, !agrees);
@@ -268,7 +273,9 @@ export class CorruptionMonitor {
     if (this.#mismatchState === "stopped") neededAlarms.push(NO_MEMBER);
     const requests = [
       ...neededAlarms.filter((id) => !alarmedIds.includes(id)).map((id) => alarmRequest("activate", id)),
-      ...alarmedIds.filter((id) => this.#isAlarmObsolete(id, raft)).map((id) => alarmRequest("deactivate", id)),
+      ...alarmedIds
+        .filter((id) => this.#isAlarmObsolete(id, raft))
+        .map((id) => alarmRequest("deactivate", id)),
     ];
     if (requests.length === 0) return;
     if (this.#mismatchState === "stopped") this.#mismatchState = "raised";
@@ -284,7 +291,8 @@ export class CorruptionMonitor {
     if (id === NO_MEMBER) return this.#mismatchState === "settled";
     if (this.#removedMembers.includes(id as MemberId)) return true;
     if (id !== this.options.memberId) return this.#consistentMembers.has(id as MemberId);
-    const agreeingVoterCount = configuration.incoming.filter((voter) => this.#consistentMembers.has(voter)).length + 1;
+    const agreeingVoterCount =
+      configuration.incoming.filter((voter) => this.#consistentMembers.has(voter)).length + 1;
     return configuration.incoming.length > 1 && isMajority(agreeingVoterCount, configuration.incoming.length);
   }
 

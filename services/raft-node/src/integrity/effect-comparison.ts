@@ -55,7 +55,11 @@ export class EffectComparison {
     }
     const agrees = ownDigest.hash === digest.hash;
     if (!agrees) {
-      this.#dispute ??= { index: digest.index, hashes: new Map([[this.#ownMemberId, ownDigest.hash]]), since: now };
+      this.#dispute ??= {
+        index: digest.index,
+        hashes: new Map([[this.#ownMemberId, ownDigest.hash]]),
+        since: now,
+      };
     }
     if (this.#dispute?.index === digest.index) this.#dispute.hashes.set(from, digest.hash);
     return agrees;

@@ -199,7 +199,8 @@ export function requestHashes(
   let outstandingRequests = members.length;
   for (const member of members) {
     transport.request(subjects.node(member, "maintenance"), payload, { timeoutMs }, (result) => {
-      const hashResponse = result.kind === "answer" ? tryDecode(decodeHashResponse, result.payload) : undefined;
+      const hashResponse =
+        result.kind === "answer" ? tryDecode(decodeHashResponse, result.payload) : undefined;
       const hasSameHistory = kind === "hash-state" || hashResponse?.compactRevision === range.compactRevision;
       if (hashResponse?.revision === revision && hasSameHistory) hashes.set(member, hashResponse.hash);
       outstandingRequests -= 1;

@@ -375,7 +375,8 @@ export class LeaseKeeper {
     const overdueLeases = this.#lessor.takeExpired(now, Math.min(countMax, EXPIRIES_PER_ENTRY_MAX));
     if (overdueLeases.length === 0) return;
     const isEntryFull = overdueLeases.length === EXPIRIES_PER_ENTRY_MAX;
-    const expireNextLeases = (): void => this.#expireOverdueLeases(term, isEntryFull ? countMax - overdueLeases.length : 0);
+    const expireNextLeases = (): void =>
+      this.#expireOverdueLeases(term, isEntryFull ? countMax - overdueLeases.length : 0);
     this.#confirmLeadership(term, (index) => {
       if (term === this.#leaderTerm) this.#expire(overdueLeases, now, index !== undefined, expireNextLeases);
     });
@@ -386,7 +387,12 @@ export class LeaseKeeper {
    *
    * @param foundAt When the leases were found to be overdue. The heartbeat round began after that time.
    */
-  #expire(overdueLeases: readonly LeaseView[], foundAt: number, isLeadershipConfirmed: boolean, onApplied: () => void): void {
+  #expire(
+    overdueLeases: readonly LeaseView[],
+    foundAt: number,
+    isLeadershipConfirmed: boolean,
+    onApplied: () => void,
+  ): void {
     const leasesToExpire = overdueLeases.filter(
       (lease) =>
         isLeadershipConfirmed &&
@@ -468,7 +474,8 @@ export class LeaseKeeper {
     if (reset === undefined || lease === undefined) return;
     this.#checkpointResets.delete(id);
     this.#lessor.checkpointCleared(id);
-    if (this.#expiringLeases.has(id)) return pushAll(getOrCreateWaiters(this.#lateRenewals, id), reset.waiters);
+    if (this.#expiringLeases.has(id))
+      return pushAll(getOrCreateWaiters(this.#lateRenewals, id), reset.waiters);
     this.#lessor.renew(id, this.dependencies.clock.now());
     for (const waiter of reset.waiters) {
       // The entry that cleared the checkpoint is committed, which proves that this member was leader when it
@@ -485,7 +492,10 @@ export class LeaseKeeper {
 
   #settleRenewal(waiter: LeaseWaiter, id: LeaseId, ttlSeconds: number): void {
     const { revision } = this.#appliedPosition;
-    const bytes = this.#encoderFor(waiter).leaseKeepAlive({ revision, id, ttlSeconds }, this.#leadership.term);
+    const bytes = this.#encoderFor(waiter).leaseKeepAlive(
+      { revision, id, ttlSeconds },
+      this.#leadership.term,
+    );
     this.#settle(waiter, { ok: true, bytes });
   }
 

@@ -31,7 +31,8 @@ export class UnappliedEntries {
     while (this.#undecodedBatches.size > 0 && this.#undecodedBatches.peek()!.at(-1)!.index <= index)
       this.#undecodedBatches.shift();
     if (this.#revokeIndexByLease.size === 0) return;
-    for (const [id, revokeIndex] of this.#revokeIndexByLease) if (revokeIndex <= index) this.#revokeIndexByLease.delete(id);
+    for (const [id, revokeIndex] of this.#revokeIndexByLease)
+      if (revokeIndex <= index) this.#revokeIndexByLease.delete(id);
   }
 
   /**

@@ -93,7 +93,9 @@ export function useTargetVariables(env: NodeJS.ProcessEnv): Disposable {
     const standardName = useAsCaBundle ? "AWS_CA_BUNDLE" : BACKUP_VARIABLE_PATTERN.exec(name)?.[1];
     return standardName === undefined ? [] : [[standardName, value] as const];
   });
-  const unsetNames = overrides.every(([name]) => CONNECTION_VARIABLE_PATTERN.test(name)) ? [] : CREDENTIAL_VARIABLES;
+  const unsetNames = overrides.every(([name]) => CONNECTION_VARIABLE_PATTERN.test(name))
+    ? []
+    : CREDENTIAL_VARIABLES;
   const newValues = new Map([...unsetNames.map((name) => [name, undefined] as const), ...overrides]);
   const oldValues = new Map([...newValues.keys()].map((name) => [name, env[name]]));
   const setVariables = (values: typeof oldValues): void => {

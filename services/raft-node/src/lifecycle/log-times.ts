@@ -52,7 +52,9 @@ export function withLogTime(
   if (lastRecorded?.term === term && lastRecorded.index === index) return times;
   // If the log is shorter now, drop the times of the missing entries, because new entries will reuse their
   // indexes.
-  return [...times.filter((time) => time.index < index), { term, index, by: writtenByTime }].slice(-LOG_TIMES_MAX);
+  return [...times.filter((time) => time.index < index), { term, index, by: writtenByTime }].slice(
+    -LOG_TIMES_MAX,
+  );
 }
 
 /** Returns the earliest time at which the log is known to have contained this entry. */
@@ -77,8 +79,12 @@ export async function recordStart(
   { term, ...start }: LoggedStart & LogEnd,
   anchorModifiedAt: number | undefined,
 ): Promise<readonly LoggedStart[]> {
-  const { times: earlierTimes = [], starts: earlierStarts = [] } = readLogTimesFile(nodeDir, directoryId) ?? {};
-  const times = anchorModifiedAt === undefined ? earlierTimes : withLogTime(earlierTimes, { term, index: start.index }, anchorModifiedAt);
+  const { times: earlierTimes = [], starts: earlierStarts = [] } =
+    readLogTimesFile(nodeDir, directoryId) ?? {};
+  const times =
+    anchorModifiedAt === undefined
+      ? earlierTimes
+      : withLogTime(earlierTimes, { term, index: start.index }, anchorModifiedAt);
   const starts = appendStart(earlierStarts, start);
   // Ignore a failed write, because a member with a full disk must still start. Its log entries are then dated
   // later than they were written.
@@ -89,7 +95,10 @@ export async function recordStart(
   return starts;
 }
 
-function readLogTimesFile(nodeDir: string, directoryId: string): z.infer<typeof LOG_TIMES_JSON.schema> | undefined {
+function readLogTimesFile(
+  nodeDir: string,
+  directoryId: string,
+): z.infer<typeof LOG_TIMES_JSON.schema> | undefined {
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start
   const stored = tryReadJsonFile(join(nodeDir, LOG_TIMES_FILE), LOG_TIMES_JSON);
   return stored?.directoryId === directoryId ? stored : undefined;

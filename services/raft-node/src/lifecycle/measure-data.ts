@@ -60,7 +60,10 @@ export function summarizeOwnData(
   const upperBound = isLastWriteInTimeline ? latest : Math.max(latest, anchoredAt);
   // Don't go below the timeline's earliest time for the write, because this member's clock may be behind the
   // leader's.
-  const boundFromStarts = Math.max(earliest, (lastWrite && findWriteTimeBound(logTimes, lastWrite)) ?? Infinity);
+  const boundFromStarts = Math.max(
+    earliest,
+    (lastWrite && findWriteTimeBound(logTimes, lastWrite)) ?? Infinity,
+  );
   const wroteAt = Math.min(upperBound, boundFromStarts);
   return {
     last,

@@ -48,7 +48,8 @@ export function toLifecycleFlags(options: ParsedNodeOptions): Flags {
     backupTarget: restoresFromTarget(options) ? undefined : backupTarget,
     ignoreBackupsUntil: ignoreBackupsUntil === undefined ? undefined : Date.parse(ignoreBackupsUntil),
     joinWaitMs: options.brokerWaitMs,
-    deriveClusterId: (directories) => givenIds?.clusterId ?? bootstrapClusterId(initialMemberIds, directories),
+    deriveClusterId: (directories) =>
+      givenIds?.clusterId ?? bootstrapClusterId(initialMemberIds, directories),
     brokerClusterName: (clusterName) => clusterName,
   };
 }

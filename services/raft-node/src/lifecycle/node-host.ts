@@ -107,7 +107,12 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
       const id =
         explicitIds?.memberId ?? initialMembers.find((initialMember) => initialMember.name === name)?.id;
       const brokerAccess = this.#connections.get(undefined);
-      if (error instanceof StartRefusedError && isSeparateNode && brokerAccess !== undefined && id !== undefined)
+      if (
+        error instanceof StartRefusedError &&
+        isSeparateNode &&
+        brokerAccess !== undefined &&
+        id !== undefined
+      )
         await lockMemberId(id as MemberId, brokerAccess);
       throw error;
     } finally {
@@ -145,7 +150,11 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
 
   generateRandomValues(): RandomIds {
     const randomId = (): bigint => randomBytes(8).readBigUInt64BE();
-    return { directoryId: randomUUID(), memberId: randomId() | 1n, clusterId: { renamed: randomId(), separated: randomId() } };
+    return {
+      directoryId: randomUUID(),
+      memberId: randomId() | 1n,
+      clusterId: { renamed: randomId(), separated: randomId() },
+    };
   }
 
   async query(hostQuery: HostQuery): Promise<Partial<QueryResponses>> {
@@ -184,7 +193,10 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
       case "diskSpace":
         return {
           diskSpace: {
-            problem: reasonNotToQuarantine(dataDir, hostQuery.part, { perHourMax: quarantinesPerHourMax, now: Date.now() }),
+            problem: reasonNotToQuarantine(dataDir, hostQuery.part, {
+              perHourMax: quarantinesPerHourMax,
+              now: Date.now(),
+            }),
           },
         };
       case "reports":

@@ -195,7 +195,10 @@ export class RivalClusterMonitor implements Disposable {
 
   /** Whether this member must neither vote nor serve, because of another cluster of the same name. */
   get isFenced(): boolean {
-    return this.#oldClusterReportDeadline !== undefined || fencedBy(this.#memberRecord, this.#lineage.clusterId) !== undefined;
+    return (
+      this.#oldClusterReportDeadline !== undefined ||
+      fencedBy(this.#memberRecord, this.#lineage.clusterId) !== undefined
+    );
   }
 
   get #writesAndRecord(): Pick<ReviewInput, "writes" | "record"> {
@@ -341,7 +344,9 @@ export class RivalClusterMonitor implements Disposable {
     this.#lastReview = result;
     for (const url of outgoingReport?.urls ?? []) host.sendSideReport?.(url, outgoingReport!.report);
     const awaitsOldClusterReport =
-      now < (this.#oldClusterReportDeadline ?? 0) && otherCluster?.split === undefined && seesPredecessor(input);
+      now < (this.#oldClusterReportDeadline ?? 0) &&
+      otherCluster?.split === undefined &&
+      seesPredecessor(input);
     if (!awaitsOldClusterReport) this.#oldClusterReportDeadline = undefined;
     if (!this.isFenced) this.dependencies.release();
     if (urlsToDial.length > 0) host.connectToPeers?.(urlsToDial);
@@ -399,7 +404,8 @@ export class RivalClusterMonitor implements Disposable {
         })),
     );
     logger.warn(
-      unstartedProblem?.text ?? "this member sees no leader: a majority of the voters must run with their data",
+      unstartedProblem?.text ??
+        "this member sees no leader: a majority of the voters must run with their data",
       {
         data: copiesText([{ name: input.flags.name, copy: input.ownStatus }, ...copies]),
         ...(emptyVoters.length > 0 && { emptyDisks: emptyVoters.join(", ") }),

@@ -43,7 +43,10 @@ export async function respondToSurvey(nodeDir: string, survey: () => Promise<Run
   if (!(await existsAsync(join(nodeDir, REQUEST_FILE)))) return;
   const { statuses, ...otherFields } = await survey();
   const encodedStatuses = statuses.map((status) => Buffer.from(encodeNodeStatus(status)).toString("base64"));
-  await replaceFileAsync(join(nodeDir, RESPONSE_FILE), JSON.stringify({ ...otherFields, statuses: encodedStatuses }));
+  await replaceFileAsync(
+    join(nodeDir, RESPONSE_FILE),
+    JSON.stringify({ ...otherFields, statuses: encodedStatuses }),
+  );
   await rm(join(nodeDir, REQUEST_FILE), { force: true });
 }
 
@@ -60,10 +63,16 @@ export async function requestSurvey(nodeDir: string, withinMs: number): Promise<
   // directory.
   await writeFile(requestPath, "", { flag: "wx" });
   try {
-    for (let waitedMs = 0; waitedMs < withinMs && (await existsAsync(requestPath)); waitedMs += POLL_MS) await pause(POLL_MS);
+    for (let waitedMs = 0; waitedMs < withinMs && (await existsAsync(requestPath)); waitedMs += POLL_MS)
+      await pause(POLL_MS);
     if (!(await existsAsync(responsePath))) return undefined;
-    const { statuses, ...otherFields } = SURVEY_SCHEMA.parse(JSON.parse(await readFile(responsePath, "utf8")));
-    return { ...otherFields, statuses: statuses.map((text) => decodeNodeStatus(Buffer.from(text, "base64"))) };
+    const { statuses, ...otherFields } = SURVEY_SCHEMA.parse(
+      JSON.parse(await readFile(responsePath, "utf8")),
+    );
+    return {
+      ...otherFields,
+      statuses: statuses.map((text) => decodeNodeStatus(Buffer.from(text, "base64"))),
+    };
   } finally {
     for (const path of [requestPath, responsePath]) await rm(path, { force: true });
   }

@@ -45,7 +45,9 @@ export class RemovalHandshake {
     const confirmationCount = this.#remainingVoters.filter((id) => this.#confirmedBy.has(id)).length;
     if (this.#hasCalledRetire || !isMajority(confirmationCount, this.#remainingVoters.length)) return;
     this.#hasCalledRetire = true;
-    this.dependencies.retire(`${confirmationCount} of ${this.#remainingVoters.length} other voters have applied its removal`);
+    this.dependencies.retire(
+      `${confirmationCount} of ${this.#remainingVoters.length} other voters have applied its removal`,
+    );
   }
 
   tick(): void {

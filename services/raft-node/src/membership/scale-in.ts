@@ -105,8 +105,10 @@ export class ScaleIn implements AsyncDisposable {
     const podMembers = members.filter(
       ({ name }) => parsePodName(name).set === parsePodName(this.name).set && parsePodName(name).ordinal >= 0,
     );
-    if (this.dependencies.clock.now() - this.#lastReplicasQuery.at >= REPLICAS_POLL_MS) await this.#refreshReplicas();
-    if (!this.#lastReplicasQuery.hasFailed) return podMembers.filter(({ name }) => isSurplus(name, this.#replicas));
+    if (this.dependencies.clock.now() - this.#lastReplicasQuery.at >= REPLICAS_POLL_MS)
+      await this.#refreshReplicas();
+    if (!this.#lastReplicasQuery.hasFailed)
+      return podMembers.filter(({ name }) => isSurplus(name, this.#replicas));
     const files = await this.dependencies.files();
     const hasFile = (name: string): boolean => files.includes(`${name}.yaml`);
     // If even this member's own file is missing, the directory may be wrong or not mounted.

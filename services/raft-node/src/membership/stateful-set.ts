@@ -36,11 +36,20 @@ export function parsePodName(name: string): { readonly set: string; readonly ord
  * @param accountDirectory The directory of `--kubernetes-account`. It is read for each request, because the
  *   kubelet renews the token.
  */
-export async function readReplicas(statefulSetName: string, accountDirectory: string, env: Environment): Promise<number> {
+export async function readReplicas(
+  statefulSetName: string,
+  accountDirectory: string,
+  env: Environment,
+): Promise<number> {
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = env;
   if (!host) throw new ScaleUnknownError("KUBERNETES_SERVICE_HOST is not set, so this is no pod");
-  const readAccountFile = async (file: string): Promise<string> => (await readFile(join(accountDirectory, file), "utf8")).trim();
-  const [token, ca, namespace] = await Promise.all([readAccountFile("token"), readAccountFile("ca.crt"), readAccountFile("namespace")]);
+  const readAccountFile = async (file: string): Promise<string> =>
+    (await readFile(join(accountDirectory, file), "utf8")).trim();
+  const [token, ca, namespace] = await Promise.all([
+    readAccountFile("token"),
+    readAccountFile("ca.crt"),
+    readAccountFile("namespace"),
+  ]);
   const path = `/apis/apps/v1/namespaces/${namespace}/statefulsets/${statefulSetName}/scale`;
   const headers = { authorization: `Bearer ${token}` };
   const signal = AbortSignal.timeout(API_TIMEOUT_MS);

@@ -33,7 +33,9 @@ export class Ticker implements Disposable {
     const { clock } = this.dependencies;
     const { intervalMs } = this.options;
     this.#intervalStartedAt = clock.now();
-    this.#timer = clock.setTimer(intervalMs * (this.#isNudged ? INTERVALS_AFTER_NUDGE : 1), () => this.#postTick());
+    this.#timer = clock.setTimer(intervalMs * (this.#isNudged ? INTERVALS_AFTER_NUDGE : 1), () =>
+      this.#postTick(),
+    );
     this.#isNudged = false;
   }
 
@@ -45,7 +47,8 @@ export class Ticker implements Disposable {
   nudge(): void {
     this.#isNudged = true;
     const elapsedMs = this.dependencies.clock.now() - this.#intervalStartedAt;
-    if (this.#timer !== undefined && elapsedMs >= NEARLY_DUE_FRACTION * this.options.intervalMs) this.#postTick();
+    if (this.#timer !== undefined && elapsedMs >= NEARLY_DUE_FRACTION * this.options.intervalMs)
+      this.#postTick();
   }
 
   #postTick(): void {

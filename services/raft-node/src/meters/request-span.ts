@@ -58,7 +58,10 @@ export class RequestSpan {
    */
   committed(): void {
     this.#stepSpan?.end();
-    this.#stepSpan = this.tracer.startSpan(this.agreement === "replicate" ? "apply" : "read", this.root.context);
+    this.#stepSpan = this.tracer.startSpan(
+      this.agreement === "replicate" ? "apply" : "read",
+      this.root.context,
+    );
   }
 
   /** @param error The reason of a refusal. `undefined`: the request succeeded. */

@@ -63,7 +63,9 @@ export class ThreadMeters {
   /** The median duration of the recent fsyncs. `undefined` until enough fsyncs were measured. */
   get recentSyncMs(): number | undefined {
     const sortedSyncsMs = this.#recentSyncsMs.filter((ms) => ms > 0).sort();
-    return 2 * sortedSyncsMs.length < RECENT_SYNC_COUNT ? undefined : sortedSyncsMs[sortedSyncsMs.length >> 1];
+    return 2 * sortedSyncsMs.length < RECENT_SYNC_COUNT
+      ? undefined
+      : sortedSyncsMs[sortedSyncsMs.length >> 1];
   }
 
   /** The bytes of all entries that were written to the log. */

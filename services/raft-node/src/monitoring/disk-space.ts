@@ -25,7 +25,8 @@ export class DiskSpace implements Disposable {
       ({ bsize, bavail, blocks }) => ({ freeBytes: bavail * bsize, sizeBytes: blocks * bsize }),
       () => undefined,
     );
-    if (!this.#isDisposed) this.#timer = setAlignedTimer(this.clock, MEASURE_INTERVAL_MS, () => void this.start());
+    if (!this.#isDisposed)
+      this.#timer = setAlignedTimer(this.clock, MEASURE_INTERVAL_MS, () => void this.start());
   }
 
   [Symbol.dispose](): void {

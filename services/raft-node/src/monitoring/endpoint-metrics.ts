@@ -30,7 +30,10 @@ export function createEndpointMetrics(node: () => MeasuredNode | undefined): Met
   registry.observe("gauge", "etcd_server_is_learner", "1 if the member is a learner.", () => {
     const currentStatus = status();
     return (
-      currentStatus && toGaugeValue(currentStatus.members.some(({ id, role }) => id === currentStatus.memberId && isLearnerRole(role)))
+      currentStatus &&
+      toGaugeValue(
+        currentStatus.members.some(({ id, role }) => id === currentStatus.memberId && isLearnerRole(role)),
+      )
     );
   });
   registry.observe("gauge", "etcd_server_id", "The member's id, in hex.", () => {

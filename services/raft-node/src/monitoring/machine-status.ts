@@ -36,7 +36,12 @@ function collectMemoryStatus(): MemoryFacts | undefined {
   const memory = processMemory();
   if (memory === undefined) return undefined;
   const { bytes, availableBytes } = memory.budget.limit;
-  return { limitBytes: bytes, availableBytes, uses: { ...memory.usageBreakdown() }, wasShort: memory.wasRecentlyUnderPressure };
+  return {
+    limitBytes: bytes,
+    availableBytes,
+    uses: { ...memory.usageBreakdown() },
+    wasShort: memory.wasRecentlyUnderPressure,
+  };
 }
 
 function describeRetention(compaction: NodeOptions["autoCompaction"]): string {

@@ -132,11 +132,12 @@ export function registerNodeMetrics(
     () => counts().traffic.heartbeatFailures,
   );
 
-  const peerSamples = (label: "To" | "From", selectCount: (counts: PeerCounts) => number) => (): readonly Sample[] =>
-    [...counts().traffic.peers].map(([peer, peerCounts]) => ({
-      labels: { [label]: peer.toString(16) },
-      value: selectCount(peerCounts),
-    }));
+  const peerSamples =
+    (label: "To" | "From", selectCount: (counts: PeerCounts) => number) => (): readonly Sample[] =>
+      [...counts().traffic.peers].map(([peer, peerCounts]) => ({
+        labels: { [label]: peer.toString(16) },
+        value: selectCount(peerCounts),
+      }));
   registry.observe(
     "counter",
     "etcd_network_peer_sent_bytes_total",

@@ -113,7 +113,9 @@ export class PartEncoder {
     this.#nextId = options.firstResponseId;
     const { inMemoryResponseBytes = Infinity } = options;
     const sortBudgetPerResponse = (): number => inMemoryResponseBytes / this.#startedResponses.size;
-    this.#rangeReader = new UnreadRangeReader(() => dependencies.state.stateMachine.current, { sortedBytes: sortBudgetPerResponse });
+    this.#rangeReader = new UnreadRangeReader(() => dependencies.state.stateMachine.current, {
+      sortedBytes: sortBudgetPerResponse,
+    });
   }
 
   /**
@@ -214,7 +216,8 @@ export class PartEncoder {
     if (response === undefined) return;
     if (wantedParts === undefined) return this.#close(response);
     const { idle: idlePinMs, all: totalPinMs } = RESPONSE_PIN_MS;
-    const progressedAt = wantedParts > response.wantedParts ? this.dependencies.clock.now() : response.openedAt;
+    const progressedAt =
+      wantedParts > response.wantedParts ? this.dependencies.clock.now() : response.openedAt;
     response.pinnedUntil = Math.min(
       response.openedAt + totalPinMs,
       Math.max(response.pinnedUntil, progressedAt + idlePinMs),

@@ -185,7 +185,9 @@ export class ReadExecutor {
     // If the request has only a few long reads, each read is guaranteed some rows. Otherwise the gateway
     // might resend the last read again and again without progress.
     const rowsPerReadMin =
-      length === "long" && reads.length <= ROW_SHARING_READS_MAX ? Math.floor(rowLimit / reads.length) : -Infinity;
+      length === "long" && reads.length <= ROW_SHARING_READS_MAX
+        ? Math.floor(rowLimit / reads.length)
+        : -Infinity;
     let addedRows = 0;
     for (const read of reads) {
       addedRows += Math.max(0, rowsPerReadMin - budget.rows);
@@ -247,7 +249,11 @@ export class ReadExecutor {
     const offerRequest = decodeOfferRequest(bytes);
     return (
       offerRequest &&
-      this.#jobOffers.offerJobs(command, offerRequest, { store: state.stateMachine, budget, now: clock.now() })
+      this.#jobOffers.offerJobs(command, offerRequest, {
+        store: state.stateMachine,
+        budget,
+        now: clock.now(),
+      })
     );
   }
 
@@ -287,7 +293,8 @@ export class ReadExecutor {
       const queuedRead = this.#queue.shift();
       if (queuedRead === undefined) return;
       try {
-        this.#spentBudgetFraction += "unfinished" in queuedRead ? this.#step(queuedRead) : this.#execute(queuedRead);
+        this.#spentBudgetFraction +=
+          "unfinished" in queuedRead ? this.#step(queuedRead) : this.#execute(queuedRead);
       } catch (error) {
         reportResponseFailure(this.dependencies.reports, "a read request", error); // the gateway asks again
       }

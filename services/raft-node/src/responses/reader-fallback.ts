@@ -92,10 +92,12 @@ export class ReaderFallback implements ActorRef<ApplierMessage> {
   #checkForStall(): void {
     this.#isStallCheckScheduled = false;
     const isApplying = this.#isSyncing || this.#lastSentIndex > this.#appliedIndex;
-    const stallCutoffTime = this.dependencies.clock.now() - (isApplying ? APPLYING_STALL_MS : READING_STALL_MS);
+    const stallCutoffTime =
+      this.dependencies.clock.now() - (isApplying ? APPLYING_STALL_MS : READING_STALL_MS);
     for (const [id, { message, since }] of this.#unansweredReads) {
       const msUntilStalled = Math.max(since, this.#lastReportAt) - stallCutoffTime;
-      if (msUntilStalled > 0) return this.#scheduleStallCheck(Math.min(Math.ceil(msUntilStalled), APPLYING_STALL_MS));
+      if (msUntilStalled > 0)
+        return this.#scheduleStallCheck(Math.min(Math.ceil(msUntilStalled), APPLYING_STALL_MS));
       this.#isStalled = isApplying;
       // This read needs an entry that is not applied yet. The reader thread could not answer it, and would
       // only slow the applier down.

@@ -41,7 +41,9 @@ export class ResponseBufferPool {
     );
     const index = this.#freeBuffers.findLastIndex(({ byteLength }) => byteLength === bestFitBytes);
     if (index < 0)
-      return Buffer.allocUnsafeSlow(Math.ceil(bytes / SIZE_GRANULARITY_BYTES) * SIZE_GRANULARITY_BYTES).subarray(0, bytes);
+      return Buffer.allocUnsafeSlow(
+        Math.ceil(bytes / SIZE_GRANULARITY_BYTES) * SIZE_GRANULARITY_BYTES,
+      ).subarray(0, bytes);
     const [memory] = this.#freeBuffers.splice(index, 1);
     this.#pooledBytes -= memory!.byteLength;
     this.#wasUsedInInterval = true;

@@ -135,7 +135,9 @@ export class NodeServer {
   openStatus(): void {
     const { transport, subjects } = this.dependencies;
     this.#subscriptions.push(
-      transport.subscribe(subjects.node(this.options.memberId, "status"), (message) => this.#handleStatusRequest(message)),
+      transport.subscribe(subjects.node(this.options.memberId, "status"), (message) =>
+        this.#handleStatusRequest(message),
+      ),
     );
   }
 
@@ -149,7 +151,9 @@ export class NodeServer {
       transport.subscribe(subjects.node(memberId, "propose"), (message) => this.#handleProposal(message)),
       transport.subscribe(subjects.node(memberId, "read"), (message) => this.#handleRead(message)),
       transport.subscribe(subjects.node(memberId, "lease"), (message) => this.#handleLeaseRequest(message)),
-      transport.subscribe(subjects.node(memberId, "membership"), (message) => this.#handleMembershipRequest(message)),
+      transport.subscribe(subjects.node(memberId, "membership"), (message) =>
+        this.#handleMembershipRequest(message),
+      ),
     );
   }
 

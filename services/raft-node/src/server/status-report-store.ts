@@ -12,7 +12,11 @@ interface StatusReportLimits {
 }
 
 /** The default limits. Senders repeat their reports at least every ten seconds. */
-const DEFAULT_REPORT_LIMITS: StatusReportLimits = { keepMs: 25_000, reportsMax: 64, charactersMax: 256 * 1024 };
+const DEFAULT_REPORT_LIMITS: StatusReportLimits = {
+  keepMs: 25_000,
+  reportsMax: 64,
+  charactersMax: 256 * 1024,
+};
 export const FANOUT_LIMITS: StatusReportLimits = { ...DEFAULT_REPORT_LIMITS, charactersMax: 16 * 1024 };
 /**
  * The limits for presence reports, which record that a service exists. They are kept for a day, so that a

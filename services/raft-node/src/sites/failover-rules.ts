@@ -85,7 +85,8 @@ export function planFailover(
     `Site ${site} becomes the cluster: ${formatMemberNames(runningSiteMembers)}. It goes on with the data of ${sourceName}.`,
     otherCandidates.some(({ id }) => id === source.id)
       ? `Keep ${sourceName} running until the command has finished: it has the newest writes, passes them on, and then becomes a standby.`
-      : runningSiteMembers.length > 1 && "Until the others have followed that member, new writes are on one disk.",
+      : runningSiteMembers.length > 1 &&
+        "Until the others have followed that member, new writes are on one disk.",
     unavailableSiteMembers.length > 0 &&
       `Warning: these members of the site don't answer, and may have newer writes: ${formatMemberNames(unavailableSiteMembers)}. Start them first if you can.`,
     reports.some(({ abandoned = [] }) => abandoned.length > 0) &&
@@ -141,9 +142,13 @@ function findMostUpToDate(
  */
 function inferSite({ membership, reports }: SiteSurvey): string[] | SiteRefusal {
   const responsiveMembers = membership.members.filter(({ id }) => reports.some((report) => report.id === id));
-  const joiningMembers = responsiveMembers.filter(({ standing }) => standing === "joining" && membership.isUnused === true);
+  const joiningMembers = responsiveMembers.filter(
+    ({ standing }) => standing === "joining" && membership.isUnused === true,
+  );
   const standbys = standbysOf(membership).filter((member) => responsiveMembers.includes(member));
-  const sites = listSites([joiningMembers, standbys, responsiveMembers].find((group) => group.length > 0) ?? []);
+  const sites = listSites(
+    [joiningMembers, standbys, responsiveMembers].find((group) => group.length > 0) ?? [],
+  );
   if (sites.length === 0) return unknownSiteRefusal("", membership);
   return sites.length === 1
     ? sites

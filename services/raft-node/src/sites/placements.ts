@@ -98,7 +98,8 @@ export class Placements {
     this.#sites.set(hexId(id), site);
     this.#priorities.set(id, { priority: leaderPriority, receivedAt: now });
     this.#hasPeerWithStaleSite ||= (sites[hexId(this.memberId)] ?? this.own.site) !== this.own.site;
-    if (chosen?.id === this.memberId) this.#lastTermAsChosenLeader = Math.max(this.#lastTermAsChosenLeader, chosen.term);
+    if (chosen?.id === this.memberId)
+      this.#lastTermAsChosenLeader = Math.max(this.#lastTermAsChosenLeader, chosen.term);
   }
 
   /**
@@ -127,9 +128,14 @@ export class Placements {
   /** Returns the announcement that this member must send now, if any. */
   takeAnnouncement(term: number, now: Instant): PlacementAnnouncement | undefined {
     if (now - this.#announcedAt < ANNOUNCE_EVERY_MS) return undefined;
-    const chosenLeader = this.#chosenLeader !== undefined && this.#chosenLeader.term >= term ? this.#chosenLeader : undefined;
+    const chosenLeader =
+      this.#chosenLeader !== undefined && this.#chosenLeader.term >= term ? this.#chosenLeader : undefined;
     const hasPlacement = this.own.site !== undefined || this.own.leaderPriority !== DEFAULT_LEADER_PRIORITY;
-    if (!hasPlacement && !this.#hasPeerWithStaleSite && (chosenLeader === undefined || this.#priorities.size === 0))
+    if (
+      !hasPlacement &&
+      !this.#hasPeerWithStaleSite &&
+      (chosenLeader === undefined || this.#priorities.size === 0)
+    )
       return undefined;
     this.#announcedAt = now;
     this.#hasPeerWithStaleSite = false;

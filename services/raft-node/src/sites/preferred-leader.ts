@@ -47,7 +47,10 @@ export class PreferredLeader {
     if (msSinceLastAttempt >= BACKOFF_RESET_MS) this.#attempts = 0;
     const backoffMs = this.#computeBackoffMs();
     const [transferTarget] = voters
-      .filter(({ priority, stableMs }) => priority > this.ownPriority && Math.min(stableMs, msSinceLastAttempt) > backoffMs)
+      .filter(
+        ({ priority, stableMs }) =>
+          priority > this.ownPriority && Math.min(stableMs, msSinceLastAttempt) > backoffMs,
+      )
       .sort((a, b) => b.priority - a.priority);
     if (transferTarget === undefined) return undefined;
     this.#attempts += 1;

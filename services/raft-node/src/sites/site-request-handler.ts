@@ -156,7 +156,10 @@ export class SiteRequestHandler {
         const peer = peers.find(({ member }) => member === id);
         if (peer === undefined) return [];
         return [
-          [hexId(id), { name, lag: peer.match > 0 ? this.#standbyLag.measure(peer.match, clock.now()) : undefined }],
+          [
+            hexId(id),
+            { name, lag: peer.match > 0 ? this.#standbyLag.measure(peer.match, clock.now()) : undefined },
+          ],
         ];
       }),
     );
@@ -196,7 +199,9 @@ export class SiteRequestHandler {
    * @returns The response for the gateway.
    */
   async handle(request: SiteChangeRequest): Promise<Uint8Array> {
-    return request.isFailover ? encodeResponse(await this.#failOver(request)) : await this.#switchSite(request);
+    return request.isFailover
+      ? encodeResponse(await this.#failOver(request))
+      : await this.#switchSite(request);
   }
 
   get hasStandbys(): boolean {
@@ -233,7 +238,9 @@ export class SiteRequestHandler {
     const knownProposals = new Set(survey.reports.flatMap((report) => report.abandoned ?? []));
     const abandonedClusterIds = [...knownProposals].filter((id) => id !== clusterId);
     const proposal = { source, clusterId, seen: abandonedClusterIds };
-    const responses = await Promise.all(survey.reports.map(({ id }) => this.#queryMember(id, { proposed: proposal })));
+    const responses = await Promise.all(
+      survey.reports.map(({ id }) => this.#queryMember(id, { proposed: proposal })),
+    );
     if (responses.some((response) => response?.source !== source))
       return {
         refusal:
@@ -253,7 +260,10 @@ export class SiteRequestHandler {
     };
   }
 
-  async #surveyMembers(): Promise<{ readonly membership: Membership; readonly reports: readonly SiteResponse[] }> {
+  async #surveyMembers(): Promise<{
+    readonly membership: Membership;
+    readonly reports: readonly SiteResponse[];
+  }> {
     const responses = await Promise.all(this.#membership.members.map(({ id }) => this.#queryMember(id, {})));
     return { membership: this.#membership, reports: responses.filter((response) => response !== undefined) };
   }
@@ -276,9 +286,11 @@ export class SiteRequestHandler {
       return { ...report, offer: (this.#offeredClusterId ??= failover?.randomClusterId()) };
     const { source, clusterId, seen: proposalsKnownToSender } = proposed;
     const otherProposalIds = (report.abandoned ?? []).filter((id) => id !== clusterId);
-    if (report.hasLeader || otherProposalIds.some((id) => proposalsKnownToSender?.includes(id) === false)) return report;
+    if (report.hasLeader || otherProposalIds.some((id) => proposalsKnownToSender?.includes(id) === false))
+      return report;
     try {
-      if (begin === undefined) await failover?.storeProposals([clusterId, ...otherProposalIds].slice(0, PROPOSED_FAILOVERS_MAX));
+      if (begin === undefined)
+        await failover?.storeProposals([clusterId, ...otherProposalIds].slice(0, PROPOSED_FAILOVERS_MAX));
       else
         this.#begunFailoverClusterId ??= failover
           ?.begin(this.#createRecoveryIntent(clusterId, begin, report))
@@ -316,7 +328,9 @@ export class SiteRequestHandler {
     const { view, isWorking, writtenAt, failover } = this.dependencies;
     const { raft, position, condition } = view();
     const { memberId: id, last, leader } = raft;
-    const hasCorruptionAlarm = condition.alarms.some(({ type, memberId }) => type === "corrupt" && memberId === id);
+    const hasCorruptionAlarm = condition.alarms.some(
+      ({ type, memberId }) => type === "corrupt" && memberId === id,
+    );
     return {
       id,
       last,

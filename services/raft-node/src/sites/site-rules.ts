@@ -93,7 +93,8 @@ export function planSwitch(
   const operatorMessages = [
     `The votes move to site ${site}: ${formatMemberNames(voters)}. Nothing is lost.`,
     demoted.length > 0 && `These voters become standbys: ${formatMemberNames(demoted)}.`,
-    demotedWithoutSite.length > 0 && `Warning: the way back needs --site at ${formatMemberNames(demotedWithoutSite)}.`,
+    demotedWithoutSite.length > 0 &&
+      `Warning: the way back needs --site at ${formatMemberNames(demotedWithoutSite)}.`,
     sites.length === 1 && fewerVotersWarning(site, voters.length, membership),
     faultToleranceWarning(voters.length),
   ].filter((note) => note !== false);

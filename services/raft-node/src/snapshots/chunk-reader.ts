@@ -71,10 +71,15 @@ export class ChunkReader implements Disposable {
    * @param bytesMax Overrides `chunkBytesMax`.
    */
   next(bytesMax: number = this.options.chunkBytesMax): readonly ColumnRows[] | undefined {
-    for (let currentColumn = this.#remainingColumns[0]; currentColumn !== undefined; currentColumn = this.#remainingColumns[0]) {
+    for (
+      let currentColumn = this.#remainingColumns[0];
+      currentColumn !== undefined;
+      currentColumn = this.#remainingColumns[0]
+    ) {
       const { column, rows } = currentColumn;
       if (this.#sections.at(-1)?.column !== column) this.#sections.push({ column, keys: [], values: [] });
-      if (this.#carriedOverRow === undefined && rows.load?.(this.dependencies.loaded) === true) return undefined;
+      if (this.#carriedOverRow === undefined && rows.load?.(this.dependencies.loaded) === true)
+        return undefined;
       const row = this.#carriedOverRow ?? rows.next();
       this.#carriedOverRow = undefined;
       if (row === undefined) {

@@ -63,7 +63,11 @@ export class OpenSnapshotViews<Reader> {
    * @param selectRows Returns which rows the view shows. It may read the state.
    * @returns False if there are too many views, or the state can't be read.
    */
-  open(reader: Reader, transfer: number, selectRows: () => Omit<ChunkReaderOptions, "chunkBytesMax">): boolean {
+  open(
+    reader: Reader,
+    transfer: number,
+    selectRows: () => Omit<ChunkReaderOptions, "chunkBytesMax">,
+  ): boolean {
     this.#drop(reader);
     if (this.#views.size >= VIEWS_MAX) return false;
     const { state, reports, background, chunkBytes } = this.dependencies;
@@ -75,7 +79,13 @@ export class OpenSnapshotViews<Reader> {
     try {
       const view = new SnapshotView(
         { ...this.options, ...selectRows(), transfer },
-        { store: state.store, position: state.stateMachine.position, failed: onReadError, background, chunkBytes },
+        {
+          store: state.store,
+          position: state.stateMachine.position,
+          failed: onReadError,
+          background,
+          chunkBytes,
+        },
       );
       this.#views.set(reader, { transfer, view, timer: this.#startIdleTimer(reader) });
       return true;

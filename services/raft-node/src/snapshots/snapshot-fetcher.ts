@@ -121,7 +121,12 @@ export class SnapshotFetcher {
         const { fetch, bytes, total, startedAt } = transfer;
         this.#stop();
         const elapsedMs = Math.round(clock.now() - startedAt);
-        logger.info("fetched a snapshot", { index: fetch.snapshot.index, bytes, chunks: total, ms: elapsedMs });
+        logger.info("fetched a snapshot", {
+          index: fetch.snapshot.index,
+          bytes,
+          chunks: total,
+          ms: elapsedMs,
+        });
         return raft.tell({ kind: "snapshot-staged", transfer: report.transfer });
       }
     }

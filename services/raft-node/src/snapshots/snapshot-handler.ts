@@ -108,7 +108,8 @@ export class SnapshotHandler {
    * Making a new view wait for budget instead would block a joining member for as long as a slow backup runs.
    */
   #computeChunkBytes({ chunkBytesMax, windowChunks, transferBytes = Infinity }: ChunkOptions): number {
-    const openViewCount = this.#snapshotViews.size + this.#fullBackupViews.size + this.#incrementalBackupViews.size;
+    const openViewCount =
+      this.#snapshotViews.size + this.#fullBackupViews.size + this.#incrementalBackupViews.size;
     return Math.min(chunkBytesMax, transferBytes / windowChunks / openViewCount);
   }
 
@@ -161,7 +162,9 @@ function backupRows(
   if (sinceRevision === 0) return { columns: FULL_BACKUP_COLUMNS, sentValue: withoutTokenKey };
   const changedLeases = sinceIndex === undefined ? undefined : stateMachine.leasesChangedAfter(sinceIndex);
   return {
-    columns: INCREMENTAL_BACKUP_COLUMNS.map((column) => (column === "lease" ? (changedLeases ?? column) : column)),
+    columns: INCREMENTAL_BACKUP_COLUMNS.map((column) =>
+      column === "lease" ? (changedLeases ?? column) : column,
+    ),
     sentValue: withoutTokenKey,
     from: { event: firstEventRow(store, (sinceRevision + 1) as Revision) },
     // Leave out the index of each lease's keys: it may list most keys of the store, and a restore rebuilds

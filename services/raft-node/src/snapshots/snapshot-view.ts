@@ -93,7 +93,8 @@ export class SnapshotView implements Disposable {
       this.#requests.shift();
       const oldestKeptSequence = this.#producedChunkCount - this.#recentChunks.length;
       const chunk = this.#recentChunks[request.sequence - oldestKeptSequence];
-      const isLast = this.#chunkReader.total !== undefined && request.sequence === this.#producedChunkCount - 1;
+      const isLast =
+        this.#chunkReader.total !== undefined && request.sequence === this.#producedChunkCount - 1;
       request.respond(chunk && encodeChunkPart(chunk, request.part, isLast));
     }
   }
@@ -123,7 +124,13 @@ export class SnapshotView implements Disposable {
     const { total } = this.#chunkReader;
     const summary = total && { ...this.position, ...total };
     this.#recentChunks.push(
-      encodeSnapshotChunk({ transfer, sequence: this.#producedChunkCount, rows, chain: this.#chainHash, summary }),
+      encodeSnapshotChunk({
+        transfer,
+        sequence: this.#producedChunkCount,
+        rows,
+        chain: this.#chainHash,
+        summary,
+      }),
     );
     if (this.#recentChunks.length > windowChunks) this.#recentChunks.shift();
     this.#producedChunkCount += 1;

@@ -93,13 +93,17 @@ export function chooseCompactionRevision(
     estimateBytesWrittenUpTo(history, compactRevision) + excessBytes + EXTRA_FREE_FRACTION * quotaBytes;
   const neededRevision =
     excessBytes > 0 ? Math.ceil(interpolate(history, "writtenBytes", targetWrittenBytes, "revision")) : 0;
-  const targetRevision = Math.min(Math.max(neededRevision, reliefRevision ?? 0), newestCompactableSample.revision) as Revision;
+  const targetRevision = Math.min(
+    Math.max(neededRevision, reliefRevision ?? 0),
+    newestCompactableSample.revision,
+  ) as Revision;
   return targetRevision > Math.max(1, compactRevision) ? targetRevision : undefined;
 }
 
 /** Estimates the bytes that a compaction of everything would free. */
 export function estimateHistoryBytes(history: HistoryState): number {
-  const writtenBytes = history.present.writtenBytes - estimateBytesWrittenUpTo(history, history.freedRevision);
+  const writtenBytes =
+    history.present.writtenBytes - estimateBytesWrittenUpTo(history, history.freedRevision);
   return Math.max(0, Math.min(history.storedBytes - history.liveBytes, writtenBytes));
 }
 
@@ -117,7 +121,8 @@ export function estimateRetainedBytes(history: HistoryState, { keptMs }: SpacePo
  * of the quota.
  */
 export function nextCompactableAt(history: HistoryState, { quotaBytes, keptMs }: SpacePolicy): number {
-  const targetWrittenBytes = estimateBytesWrittenUpTo(history, history.freedRevision) + EXTRA_FREE_FRACTION * quotaBytes;
+  const targetWrittenBytes =
+    estimateBytesWrittenUpTo(history, history.freedRevision) + EXTRA_FREE_FRACTION * quotaBytes;
   return (
     (history.samples.find(({ writtenBytes }) => writtenBytes >= targetWrittenBytes) ?? history.present).at +
     keptMs
@@ -134,11 +139,15 @@ export function firstSamples(size: StoreSize, ages: readonly RevisionAge[], now:
   const { revision: newestRevision, compactRevision, storedBytes } = size;
   const knownAges = ages.filter(({ revision }) => revision > compactRevision && revision < newestRevision);
   // After a crash, `ages` may include revisions that the state has not reached again.
-  knownAges.push({ revision: newestRevision, ageMs: ages.find(({ revision }) => revision >= newestRevision)?.ageMs ?? 0 });
+  knownAges.push({
+    revision: newestRevision,
+    ageMs: ages.find(({ revision }) => revision >= newestRevision)?.ageMs ?? 0,
+  });
   const samples = knownAges.map(({ revision, ageMs }) => ({
     at: now - ageMs,
     revision,
-    writtenBytes: (storedBytes * (revision - compactRevision)) / Math.max(1, newestRevision - compactRevision),
+    writtenBytes:
+      (storedBytes * (revision - compactRevision)) / Math.max(1, newestRevision - compactRevision),
   }));
   return newestRevision > compactRevision
     ? [{ at: samples[0]!.at, revision: compactRevision, writtenBytes: 0 }, ...samples]
@@ -198,6 +207,7 @@ function interpolate(
   if (lowerSample === undefined || upperSample[inputAxis] <= value) return upperSample[outputAxis];
   return (
     lowerSample[outputAxis] +
-    ((upperSample[outputAxis] - lowerSample[outputAxis]) * (value - lowerSample[inputAxis])) / (upperSample[inputAxis] - lowerSample[inputAxis])
+    ((upperSample[outputAxis] - lowerSample[outputAxis]) * (value - lowerSample[inputAxis])) /
+      (upperSample[inputAxis] - lowerSample[inputAxis])
   );
 }

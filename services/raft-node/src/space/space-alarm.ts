@@ -95,7 +95,9 @@ export class SpaceAlarm {
   entryBefore(data: Uint8Array, term: Term): ProposedEntry | undefined {
     if (term !== this.#leadership?.term || !this.#reachesQuota(data)) return undefined;
     const isAlarmActive =
-      this.#pendingAlarmProposal === undefined ? this.#spaceAlarms.length > 0 : this.#pendingAlarmProposal.action === "activate";
+      this.#pendingAlarmProposal === undefined
+        ? this.#spaceAlarms.length > 0
+        : this.#pendingAlarmProposal.action === "activate";
     if (isAlarmActive) return undefined;
     const { memberId } = this.options;
     return this.#createAlarmEntry("activate", [{ action: "activate", type: "no-space", memberId }]);
@@ -135,7 +137,10 @@ export class SpaceAlarm {
   #clearIfBelowQuota(): void {
     const { quotaBytes, alarmClearing } = this.options;
     if (alarmClearing === "manual" || this.#leadership?.established !== true) return;
-    if (this.#pendingAlarmProposal !== undefined || this.#condition.storedBytes >= CLEAR_BELOW_FRACTION * quotaBytes)
+    if (
+      this.#pendingAlarmProposal !== undefined ||
+      this.#condition.storedBytes >= CLEAR_BELOW_FRACTION * quotaBytes
+    )
       return;
     const alarms = this.#spaceAlarms;
     if (alarms.length === 0) return;

@@ -142,7 +142,8 @@ export class SpaceCompactor {
     this.#size = size;
     this.#uncountedBytes = undefined;
     this.#totalWrittenBytes += Math.max(0, size.storedBytes - previousSize.storedBytes);
-    if (size.compactRevision > previousSize.compactRevision) this.#lastCompactionProgressAt = this.dependencies.clock.now();
+    if (size.compactRevision > previousSize.compactRevision)
+      this.#lastCompactionProgressAt = this.dependencies.clock.now();
     if (this.#hasSizeChangedNoticeably) this.check();
   }
 
@@ -202,8 +203,13 @@ export class SpaceCompactor {
     if (cost === 0) return proposal;
     if (!isFarFromQuota && cost > SMALL_PROPOSAL_FRACTION * freeBytesAfterInFlight) {
       const historyBytes = estimateHistoryBytes(this.#historyState());
-      const isShortOfSpace = freeBytesAfterInFlight - cost < reservedStoreBytes({ historyBytes, freeBytes }) / 2;
-      if (isShortOfSpace && wouldCompactionHelp(historyBytes + inFlightBytes, quotaBytes) && !this.#hasNoSpaceAlarm)
+      const isShortOfSpace =
+        freeBytesAfterInFlight - cost < reservedStoreBytes({ historyBytes, freeBytes }) / 2;
+      if (
+        isShortOfSpace &&
+        wouldCompactionHelp(historyBytes + inFlightBytes, quotaBytes) &&
+        !this.#hasNoSpaceAlarm
+      )
         return undefined;
     }
     unappliedCost.bytes += cost;
@@ -268,12 +274,14 @@ export class SpaceCompactor {
     const historyBytes = Math.round(estimateHistoryBytes(history));
     const lastNotice = this.#lastGatewayNotice;
     const differsNoticeably = (bytes: number, notifiedBytes: number): boolean =>
-      Math.abs(bytes - notifiedBytes) > NOTIFY_CHANGE_FRACTION * Math.min(freeBytes, lastNotice!.room.freeBytes);
+      Math.abs(bytes - notifiedBytes) >
+      NOTIFY_CHANGE_FRACTION * Math.min(freeBytes, lastNotice!.room.freeBytes);
     const hasChanged =
       lastNotice === undefined ||
       differsNoticeably(freeBytes, lastNotice.room.freeBytes) ||
       differsNoticeably(historyBytes, lastNotice.room.historyBytes) ||
-      (historyBytes > freeBytes && Math.abs(compactableAt - Math.max(now, lastNotice.roomAt)) > COMPACTION_RETRY_MS);
+      (historyBytes > freeBytes &&
+        Math.abs(compactableAt - Math.max(now, lastNotice.roomAt)) > COMPACTION_RETRY_MS);
     if (!hasChanged) return;
     const capacity = { ...this.policy, revision: history.present.revision, freeBytes, historyBytes };
     this.#lastGatewayNotice = { room: capacity, roomAt: compactableAt };

@@ -51,6 +51,10 @@ export class SpaceForecast {
     const windowStartSample =
       this.#samples.findLast((sample) => Math.abs(bytes - sample.bytes) >= stepBytes) ?? this.#samples[0];
     if (windowStartSample === undefined || windowStartSample.bytes >= bytes) return undefined;
-    return Math.round((Math.max(0, this.quotaBytes - bytes) * (now - windowStartSample.at)) / (bytes - windowStartSample.bytes) / 1000);
+    return Math.round(
+      (Math.max(0, this.quotaBytes - bytes) * (now - windowStartSample.at)) /
+        (bytes - windowStartSample.bytes) /
+        1000,
+    );
   }
 }

@@ -44,7 +44,12 @@ export class SpaceLog {
       });
   }
 
-  warnIfFilling(usedBytes: number, status: SpaceFacts, findGrowingPrefix: () => string | undefined, now: number): void {
+  warnIfFilling(
+    usedBytes: number,
+    status: SpaceFacts,
+    findGrowingPrefix: () => string | undefined,
+    now: number,
+  ): void {
     const { quotaBytes } = this;
     const warningLevel = WARNING_FRACTIONS.filter((fraction) => usedBytes > fraction * quotaBytes).length;
     if (warningLevel <= this.#lastWarning.level && now - this.#lastWarning.at < WARNING_REPEAT_MS) return;

@@ -163,7 +163,12 @@ export class SpaceMonitor {
     const bytes = this.#retainedBytes;
     this.#bytesAtLastCheck = this.#storedBytes;
     this.#forecast.recordSize(bytes, now);
-    this.#spaceLog.warnIfFilling(this.#storedBytes, this.#statusAt(bytes, now), () => this.#hotPrefixSampler.name, now);
+    this.#spaceLog.warnIfFilling(
+      this.#storedBytes,
+      this.#statusAt(bytes, now),
+      () => this.#hotPrefixSampler.name,
+      now,
+    );
   }
 
   #statusAt(keptBytes: number, now: number): SpaceFacts {

@@ -70,7 +70,9 @@ export function nodeReadiness(
       transport.request(subject, new Uint8Array(0), { timeoutMs: responseTimeoutMs }, (result) => {
         const leaderCommitIndex =
           result.kind === "answer" ? tryDecode(decodeNodeStatus, result.payload)?.commitIndex : undefined;
-        reportVerdict(leaderCommitIndex === undefined ? "the leader does not answer" : checkLag(leaderCommitIndex));
+        reportVerdict(
+          leaderCommitIndex === undefined ? "the leader does not answer" : checkLag(leaderCommitIndex),
+        );
       });
     },
   };

@@ -56,7 +56,10 @@ function diskAdvice(
     const fileSystem = inspectFileSystem(dataDir);
     const fileSystemWarning = fileSystemAdvice(fileSystem.kind);
     return [
-      fileSystemWarning && { ...fileSystemWarning, text: `the data directory (${dataDir}, ${fileSystem.kind}) ${fileSystemWarning.text}` },
+      fileSystemWarning && {
+        ...fileSystemWarning,
+        text: `the data directory (${dataDir}, ${fileSystem.kind}) ${fileSystemWarning.text}`,
+      },
       freeSpaceAdvice(fileSystem, quotaBytes, usedBytes),
     ];
   } catch {

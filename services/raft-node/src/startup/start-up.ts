@@ -89,7 +89,8 @@ function findLostEntry(
       knownEntries.push({ at: { term: anchorRecord.term, index: 0 as LogIndex }, chain: undefined });
   }
   const applied = { term: position.term, index: position.index } as EntryId;
-  if (logLacksEntry(start, applied)) knownEntries.push({ at: repairTargetFor(applied, lastEntry), chain: undefined });
+  if (logLacksEntry(start, applied))
+    knownEntries.push({ at: repairTargetFor(applied, lastEntry), chain: undefined });
   return knownEntries
     .filter(({ at }) => !isAtLeastAsUpToDate(lastEntry, at))
     .reduce<InitialAnchor["repairTarget"]>(
@@ -120,10 +121,19 @@ function repairTargetFor(applied: EntryId, last: EntryId): EntryId {
   return isAtLeastAsUpToDate(last, applied) ? ({ term: last.term + 1, index: 0 } as EntryId) : applied;
 }
 
-function newerHardState(dataDir: string, logHardState: HardState, anchorRecord: AnchorRecord | undefined): HardState {
+function newerHardState(
+  dataDir: string,
+  logHardState: HardState,
+  anchorRecord: AnchorRecord | undefined,
+): HardState {
   if (anchorRecord === undefined || anchorRecord.term < logHardState.term) return logHardState;
-  if (anchorRecord.term > logHardState.term) return { term: anchorRecord.term, vote: anchorRecord.vote, commit: logHardState.commit };
-  if (anchorRecord.vote !== undefined && logHardState.vote !== undefined && anchorRecord.vote !== logHardState.vote) {
+  if (anchorRecord.term > logHardState.term)
+    return { term: anchorRecord.term, vote: anchorRecord.vote, commit: logHardState.commit };
+  if (
+    anchorRecord.vote !== undefined &&
+    logHardState.vote !== undefined &&
+    anchorRecord.vote !== logHardState.vote
+  ) {
     throw corruptionError(
       dataDir,
       `its log and its anchor hold different votes for term ${logHardState.term}: ${hexId(logHardState.vote)} and ${hexId(anchorRecord.vote)}`,

@@ -114,7 +114,10 @@ export const READER_CODECS = APPLIER_CODECS as {
   readonly reports: ChannelCodec<ReaderReport>;
 };
 
-function writeApply({ raftTerm, awaited: awaitedResponses, entries }: ApplyMessage, record: RecordWriter): void {
+function writeApply(
+  { raftTerm, awaited: awaitedResponses, entries }: ApplyMessage,
+  record: RecordWriter,
+): void {
   record.number(TAG_APPLY);
   record.number(raftTerm);
   record.number(awaitedResponses.length);

@@ -56,7 +56,12 @@ void runThread(APPLIER_CODECS, async (data: ApplierThreadData, mainThread, gcSch
     scheduler: systemScheduler,
     isMemoryFull: () => gcScheduler !== undefined && gcScheduler.headroomBytes < data.headroomBytesMin,
   });
-  const snapshots = new SnapshotHandler(options, { state, reports, clock: systemClock, background: backgroundPace });
+  const snapshots = new SnapshotHandler(options, {
+    state,
+    reports,
+    clock: systemClock,
+    background: backgroundPace,
+  });
   const actor = new ApplierActor(
     { ...options, mayHaveAppliedUpTo: mayHaveAppliedUpTo(directory, logEnd) },
     {

@@ -32,7 +32,14 @@ export interface LogWriterThreadData {
 }
 
 void runThread(LOG_WRITER_CODECS, async (data: LogWriterThreadData, reports) => {
-  const { directory: dataDir, create: newLogContents, options, expected: expectedIdentity, meters, memory } = data;
+  const {
+    directory: dataDir,
+    create: newLogContents,
+    options,
+    expected: expectedIdentity,
+    meters,
+    memory,
+  } = data;
   const directory = join(dataDir, LOG_DIRECTORY);
   // eslint-disable-next-line quorate/no-blocking-calls -- runs in the log writer thread, or before the member starts
   const corruptWal = existsSync(directory) ? checkWal(directory) : [];

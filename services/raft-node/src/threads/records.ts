@@ -81,7 +81,10 @@ export class RecordWriter {
   }
 
   #moveToOwnBuffer(neededSlots: number): void {
-    const writtenBytes = this.#memory.bytes.subarray(this.#start * NUMBER_BYTES, this.#position * NUMBER_BYTES);
+    const writtenBytes = this.#memory.bytes.subarray(
+      this.#start * NUMBER_BYTES,
+      this.#position * NUMBER_BYTES,
+    );
     // Unlike a new ArrayBuffer, this memory isn't zeroed first.
     const newBuffer = Buffer.allocUnsafeSlow(2 * writtenBytes.length + neededSlots * NUMBER_BYTES);
     newBuffer.set(writtenBytes);

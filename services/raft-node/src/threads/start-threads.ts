@@ -86,7 +86,10 @@ export type ApplierThread = ThreadRef<ApplierMessage, ApplierReport, OpenedState
 export function startLogWriter(
   directory: string,
   options: NodeOptions,
-  { create: newLogContents, meters }: { readonly create: LogWriterThreadData["create"]; readonly meters: ThreadMeters },
+  {
+    create: newLogContents,
+    meters,
+  }: { readonly create: LogWriterThreadData["create"]; readonly meters: ThreadMeters },
   handlers: {
     readonly begun: () => void;
     readonly report: (report: LogWriterReport) => void;
@@ -216,7 +219,10 @@ export function startReader(
   readLock: DatabaseReadLock,
   { report, logger }: { readonly report: (report: ReaderReport) => void; readonly logger: Logger },
 ): ThreadRef<ReaderMessage, ReaderReport, unknown> {
-  const data: ReaderThreadData = { share: readLock.memory, options: { clusterId, memberId, ...SLICE_LIMITS } };
+  const data: ReaderThreadData = {
+    share: readLock.memory,
+    options: { clusterId, memberId, ...SLICE_LIMITS },
+  };
   const reader = new ThreadRef<ReaderMessage, ReaderReport, unknown>(
     { name: "reader", entry: join(directory, "reader-thread.js"), data, resourceLimits: READER_HEAP_LIMITS },
     {

@@ -140,7 +140,8 @@ export class ChannelReceiver<Message> {
     this.#isClosed = true;
     this.#receivePending();
     this.#port.close();
-    Atomics.notify(this.#counters, SENT_COUNT_SLOT); // ends the pending wait, which would keep this object alive for ever
+    // Ends the pending wait, which would keep this object alive for ever.
+    Atomics.notify(this.#counters, SENT_COUNT_SLOT);
   }
 
   #wait(): void {
@@ -164,7 +165,8 @@ export class ChannelReceiver<Message> {
     record.position = counters[UNREAD_START_SLOT]!;
     const messages: Message[] = [];
     for (; this.#receivedCount !== sentCount; this.#receivedCount = (this.#receivedCount + 1) | 0) {
-      const isInSharedMemory = record.position < end && this.#memory.numbers[record.position] === this.#receivedCount;
+      const isInSharedMemory =
+        record.position < end && this.#memory.numbers[record.position] === this.#receivedCount;
       messages.push(isInSharedMemory ? this.#read(record) : this.#readFromPort());
     }
     counters[UNREAD_START_SLOT] = record.position;

@@ -74,9 +74,13 @@ export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
     const reportChannel = openThreadChannel();
     const channels = { messages: messageChannel.receiving, reports: reportChannel.sending };
     this.#sender = new ChannelSender(messageChannel.sending, handlers.codecs.messages);
-    const receiver = new ChannelReceiver(reportChannel.receiving, handlers.codecs.reports, (receivedReports) => {
-      for (const report of receivedReports) handlers.report(report);
-    });
+    const receiver = new ChannelReceiver(
+      reportChannel.receiving,
+      handlers.codecs.reports,
+      (receivedReports) => {
+        for (const report of receivedReports) handlers.report(report);
+      },
+    );
     this.#worker = new Worker(options.entry, {
       workerData: { data: options.data, channels, pulse: this.pulse.memory } satisfies ThreadData<unknown>,
       transferList: [channels.messages.port, channels.reports.port],
@@ -91,7 +95,8 @@ export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
       if (lifecycleReport.kind === "started") started.resolve(lifecycleReport);
       else if (lifecycleReport.kind === "start-failed")
         started.reject(new ThreadStartError(lifecycleReport.code, lifecycleReport.message));
-      else if (lifecycleReport.kind === "telemetry-failed") telemetryFailed(lifecycleReport.part, lifecycleReport.error);
+      else if (lifecycleReport.kind === "telemetry-failed")
+        telemetryFailed(lifecycleReport.part, lifecycleReport.error);
       else if (lifecycleReport.kind === "files-changed") handlers.filesChanged?.(lifecycleReport.text);
       else {
         receiver.close();

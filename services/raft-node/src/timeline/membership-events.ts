@@ -40,13 +40,15 @@ export function membershipEvents(
       memberId: hexId(id),
     });
   };
-  const hasMember = ({ members }: Membership, id: MemberId): boolean => members.some((member) => member.id === id);
+  const hasMember = ({ members }: Membership, id: MemberId): boolean =>
+    members.some((member) => member.id === id);
   for (const { id } of before.members)
     if (!hasMember(after, id)) addEvent("removed", id, `${nameWithId(before, id)} was removed`);
   for (const { id, peerUrls } of after.members) {
     const role = roleIn(after.configuration, id);
     const urlSuffix = peerUrls.length > 0 ? ` at ${peerUrls[0]}` : "";
-    if (!hasMember(before, id)) addEvent("added", id, `${nameWithId(after, id)}${urlSuffix} was added as a ${role}`);
+    if (!hasMember(before, id))
+      addEvent("added", id, `${nameWithId(after, id)}${urlSuffix} was added as a ${role}`);
     else if (role !== roleIn(before.configuration, id))
       addEvent(
         "promoted",

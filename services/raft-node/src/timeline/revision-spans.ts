@@ -35,14 +35,24 @@ export function mergeSpans(spans: readonly RevisionSpan[]): RevisionSpan[] {
     const [firstRevision, lastRevision, earliest, latest] = span;
     const previousSpan = merged.at(-1);
     const { stepMs } = RESOLUTIONS.find(({ ageMs }) => newestTime - latest < ageMs)!;
-    if (previousSpan !== undefined && previousSpan[0] <= firstRevision && previousSpan[1] === lastRevision) continue;
+    if (previousSpan !== undefined && previousSpan[0] <= firstRevision && previousSpan[1] === lastRevision)
+      continue;
     // A span whose start time is unknown (0) is never extended, or the later revisions would lose their start
     // time too.
     const isSameStep =
-      previousSpan !== undefined && previousSpan[2] > 0 && Math.floor(previousSpan[3] / stepMs) === Math.floor(latest / stepMs);
+      previousSpan !== undefined &&
+      previousSpan[2] > 0 &&
+      Math.floor(previousSpan[3] / stepMs) === Math.floor(latest / stepMs);
     if (!isSameStep) merged.push(span);
-    else if (firstRevision < previousSpan[0]) merged[merged.length - 1] = [firstRevision, lastRevision, earliest, latest];
-    else merged[merged.length - 1] = [previousSpan[0], lastRevision, previousSpan[2], Math.max(previousSpan[3], latest)];
+    else if (firstRevision < previousSpan[0])
+      merged[merged.length - 1] = [firstRevision, lastRevision, earliest, latest];
+    else
+      merged[merged.length - 1] = [
+        previousSpan[0],
+        lastRevision,
+        previousSpan[2],
+        Math.max(previousSpan[3], latest),
+      ];
   }
   return merged.slice(-SPANS_MAX);
 }

@@ -83,7 +83,8 @@ export class TimelineExchange {
         if (result.kind !== "answer") return;
         const response = tryDecode(decodeNodeResponse, result.payload);
         const [firstResult] = response?.kind === "results" ? response.results : [];
-        const update = firstResult?.ok === true ? parseJsonOrEmpty<TimelineResponse>(decodeUtf8(firstResult.bytes)) : {};
+        const update =
+          firstResult?.ok === true ? parseJsonOrEmpty<TimelineResponse>(decodeUtf8(firstResult.bytes)) : {};
         this.store.add(update);
         peer.cursor = update.cursor ?? peer.cursor;
       },

@@ -55,7 +55,8 @@ export function readTimeline(owner: TimelineOwner, revision: number): TimelineCo
  */
 export class TimelineFile implements AsyncDisposable {
   readonly #path: string;
-  #scheduledSave: { readonly at: number; readonly timer: Timer; readonly contents: () => TimelineContents } | undefined;
+  #scheduledSave:
+    { readonly at: number; readonly timer: Timer; readonly contents: () => TimelineContents } | undefined;
   #saveInProgress = Promise.resolve();
   #isClosed = false;
 
@@ -75,7 +76,11 @@ export class TimelineFile implements AsyncDisposable {
     const saveAt = this.clock.now() + waitMs;
     if (this.#isClosed || (this.#scheduledSave !== undefined && this.#scheduledSave.at <= saveAt)) return;
     this.#scheduledSave?.timer.cancel();
-    this.#scheduledSave = { at: saveAt, contents, timer: this.clock.setTimer(waitMs, () => this.#runScheduledSave()) };
+    this.#scheduledSave = {
+      at: saveAt,
+      contents,
+      timer: this.clock.setTimer(waitMs, () => this.#runScheduledSave()),
+    };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -75,7 +75,10 @@ export class TimelineStore {
     const previousEvents = new Set(this.events);
     const oldVersions = this.#eventVersions;
     const lastChange = this.#changeCounter;
-    const truncatedEvents = events.map((event) => ({ ...event, text: event.text.slice(0, EVENT_TEXT_LENGTH_MAX) }));
+    const truncatedEvents = events.map((event) => ({
+      ...event,
+      text: event.text.slice(0, EVENT_TEXT_LENGTH_MAX),
+    }));
     this.events = mergeEventRecords([...this.events, ...truncatedEvents]);
     this.#eventVersions = new Map(
       this.events.map((event) => {

@@ -298,7 +298,8 @@ export class Timeline {
 
   #recordLeaderLoss(): void {
     const leaderlessPeriod = this.#leaderlessPeriod;
-    if (leaderlessPeriod === undefined || leaderlessPeriod.isRecorded || !this.#membership.isBootstrapped) return;
+    if (leaderlessPeriod === undefined || leaderlessPeriod.isRecorded || !this.#membership.isBootstrapped)
+      return;
     if (this.dependencies.wallClock() - leaderlessPeriod.since < OUTAGE_MS_MIN) return;
     leaderlessPeriod.isRecorded = true;
     const { memberId, name } = this.options;
@@ -369,7 +370,9 @@ export class Timeline {
       this.#recordToggle(subject, true, { kind: "alarm-raised", text, memberId: hexId(memberId) });
     }
     const raisedEvents = this.dependencies.store.events.filter(({ kind }) => kind === "alarm-raised");
-    const raisedEventBySubject = new Map(raisedEvents.map((event) => [event.id.slice(0, event.id.lastIndexOf("/")), event]));
+    const raisedEventBySubject = new Map(
+      raisedEvents.map((event) => [event.id.slice(0, event.id.lastIndexOf("/")), event]),
+    );
     for (const [subject, { text, memberId }] of raisedEventBySubject)
       if (!activeAlarms.has(subject))
         this.#recordToggle(subject, false, {
@@ -407,7 +410,9 @@ export class Timeline {
     if (revision <= (lastObservation?.revision ?? this.dependencies.store.spans.at(-1)?.[1] ?? 0)) return;
     this.#exchange.broadcast({
       spans: [
-        lastObservation === undefined ? [revision, revision, 0, time] : [lastObservation.revision + 1, revision, lastObservation.time, time],
+        lastObservation === undefined
+          ? [revision, revision, 0, time]
+          : [lastObservation.revision + 1, revision, lastObservation.time, time],
       ],
     });
   }

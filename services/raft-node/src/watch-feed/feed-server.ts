@@ -122,7 +122,10 @@ export class FeedServer {
     private readonly dependencies: FeedServerDependencies,
   ) {
     this.#subscribers = new FeedSubscribers(dependencies.subjects.feed(options.memberId));
-    this.#election = new PublisherElection({ ttlMs: PUBLISHER_TTL_MS, requestMs: ELECTION_REQUEST_INTERVAL_MS_MAX });
+    this.#election = new PublisherElection({
+      ttlMs: PUBLISHER_TTL_MS,
+      requestMs: ELECTION_REQUEST_INTERVAL_MS_MAX,
+    });
     this.#positionBatcher = new FeedPositionBatcher(
       { delayMs: POSITION_DELAY_MS },
       { clock: dependencies.clock, publish: (span, traces) => this.#publishPositionOnly(span, traces) },
@@ -201,7 +204,8 @@ export class FeedServer {
     } = tryDecode(decodeFeedRequest, payload) ?? {};
     if (presenceReport !== undefined)
       return this.dependencies.storeStatusReport?.({ ...presenceReport, kind: "presence" });
-    if (statusReport !== undefined) this.dependencies.storeStatusReport?.({ ...statusReport, kind: "fanout" });
+    if (statusReport !== undefined)
+      this.dependencies.storeStatusReport?.({ ...statusReport, kind: "fanout" });
     // Publish the delayed position updates first, because they must precede any events that this fan-out gets
     // from now on.
     this.#positionBatcher.flush();
@@ -277,7 +281,12 @@ export class FeedServer {
     }
     const id = this.#nextHistoryId;
     this.#nextHistoryId += 1;
-    const pendingRead = { reply, requestedAt: now, span: this.#startHistorySpan(headers), isUnconfirmed: false };
+    const pendingRead = {
+      reply,
+      requestedAt: now,
+      span: this.#startHistorySpan(headers),
+      isUnconfirmed: false,
+    };
     this.#pendingHistoryReads.set(id, pendingRead);
     const { applier, raft } = this.dependencies;
     if (linearizable === undefined) return applier.tell({ kind: "history", id, request });

@@ -72,13 +72,15 @@ export class FeedSource {
     const { position, auth } = this.dependencies.state.stateMachine;
     const { revision, compactRevision } = position;
     const authVersion = authVersionOf(auth);
-    const areRevisionsUnchanged = revision === positionBeforeBatch.revision && compactRevision === positionBeforeBatch.compactRevision;
+    const areRevisionsUnchanged =
+      revision === positionBeforeBatch.revision && compactRevision === positionBeforeBatch.compactRevision;
     if (areRevisionsUnchanged && authVersion === this.#authVersion) return [];
     this.#authVersion = authVersion;
     const span = { prevRevision: positionBeforeBatch.revision, revision, compactRevision, term, authVersion };
     const batchWithEvents = this.hasEvents ? this.#encodeWithEvents(span, applied, traces) : undefined;
     const batch =
-      batchWithEvents ?? (this.hasEvents ? this.#encodeWithoutEvents(positionBeforeBatch, span, applied, traces) : undefined);
+      batchWithEvents ??
+      (this.hasEvents ? this.#encodeWithoutEvents(positionBeforeBatch, span, applied, traces) : undefined);
     const withoutPrevious = batchWithEvents !== undefined && this.mode === "events";
     return [{ kind: "feed", span, batch, withoutPrevious, traces }];
   }
@@ -148,7 +150,8 @@ export class FeedSource {
       const request = decodeHistoryRequest(message.request);
       const users = request.withUsers ? this.#users.encode(stateMachine.auth) : undefined;
       const { position } = stateMachine;
-      const compactRevision = (request.wasSynced && retainedHistory.read(request.from.main)) ?? position.compactRevision;
+      const compactRevision =
+        (request.wasSynced && retainedHistory.read(request.from.main)) ?? position.compactRevision;
       const store = {
         ...stateMachine.current,
         compactRevision,

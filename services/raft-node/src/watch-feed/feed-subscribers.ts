@@ -54,10 +54,12 @@ export class FeedSubscribers {
     wantsPrevious = true,
   ): boolean {
     this.#dropExpired(now);
-    const hasCapacity = this.#subscriptionsBySubject.has(ownSubject) || this.#subscriptionsBySubject.size < OWN_SUBJECTS_MAX;
+    const hasCapacity =
+      this.#subscriptionsBySubject.has(ownSubject) || this.#subscriptionsBySubject.size < OWN_SUBJECTS_MAX;
     const usesOwnSubject = ownSubject !== "" && isAllowedReplySubject(ownSubject) && hasCapacity;
     const subject = usesOwnSubject ? ownSubject : this.sharedSubject;
-    const { eventsUntil = -Infinity, previousUntil = -Infinity } = this.#subscriptionsBySubject.get(subject) ?? {};
+    const { eventsUntil = -Infinity, previousUntil = -Infinity } =
+      this.#subscriptionsBySubject.get(subject) ?? {};
     this.#subscriptionsBySubject.set(subject, {
       until,
       eventsUntil: wantsEvents ? until : eventsUntil,
@@ -70,7 +72,8 @@ export class FeedSubscribers {
   requiredMode(now: Instant): { readonly mode: FeedMode; readonly until: Instant } {
     for (const [mode, expiryField] of EXPIRY_FIELD_BY_MODE) {
       let until = -Infinity;
-      for (const subscription of this.#subscriptionsBySubject.values()) until = Math.max(until, subscription[expiryField]);
+      for (const subscription of this.#subscriptionsBySubject.values())
+        until = Math.max(until, subscription[expiryField]);
       if (until > now) return { mode, until };
     }
     return { mode: "off", until: Infinity };
@@ -90,6 +93,7 @@ export class FeedSubscribers {
   }
 
   #dropExpired(now: Instant): void {
-    for (const [subject, { until }] of this.#subscriptionsBySubject) if (until <= now) this.#subscriptionsBySubject.delete(subject);
+    for (const [subject, { until }] of this.#subscriptionsBySubject)
+      if (until <= now) this.#subscriptionsBySubject.delete(subject);
   }
 }

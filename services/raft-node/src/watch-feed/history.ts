@@ -60,12 +60,7 @@ export function encodeHistory(
   const lastRevision = from.sub > 0 ? from.main : revision;
   let resumePosition = { main: (lastRevision + 1) as Revision, sub: 0 };
   let isFirstEvent = true;
-  for (const { event, isInRanges } of readRangeEvents(
-    store,
-    from,
-    request.ranges,
-    meter.addScannedRows,
-  )) {
+  for (const { event, isInRanges } of readRangeEvents(store, from, request.ranges, meter.addScannedRows)) {
     const { main, sub } = event;
     if (main > lastRevision) break;
     if (isInRanges) meter.add(event);

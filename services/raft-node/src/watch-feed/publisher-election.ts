@@ -51,7 +51,8 @@ export class PublisherElection {
       this.#openToAllFrom = now + this.options.requestMs;
     }
     if (this.#publisher !== undefined && now >= this.#expiresAt) this.#publisher = fanoutId;
-    if (this.#publisher === undefined && (isCurrentPublisher || now >= this.#openToAllFrom)) this.#publisher = fanoutId;
+    if (this.#publisher === undefined && (isCurrentPublisher || now >= this.#openToAllFrom))
+      this.#publisher = fanoutId;
     if (this.#publisher === fanoutId) this.#expiresAt = now + this.options.ttlMs;
     return { holder: this.#publisher, published: this.#publishedRevision };
   }

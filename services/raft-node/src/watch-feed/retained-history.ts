@@ -49,12 +49,16 @@ export class RetainedHistory {
    * The revision up to which the physical compaction may delete rows. `undefined` if no history is retained.
    */
   get compactRevision(): Revision | undefined {
-    return minRevision(this.#pruneAndPeekBatch()?.before.compactRevision, this.#pruneAndPeekCompaction()?.before);
+    return minRevision(
+      this.#pruneAndPeekBatch()?.before.compactRevision,
+      this.#pruneAndPeekCompaction()?.before,
+    );
   }
 
   /** Called after each batch, with the compact revisions before and after it. */
   applied(oldCompactRevision: Revision, newCompactRevision: Revision): void {
-    if (newCompactRevision > oldCompactRevision) this.#compactions.push({ before: oldCompactRevision, after: newCompactRevision, at: this.clock.now() });
+    if (newCompactRevision > oldCompactRevision)
+      this.#compactions.push({ before: oldCompactRevision, after: newCompactRevision, at: this.clock.now() });
   }
 
   retain(positionBeforeBatch: RetainedBatch["before"]): void {
@@ -69,7 +73,8 @@ export class RetainedHistory {
    */
   read(revision: Revision): Revision | undefined {
     const positionBeforeOldestBatch = this.#pruneAndPeekBatch()?.before;
-    const isInRetainedBatch = positionBeforeOldestBatch !== undefined && revision > positionBeforeOldestBatch.revision;
+    const isInRetainedBatch =
+      positionBeforeOldestBatch !== undefined && revision > positionBeforeOldestBatch.revision;
     this.#recordRead(revision);
     const retainedFrom = minRevision(
       isInRetainedBatch ? positionBeforeOldestBatch.compactRevision : undefined,

@@ -242,7 +242,11 @@ export class NodeWitness {
     const why = `${memberNameOrId(this.#membership, memberId)} can't use the store (${fault})`;
     for (const voter of incoming)
       if (voter !== memberId)
-        void this.#messages.query(voter, { kind: "witness-fault", object: witnessKey, why }, FAULT_REPORT_INTERVAL_MS);
+        void this.#messages.query(
+          voter,
+          { kind: "witness-fault", object: witnessKey, why },
+          FAULT_REPORT_INTERVAL_MS,
+        );
   }
 
   membershipApplied(membership: Membership): void {

@@ -72,14 +72,19 @@ export class ProgressNotes {
     const witnessKeys = Object.values(pickWitnessKeys(status.configuration)).concat(
       status.witness?.isChangeFinished === false ? (formerWitnessKey ?? []) : [],
     );
-    for (const witnessKey of this.#attempts.keys()) if (!witnessKeys.includes(witnessKey)) this.#attempts.delete(witnessKey);
+    for (const witnessKey of this.#attempts.keys())
+      if (!witnessKeys.includes(witnessKey)) this.#attempts.delete(witnessKey);
     const committedEntry = entryForNextNote(status);
     if (committedEntry === undefined) return;
     const now = this.dependencies.clock.now();
     for (const witnessKey of witnessKeys) {
       const lastAttempt = this.#attempts.get(witnessKey);
-      const isUnchanged = lastAttempt?.failure === undefined && lastAttempt?.committed.index === committedEntry.index;
-      if (lastAttempt === undefined || (!lastAttempt.isRunning && now - lastAttempt.at >= noteIntervalMs(status, isUnchanged)))
+      const isUnchanged =
+        lastAttempt?.failure === undefined && lastAttempt?.committed.index === committedEntry.index;
+      if (
+        lastAttempt === undefined ||
+        (!lastAttempt.isRunning && now - lastAttempt.at >= noteIntervalMs(status, isUnchanged))
+      )
         this.#write(witnessKey, committedEntry, false);
     }
   }

@@ -55,7 +55,8 @@ const BACKOFF = { renewal: { firstMs: 500, maxMs: 10_000 }, test: { firstMs: 100
 export class WitnessChanges {
   /** Why the last automatic change has failed. An operator's request gets its failure in the response. */
   failure: string | undefined;
-  #changeInProgress: { readonly address: string; readonly outcome: Promise<WitnessChangeOutcome> } | undefined;
+  #changeInProgress:
+    { readonly address: string; readonly outcome: Promise<WitnessChangeOutcome> } | undefined;
   /**
    * The store address and voter list that last passed the store test. Kept until their change is done, so
    * that a retry skips the test.
@@ -152,7 +153,13 @@ export class WitnessChanges {
   #isStableLeader(): boolean {
     const { role, established, transferee } = this.dependencies.status();
     const { isBootstrapped, configuration } = this.dependencies.membership();
-    return role === "leader" && established && transferee === undefined && isBootstrapped && !isJoint(configuration);
+    return (
+      role === "leader" &&
+      established &&
+      transferee === undefined &&
+      isBootstrapped &&
+      !isJoint(configuration)
+    );
   }
 
   #beginChange(plan: WitnessPlan): Promise<WitnessChangeOutcome> {
@@ -185,7 +192,11 @@ export class WitnessChanges {
     const { membership, logger } = this.dependencies;
     const storeAndVoters = (): string => `${address} ${membership().configuration.incoming.join()}`;
     const plannedStoreAndVoters = storeAndVoters();
-    if ((needsStoreTest || this.#hasUntestedVoters) && address !== "" && this.#testedStoreAndVoters !== plannedStoreAndVoters) {
+    if (
+      (needsStoreTest || this.#hasUntestedVoters) &&
+      address !== "" &&
+      this.#testedStoreAndVoters !== plannedStoreAndVoters
+    ) {
       await this.#testWitnessStore(address);
       this.#testedStoreAndVoters = plannedStoreAndVoters;
     }
@@ -264,14 +275,17 @@ export class WitnessChanges {
     const faults = await Promise.all(
       responsiveVoterIds.map((voter) => this.#checkVisibility(this.#createContender(voter, address), name)),
     );
-    if (this.#isMajority(responsiveVoterIds.filter((_, index) => faults[index] === undefined))) return witnessKey;
+    if (this.#isMajority(responsiveVoterIds.filter((_, index) => faults[index] === undefined)))
+      return witnessKey;
     stores.delete(witnessKey).catch(() => undefined);
     throw new Error(faults.filter((why) => why !== undefined).join("; ") || "a voter has stopped answering");
   }
 
   #checkVisibility(voter: Contender, name: string): Promise<string | undefined> {
     const notVisibleMessage = `${voter.name} can't see the leader's new object. Check that the store is mounted and the same on all voters`;
-    return voter.contend(name, []).then(({ isMissing }) => (isMissing ? notVisibleMessage : undefined), messageOf);
+    return voter
+      .contend(name, [])
+      .then(({ isMissing }) => (isMissing ? notVisibleMessage : undefined), messageOf);
   }
 
   #newObjectName(): string {

@@ -71,7 +71,10 @@ export class WitnessClient {
   ) {}
 
   get latencyMs(): number {
-    return Math.round(this.#recentReadLatenciesMs.toSorted((a, b) => a - b)[(this.#recentReadLatenciesMs.length - 1) >> 1] ?? 0);
+    return Math.round(
+      this.#recentReadLatenciesMs.toSorted((a, b) => a - b)[(this.#recentReadLatenciesMs.length - 1) >> 1] ??
+        0,
+    );
   }
 
   lastObservation(witnessKey: string): WitnessObservation | undefined {
@@ -89,7 +92,8 @@ export class WitnessClient {
         why: "the disks that had them have gone back in time, or a copy of this cluster uses the same witness",
       });
     for (const witnessKey of this.#observations.keys())
-      if (witnessKey !== incomingObject && witnessKey !== outgoingObject) this.#observations.delete(witnessKey);
+      if (witnessKey !== incomingObject && witnessKey !== outgoingObject)
+        this.#observations.delete(witnessKey);
   }
 
   /** Reads a witness object, or claims it for the voters in `half`, and sends the result to Raft. */
@@ -104,7 +108,9 @@ export class WitnessClient {
     const { incoming, outgoing, outgoingObject } = status().configuration;
     const voters = witnessKey === outgoingObject ? outgoing : incoming;
     const outcome = await stores
-      .useObject(witnessKey, (store, name, signal) => this.#accessStore(store, name, { voters, half }, signal))
+      .useObject(witnessKey, (store, name, signal) =>
+        this.#accessStore(store, name, { voters, half }, signal),
+      )
       .catch((error: unknown): WitnessAccessOutcome => ({ failure: messageOf(error) }));
     // If a progress note forbids this member to use the object, Raft is told that the object is missing. That
     // grants no vote, and makes a leader replace the object. So notes from before a rollback of all disks
@@ -116,11 +122,18 @@ export class WitnessClient {
       kind: "witness-answered",
       object: witnessKey,
       state: state as WitnessObjectState,
-      ...(this.#recentReadLatenciesMs.length > 0 && { headStartTicks: Math.ceil(waitMs / this.options.tickMs) }),
+      ...(this.#recentReadLatenciesMs.length > 0 && {
+        headStartTicks: Math.ceil(waitMs / this.options.tickMs),
+      }),
     });
     const previousObservation = this.#observations.get(witnessKey);
-    const isStaleResponse = requestNumber < (previousObservation?.request ?? 0) && outcome.object?.kind !== "claimed";
-    if (isStaleResponse || (previousObservation?.object?.kind === "claimed" && outcome.object?.kind === "open")) return;
+    const isStaleResponse =
+      requestNumber < (previousObservation?.request ?? 0) && outcome.object?.kind !== "claimed";
+    if (
+      isStaleResponse ||
+      (previousObservation?.object?.kind === "claimed" && outcome.object?.kind === "open")
+    )
+      return;
     this.#observations.set(witnessKey, { ...previousObservation, ...outcome, request: requestNumber });
     this.#logObservationChanges(witnessKey, previousObservation, outcome);
   }
@@ -141,7 +154,8 @@ export class WitnessClient {
       store.read(name, signal),
       readNotes(store, name, voters, signal),
     ]);
-    if (this.#recentReadLatenciesMs.unshift(clock.now() - startedAt) > LATENCY_SAMPLE_COUNT) this.#recentReadLatenciesMs.pop();
+    if (this.#recentReadLatenciesMs.unshift(clock.now() - startedAt) > LATENCY_SAMPLE_COUNT)
+      this.#recentReadLatenciesMs.pop();
     const progressNotes = allNotes.filter((note) => isSameCluster(note, cluster));
     this.#highestVoterLatencyMs = maxOf([0, ...progressNotes.map(({ latencyMs }) => latencyMs)]);
     const committedEntries = progressNotes.map(({ committed }) => committed as EntryId);
@@ -153,7 +167,8 @@ export class WitnessClient {
     const mayServe = storedObject.kind === "claimed" ? storedObject.half.includes(id) : half !== undefined;
     if (ownStopNote !== undefined && mayServe)
       await awaitNoteWrite(writeNote(store, name, { ...ownStopNote, isStopped: false }, signal), clock);
-    const object = half === undefined ? storedObject : await claimObject(store, name, half, signal, storedObject);
+    const object =
+      half === undefined ? storedObject : await claimObject(store, name, half, signal, storedObject);
     return { object, missed: undefined, failure: undefined };
   }
 
@@ -174,7 +189,11 @@ export class WitnessClient {
           (witnessKey.startsWith("file:") ? "Check that the share is mounted on this machine. " : "") +
           "`quorate recover` also deletes the object. If it has run at another member while this one served, stop this one.",
       });
-    if (missingEntry !== undefined && previousObservation?.missed === undefined && status().leader === undefined)
+    if (
+      missingEntry !== undefined &&
+      previousObservation?.missed === undefined &&
+      status().leader === undefined
+    )
       logger.warn(
         "this member lacks an entry that the witness calls committed, so it waits for the other voters",
         {

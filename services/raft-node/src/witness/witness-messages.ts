@@ -73,11 +73,7 @@ export class WitnessMessages {
    *
    * @returns Its response, or `undefined` if none comes in time.
    */
-  async query(
-    member: MemberId,
-    query: WitnessQuery,
-    withinMs: number,
-  ): Promise<WitnessResponse | undefined> {
+  async query(member: MemberId, query: WitnessQuery, withinMs: number): Promise<WitnessResponse | undefined> {
     const { memberId, cluster } = this.options;
     if (member === memberId) return await this.dependencies.respond(query);
     return await requestOnBootstrapSubject(

@@ -1,4 +1,10 @@
-/** Pure rules for using the witness, an object in an object store that one half of the voters can claim in order to serve without the other half. The rules decide when the voters need a new witness object, when a voter may stop without pausing writes, and when a voter writes its progress note (its last committed entry) to the witness store. No rule can lose data, because Raft is safe with any new witness object and without one (`docs/internals/witness.md`). The rules only keep the cluster available. */
+/**
+ * Pure rules for using the witness, an object in an object store that one half of the voters can claim in
+ * order to serve without the other half. The rules decide when the voters need a new witness object, when a
+ * voter may stop without pausing writes, and when a voter writes its progress note (its last committed entry)
+ * to the witness store. No rule can lose data, because Raft is safe with any new witness object and without
+ * one (`docs/internals/witness.md`). The rules only keep the cluster available.
+ */
 import { couldBeQuorum, includesMajority, isQuorum, isVoter } from "@quorate/quorum";
 import { isJoint, type EntryId, type MemberId, type RaftStatus } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
@@ -6,9 +12,16 @@ import { NOTE_INTERVAL_MS, splitObjectAddress } from "@quorate/witness";
 
 export type LeaderStatus = Pick<RaftStatus, "memberId" | "configuration" | "peers" | "witness">;
 
-/** How often an idle voter rewrites its progress note in the witness store. An unchanged note only shows that the store still accepts writes. */
+/**
+ * How often an idle voter rewrites its progress note in the witness store. An unchanged note only shows that
+ * the store still accepts writes.
+ */
 const IDLE_PROGRESS_NOTE_INTERVAL_MS = 3 * NOTE_INTERVAL_MS;
-/** The parts of the head start that the leader gets when both halves of the voters race to claim the witness object. A claim takes three sequential requests to the store. The margin allows for a busy machine, and for a first attempt that fails. */
+/**
+ * The parts of the head start that the leader gets when both halves of the voters race to claim the witness
+ * object. A claim takes three sequential requests to the store. The margin allows for a busy machine, and for
+ * a first attempt that fails.
+ */
 const LEADER_HEAD_START = { requests: 3, marginMs: 300 };
 
 export interface WitnessPlan {
@@ -20,9 +33,11 @@ export interface WitnessPlan {
 }
 
 /**
- * Plans the change that makes the voters use the witness store at `address`, with an unclaimed witness object that either half of the voters could claim. Returns `undefined` if no change is needed.
+ * Plans the change that makes the voters use the witness store at `address`, with an unclaimed witness object
+ * that either half of the voters could claim. Returns `undefined` if no change is needed.
  *
- * @param isHurried Replaces the witness object now, which ends any claim. Normally a claim ends only after the other half has kept up for a while.
+ * @param isHurried Replaces the witness object now, which ends any claim. Normally a claim ends only after
+ *   the other half has kept up for a while.
  */
 export function planWitness(
   address: string,
@@ -39,18 +54,26 @@ export function planWitness(
   return shouldRenewObject ? { address, needsStoreTest: false, needsObject } : undefined;
 }
 
-/** Returns true if witness objects that the voters no longer use may be deleted, because no voter can still need them. */
+/**
+ * Returns true if witness objects that the voters no longer use may be deleted, because no voter can still
+ * need them.
+ */
 export function mayDeleteFormerObjects(
   { address }: NonNullable<Membership["witness"]>,
   { role, witness }: Pick<RaftStatus, "role" | "witness">,
 ): boolean {
-  // If the cluster has no witness address, the old witness objects belong to an earlier cluster that this cluster has replaced.
+  // If the cluster has no witness address, the old witness objects belong to an earlier cluster that this
+  // cluster has replaced.
   return address === undefined ? role === "leader" : witness?.isChangeFinished === true;
 }
 
-/** Returns the voters that respond to the leader, need no snapshot, and haven't announced that they are about to stop. */
+/**
+ * Returns the voters that respond to the leader, need no snapshot, and haven't announced that they are about
+ * to stop.
+ */
 export function votersThatAreUp({ memberId, configuration, peers, witness }: LeaderStatus): MemberId[] {
-  // A new leader initially marks every member as active, so also require that the member has acknowledged a log entry.
+  // A new leader initially marks every member as active, so also require that the member has acknowledged a
+  // log entry.
   const isUp = (id: MemberId): boolean =>
     peers.some(
       ({ member, active, state, match }) => member === id && active && match > 0 && state !== "snapshot",
@@ -60,12 +83,18 @@ export function votersThatAreUp({ memberId, configuration, peers, witness }: Lea
   );
 }
 
-/** Returns the voters that can be asked to check a new witness object. The result includes voters that are about to stop, because they may be waiting for that very object. */
+/**
+ * Returns the voters that can be asked to check a new witness object. The result includes voters that are
+ * about to stop, because they may be waiting for that very object.
+ */
 export function responsiveVoters(status: LeaderStatus): MemberId[] {
   return votersThatAreUp({ ...status, witness: undefined });
 }
 
-/** Returns true if the witness can be removed, which requires that a majority of the voters is up. If only half of the voters serve, with the witness as tie-breaker, removing the witness would stop the cluster. */
+/**
+ * Returns true if the witness can be removed, which requires that a majority of the voters is up. If only
+ * half of the voters serve, with the witness as tie-breaker, removing the witness would stop the cluster.
+ */
 export function mayRemoveWitness(status: LeaderStatus): boolean {
   const upVoters = votersThatAreUp(status);
   return includesMajority(status.configuration.incoming, (id) => upVoters.includes(id));
@@ -78,7 +107,8 @@ export function mayRemoveWitness(status: LeaderStatus): boolean {
  * - "renew": the witness object must be replaced, because the other voters can't claim the current object.
  * - "wait": a configuration change, or a claim of the witness object, is in progress.
  *
- * A leader that gets "go" transfers its leadership and then asks the new leader again. The new leader claims the witness object for the remaining voters.
+ * A leader that gets "go" transfers its leadership and then asks the new leader again. The new leader claims
+ * the witness object for the remaining voters.
  */
 export function decideStop(stoppingVoter: MemberId, status: LeaderStatus): "go" | "renew" | "wait" {
   const { memberId, configuration, witness } = status;
@@ -92,12 +122,20 @@ export function decideStop(stoppingVoter: MemberId, status: LeaderStatus): "go" 
   return stoppingVoter === memberId && witness.isChangeFinished ? "go" : "wait";
 }
 
-/** Returns how long the voters that are cut off from the leader wait before they claim the witness object. The delay lets the leader's side win after a network partition. */
+/**
+ * Returns how long the voters that are cut off from the leader wait before they claim the witness object. The
+ * delay lets the leader's side win after a network partition.
+ */
 export function headStartMs(latencyMs: number): number {
   return LEADER_HEAD_START.marginMs + LEADER_HEAD_START.requests * latencyMs;
 }
 
-/** Returns the committed log entry that this voter records in its next progress note in the witness store, or `undefined` if it must not write a note. A voter writes a note only while it knows a leader. Otherwise a voter that starts alone from an old disk image would overwrite the newer note, which is what keeps that voter from claiming the witness. */
+/**
+ * Returns the committed log entry that this voter records in its next progress note in the witness store, or
+ * `undefined` if it must not write a note. A voter writes a note only while it knows a leader. Otherwise a
+ * voter that starts alone from an old disk image would overwrite the newer note, which is what keeps that
+ * voter from claiming the witness.
+ */
 export function entryForNextNote({
   memberId,
   configuration,
@@ -110,7 +148,11 @@ export function entryForNextNote({
     : undefined;
 }
 
-/** Returns the interval between a voter's progress notes in the witness store. The interval stays short while a voter is down, because somebody may run `quorate recover` on that voter, and that command waits for the leader's next note. */
+/**
+ * Returns the interval between a voter's progress notes in the witness store. The interval stays short while
+ * a voter is down, because somebody may run `quorate recover` on that voter, and that command waits for the
+ * leader's next note.
+ */
 export function noteIntervalMs(status: LeaderStatus, isNoteUnchanged: boolean): number {
   const isAnyVoterDown =
     status.witness !== undefined && votersThatAreUp(status).length < status.configuration.incoming.length;

@@ -20,7 +20,13 @@ describe("a voter in a change of the object", () => {
     ],
   ])("reports the claims %p as %j", (claims, expected) => {
     const facts = computeWitnessStatus({
-      ...{ address: "s3://b", configuration, hasLeader: true, leaderWitnessStatus: undefined, changeFailure: undefined },
+      ...{
+        address: "s3://b",
+        configuration,
+        hasLeader: true,
+        leaderWitnessStatus: undefined,
+        changeFailure: undefined,
+      },
       observationOf: (object) => ({
         object: claims[object] ? { kind: "claimed", half: claims[object] } : { kind: "open", version: "" },
       }),

@@ -18,13 +18,18 @@ export interface WitnessKnowledge {
   ) => Pick<WitnessObservation, "object" | "missed" | "failure"> | undefined;
 }
 
-/** Computes the witness status that a voter reports in health checks, to `quorate doctor` and in the metrics. */
+/**
+ * Computes the witness status that a voter reports in health checks, to `quorate doctor` and in the metrics.
+ */
 export function computeWitnessStatus(knowledge: WitnessKnowledge): WitnessFacts {
   const { configuration, hasLeader, observationOf } = knowledge;
-  // Report that this voter lacks entries from the other voters' progress notes only while it has no leader. A follower that merely lags is briefly behind these notes too, but it has a leader.
+  // Report that this voter lacks entries from the other voters' progress notes only while it has no leader. A
+  // follower that merely lags is briefly behind these notes too, but it has a leader.
   const isBehind =
     !hasLeader &&
-    Object.values(pickWitnessKeys(configuration)).some((object) => observationOf(object)?.missed !== undefined);
+    Object.values(pickWitnessKeys(configuration)).some(
+      (object) => observationOf(object)?.missed !== undefined,
+    );
   return { ...computeWitnessState(knowledge), ...(isBehind && { isBehind }) };
 }
 
@@ -36,16 +41,22 @@ function computeWitnessState({
   observationOf,
 }: WitnessKnowledge): WitnessFacts {
   const { incoming, incomingObject, outgoingObject } = configuration;
-  // During a joint configuration there are two witness objects. If half of the voters has claimed the outgoing object, that half serves alone until the change ends. But the change may have ended without this voter knowing, so a claim on the incoming object takes precedence.
+  // During a joint configuration there are two witness objects. If half of the voters has claimed the
+  // outgoing object, that half serves alone until the change ends. But the change may have ended without this
+  // voter knowing, so a claim on the incoming object takes precedence.
   for (const witnessKey of [incomingObject, outgoingObject].filter((key) => key !== undefined)) {
     const { object: storedObject, failure = changeFailure } = observationOf(witnessKey) ?? {};
-    const claimingVoters = leaderWitnessStatus?.claims.get(witnessKey) ?? (storedObject?.kind === "claimed" ? storedObject.half : undefined);
-    if (claimingVoters !== undefined) return { address, object: witnessKey, state: "claimed", half: claimingVoters.map(hexId), failure };
+    const claimingVoters =
+      leaderWitnessStatus?.claims.get(witnessKey) ??
+      (storedObject?.kind === "claimed" ? storedObject.half : undefined);
+    if (claimingVoters !== undefined)
+      return { address, object: witnessKey, state: "claimed", half: claimingVoters.map(hexId), failure };
   }
   if (incomingObject === undefined)
     return { address, state: incoming.length % 2 === 0 ? "none" : "idle", failure: changeFailure };
   const { object: storedObject, failure = changeFailure } = observationOf(incomingObject) ?? {};
   const state = storedObject === undefined || failure !== undefined ? "unknown" : storedObject.kind;
-  const isChanging = state === "open" && (isJoint(configuration) || leaderWitnessStatus?.isChangeFinished === false);
+  const isChanging =
+    state === "open" && (isJoint(configuration) || leaderWitnessStatus?.isChangeFinished === false);
   return { address, object: incomingObject, state: isChanging ? "changing" : state, failure };
 }

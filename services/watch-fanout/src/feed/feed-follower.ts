@@ -28,9 +28,15 @@ import {
 } from "@quorate/wire";
 import { NodeDirectory, type MemberId } from "./node-directory";
 
-/** How often the fan-out renews its subscription to a node's feed of applied events. The response to a renewal also contains the node's current revision. */
+/**
+ * How often the fan-out renews its subscription to a node's feed of applied events. The response to a renewal
+ * also contains the node's current revision.
+ */
 const RENEW_INTERVAL_MS = 1000;
-/** The timeout for renewing the feed subscription. After two timeouts in a row, the fan-out switches to another node. */
+/**
+ * The timeout for renewing the feed subscription. After two timeouts in a row, the fan-out switches to
+ * another node.
+ */
 const RENEW_TIMEOUT_MS = 1000;
 /** How often the fan-out searches for a raft-node while it isn't subscribed to any. */
 const NODE_SEARCH_INTERVAL_MS = 200;
@@ -38,16 +44,29 @@ const NODE_SEARCH_INTERVAL_MS = 200;
 const AVOID_FAILED_NODE_MS = 3000;
 /** If no node has responded for this long, the fan-out's actor gets a "feed-lost" message. */
 const FEED_LOST_AFTER_MS = 5000;
-/** The minimum time without a leader after which the fan-out counts as cut off from the cluster. The node reports its own threshold, but the fan-out polls the node only once a second, so a shorter threshold is raised to this value. */
+/**
+ * The minimum time without a leader after which the fan-out counts as cut off from the cluster. The node
+ * reports its own threshold, but the fan-out polls the node only once a second, so a shorter threshold is
+ * raised to this value.
+ */
 const CUT_OFF_AFTER_MS_MIN = 3000;
-/** A node must report a leader for this long before the time without a leader is reset. Otherwise a flapping node, which reports a leader now and then, would never count as cut off. */
+/**
+ * A node must report a leader for this long before the time without a leader is reset. Otherwise a flapping
+ * node, which reports a leader now and then, would never count as cut off.
+ */
 const STABLE_LEADER_MS = 3000;
-/** The member in this process counts as stuck if it applies nothing while this many responses from the leader report a later revision. */
+/**
+ * The member in this process counts as stuck if it applies nothing while this many responses from the leader
+ * report a later revision.
+ */
 const RESPONSES_UNTIL_STUCK = 5;
 
 export type FeedMessage =
   | { readonly kind: "feed"; readonly batch: FeedBatchMessage; readonly trace?: TraceContext | undefined }
-  /** The current revision of the node that sends the feed. `isCutOff` is true if the nodes have known no leader for some seconds, so the cluster may have newer events. */
+  /**
+   * The current revision of the node that sends the feed. `isCutOff` is true if the nodes have known no
+   * leader for some seconds, so the cluster may have newer events.
+   */
   | { readonly kind: "position"; readonly position: FeedPosition; readonly isCutOff?: boolean }
   /** No node has responded for several seconds, so events may be missing. */
   | { readonly kind: "feed-lost" };
@@ -59,45 +78,75 @@ export interface FeedFollowerDependencies {
   readonly logger: Logger;
   readonly fanout: ActorRef<FeedMessage>;
   readonly statusReport?: () => FeedRequest["note"];
-  /** Returns the id of the member in this process while the leader is at another site. The fan-out then takes its events from that local member, because events from the leader would cross the link between the sites a second time. */
+  /**
+   * Returns the id of the member in this process while the leader is at another site. The fan-out then takes
+   * its events from that local member, because events from the leader would cross the link between the sites
+   * a second time.
+   */
   readonly preferredLocalMember?: (() => MemberId | undefined) | undefined;
-  /** The id of the member that runs in this process. That member is reachable even while the brokers reconnect to each other. */
+  /**
+   * The id of the member that runs in this process. That member is reachable even while the brokers reconnect
+   * to each other.
+   */
   readonly homeMember?: MemberId | undefined;
 }
 
 /**
- * Subscribes to the feed (the batches of applied events) of one raft-node at a time. The leader is preferred, because it applies entries first. The fan-out leaves a node that is gone, doesn't respond, or knows no leader while another node does. The fan-out returns to the leader once the leader responds again.
+ * Subscribes to the feed (the batches of applied events) of one raft-node at a time. The leader is preferred,
+ * because it applies entries first. The fan-out leaves a node that is gone, doesn't respond, or knows no
+ * leader while another node does. The fan-out returns to the leader once the leader responds again.
  *
- * A node's batches and its position reports (its current revision) arrive on one connection, in the order in which they were sent. So a position that is ahead of the last batch means that batches were lost.
+ * A node's batches and its position reports (its current revision) arrive on one connection, in the order in
+ * which they were sent. So a position that is ahead of the last batch means that batches were lost.
  */
 export class FeedFollower {
-  /** The memory arena for received batches of events. Nothing else is allocated in it, so that the cached recent events don't keep unrelated data in memory. */
+  /**
+   * The memory arena for received batches of events. Nothing else is allocated in it, so that the cached
+   * recent events don't keep unrelated data in memory.
+   */
   readonly #eventMemory = new ByteArena();
   readonly #nodeDirectory: NodeDirectory;
   readonly #connectionStatusSubscription: Subscription;
   #followedNode: MemberId | undefined;
   /** The NATS inbox to which the followed node sends its batches of events. */
   #inbox: Inbox | undefined;
-  /** The subscription to the subject on which the node publishes its events for all fan-outs. It is used if the node doesn't send them to {@link #inbox}. */
+  /**
+   * The subscription to the subject on which the node publishes its events for all fan-outs. It is used if
+   * the node doesn't send them to {@link #inbox}.
+   */
   #sharedFeed: Subscription | undefined;
   #renewalTimer: Timer | undefined;
   readonly #lastFailureTimes = new Map<MemberId, number>();
   #missedResponses = 0;
   #roundRobinCounter = 0;
-  /** The sequence number of the latest renewal request. It is used to tell a late response from the current response. */
+  /**
+   * The sequence number of the latest renewal request. It is used to tell a late response from the current
+   * response.
+   */
   #lastRequestNumber = 0;
-  /** How many responses of the followed node have reported no leader since that node last had a stable leader. */
+  /**
+   * How many responses of the followed node have reported no leader since that node last had a stable leader.
+   */
   #leaderlessResponses = 0;
-  /** The total time without a leader since there was last a stable leader. The total isn't reset when the fan-out switches nodes, because the next node may have no leader either. */
+  /**
+   * The total time without a leader since there was last a stable leader. The total isn't reset when the
+   * fan-out switches nodes, because the next node may have no leader either.
+   */
   #leaderlessMs = 0;
-  /** The time since which every response of the followed node has reported a leader. `undefined` if the latest response reported none. */
+  /**
+   * The time since which every response of the followed node has reported a leader. `undefined` if the latest
+   * response reported none.
+   */
   #hasLeaderSince: number | undefined;
   #wantsEvents = false;
   #wantsPreviousValues = false;
   #feedLostTimerStartedAt: number;
   /** When the followed node last responded with its position (its current revision). */
   #lastPositionAt: number | undefined;
-  /** The latest revision of the member in this process, and how many times the leader has since reported a later revision. */
+  /**
+   * The latest revision of the member in this process, and how many times the leader has since reported a
+   * later revision.
+   */
   #localProgress = { revision: 0, timesBehind: 0 };
   #isClosed = false;
 
@@ -111,7 +160,10 @@ export class FeedFollower {
     this.#renewSubscription();
   }
 
-  /** The node whose events the fan-out is subscribed to, and which it asks for history. `undefined` while there is none. */
+  /**
+   * The node whose events the fan-out is subscribed to, and which it asks for history. `undefined` while
+   * there is none.
+   */
   get followed(): MemberId | undefined {
     return this.#followedNode;
   }
@@ -136,15 +188,22 @@ export class FeedFollower {
     this.#nodeDirectory.requestNotices();
   }
 
-  /** Tells the node whether this fan-out has any watchers, and whether any watcher needs previous key-values. The node leaves out of its feed what no watcher needs. */
+  /**
+   * Tells the node whether this fan-out has any watchers, and whether any watcher needs previous key-values.
+   * The node leaves out of its feed what no watcher needs.
+   */
   setDemand(wantsEvents: boolean, wantsPreviousValues: boolean): void {
-    const needsMore = (wantsEvents && !this.#wantsEvents) || (wantsPreviousValues && !this.#wantsPreviousValues);
+    const needsMore =
+      (wantsEvents && !this.#wantsEvents) || (wantsPreviousValues && !this.#wantsPreviousValues);
     this.#wantsEvents = wantsEvents;
     this.#wantsPreviousValues = wantsPreviousValues;
     if (needsMore && this.#followedNode !== undefined) this.#renewSubscription();
   }
 
-  /** Checks immediately whether the followed node is still running. Call this when `member` hasn't responded to a history request. */
+  /**
+   * Checks immediately whether the followed node is still running. Call this when `member` hasn't responded
+   * to a history request.
+   */
   checkNode(member: MemberId): void {
     if (member === this.#followedNode && this.#missedResponses === 0) this.#renewSubscription();
   }
@@ -157,7 +216,10 @@ export class FeedFollower {
     this.#nodeDirectory.close();
   }
 
-  /** Switches to the new leader's feed, unless that node has failed recently. Any other node delivers events at least one message later, because Raft followers learn from the leader what is committed. */
+  /**
+   * Switches to the new leader's feed, unless that node has failed recently. Any other node delivers events
+   * at least one message later, because Raft followers learn from the leader what is committed.
+   */
   #onLeaderChanged(): void {
     const preferredNode = this.#preferredNode;
     if (this.#isClosed || preferredNode === undefined || preferredNode === this.#followedNode) return;
@@ -168,7 +230,9 @@ export class FeedFollower {
     return this.dependencies.preferredLocalMember?.() ?? this.#nodeDirectory.leader;
   }
 
-  /** Unsubscribes from the current node's feed, and subscribes to the best available node, if there is one. */
+  /**
+   * Unsubscribes from the current node's feed, and subscribes to the best available node, if there is one.
+   */
   #followBestNode(): void {
     const { transport, logger } = this.dependencies;
     this.#unfollow();
@@ -182,10 +246,15 @@ export class FeedFollower {
     this.#renewSubscription();
   }
 
-  /** Chooses the node to get events from. In order of preference: the local member if the leader is at another site, the leader, the member in this process, and then any node by round robin. Nodes that failed recently are used only if all nodes have failed. */
+  /**
+   * Chooses the node to get events from. In order of preference: the local member if the leader is at another
+   * site, the leader, the member in this process, and then any node by round robin. Nodes that failed
+   * recently are used only if all nodes have failed.
+   */
   #chooseNode(): MemberId | undefined {
     const { members, leader } = this.#nodeDirectory;
-    // The leader may not be in `members` yet, because a follower may announce the leader before the leader announces itself.
+    // The leader may not be in `members` yet, because a follower may announce the leader before the leader
+    // announces itself.
     const bestNode = [this.#preferredNode, leader, this.dependencies.homeMember].find(
       (member) => member !== undefined && this.#hasNotFailedRecently(member),
     );
@@ -224,7 +293,10 @@ export class FeedFollower {
     if (this.#isClosed) return;
     const { clock } = this.dependencies;
     const renew = (): void => this.#renewSubscription();
-    this.#renewalTimer = delayMs === undefined ? setAlignedTimer(clock, RENEW_INTERVAL_MS, renew) : clock.setTimer(delayMs, renew);
+    this.#renewalTimer =
+      delayMs === undefined
+        ? setAlignedTimer(clock, RENEW_INTERVAL_MS, renew)
+        : clock.setTimer(delayMs, renew);
   }
 
   #renewSubscription(): void {
@@ -246,15 +318,24 @@ export class FeedFollower {
       ownSubject: this.#inbox?.subject ?? "",
       note: statusReport,
     });
-    transport.request(subjects.node(followedNode, "feed"), request, { timeoutMs: RENEW_TIMEOUT_MS }, (result) => {
-      if (!this.#isClosed && followedNode === this.#followedNode)
-        this.#onRenewalResult(followedNode, result, requestNumber);
-    });
+    transport.request(
+      subjects.node(followedNode, "feed"),
+      request,
+      { timeoutMs: RENEW_TIMEOUT_MS },
+      (result) => {
+        if (!this.#isClosed && followedNode === this.#followedNode)
+          this.#onRenewalResult(followedNode, result, requestNumber);
+      },
+    );
     if (this.#wantsEvents && followedNode === this.dependencies.preferredLocalMember?.())
       this.#compareWithLeader(followedNode, statusReport);
   }
 
-  /** Asks the leader for its revision, and switches away from the local member if that member makes no progress while the leader does (for example while it fetches a snapshot). The request also carries the fan-out's status report to the leader, which uses it for metrics. */
+  /**
+   * Asks the leader for its revision, and switches away from the local member if that member makes no
+   * progress while the leader does (for example while it fetches a snapshot). The request also carries the
+   * fan-out's status report to the leader, which uses it for metrics.
+   */
   #compareWithLeader(localMember: MemberId, statusReport: FeedRequest["note"]): void {
     const { transport, subjects } = this.dependencies;
     const { leader } = this.#nodeDirectory;
@@ -301,7 +382,8 @@ export class FeedFollower {
     this.dependencies.fanout.tell({ kind: "position", position, isCutOff });
     if (position.leader === undefined) this.#leaderlessResponses += 1;
     const { leader } = this.#nodeDirectory;
-    // A node that repeatedly reports no leader may be cut off from the other nodes. The leader then has newer events, so look for it.
+    // A node that repeatedly reports no leader may be cut off from the other nodes. The leader then has newer
+    // events, so look for it.
     if (position.leader !== undefined || this.#leaderlessResponses < 2) return this.#probePreferredNode();
     this.#nodeDirectory.requestNotices();
     if (leader !== undefined && leader !== followedNode) this.#abandonFailedNode(followedNode);
@@ -318,11 +400,19 @@ export class FeedFollower {
     }
   }
 
-  /** Switches to the preferred node: the local member, or a leader that failed earlier. That node must first respond to a probe. Otherwise an unreachable node would interrupt the flow of events again and again. */
+  /**
+   * Switches to the preferred node: the local member, or a leader that failed earlier. That node must first
+   * respond to a probe. Otherwise an unreachable node would interrupt the flow of events again and again.
+   */
   #probePreferredNode(): void {
     const { transport, subjects, clock } = this.dependencies;
     const preferredNode = this.#preferredNode;
-    if (preferredNode === undefined || preferredNode === this.#followedNode || !this.#hasNotFailedRecently(preferredNode)) return;
+    if (
+      preferredNode === undefined ||
+      preferredNode === this.#followedNode ||
+      !this.#hasNotFailedRecently(preferredNode)
+    )
+      return;
     this.#lastFailureTimes.set(preferredNode, clock.now()); // the node counts as failed until it responds
     const request = encodeFeedRequest({ events: false, ownSubject: "" });
     transport.request(
@@ -333,19 +423,24 @@ export class FeedFollower {
         const position = decodePosition(result);
         if (position?.leader === undefined || position.leader !== this.#nodeDirectory.leader) return;
         this.#recordLocalProgress(position);
-        if (position.leader !== preferredNode && this.#localProgress.timesBehind >= RESPONSES_UNTIL_STUCK) return;
+        if (position.leader !== preferredNode && this.#localProgress.timesBehind >= RESPONSES_UNTIL_STUCK)
+          return;
         this.#lastFailureTimes.delete(preferredNode);
         this.#onLeaderChanged();
       },
     );
   }
 
-  /** Subscribes to the subject on which the node publishes its events for all fan-outs. This is needed when the node already serves too many fan-outs to send the events to this fan-out's own inbox. */
+  /**
+   * Subscribes to the subject on which the node publishes its events for all fan-outs. This is needed when
+   * the node already serves too many fan-outs to send the events to this fan-out's own inbox.
+   */
   #subscribeToSharedFeed(followedNode: MemberId): void {
     const { transport, subjects } = this.dependencies;
     invariant(followedNode === this.#followedNode, "a fan-out hears the feed of one node at a time");
     this.#sharedFeed = transport.subscribe(subjects.feed(followedNode), this.#onFeedBatch);
-    this.#renewSubscription(); // ask for the node's revision again, because events before the subscription were missed
+    // Ask for the node's revision again, because events before the subscription were missed.
+    this.#renewSubscription();
   }
 
   #unsubscribeFromSharedFeed(): void {
@@ -360,7 +455,9 @@ export class FeedFollower {
     // If all nodes have failed, wait before the next attempt, to avoid a busy loop of requests.
     this.#missedResponses = 0;
     this.#scheduleRenewal(
-      this.#nodeDirectory.members.some((member) => !this.#lastFailureTimes.has(member)) ? 0 : NODE_SEARCH_INTERVAL_MS,
+      this.#nodeDirectory.members.some((member) => !this.#lastFailureTimes.has(member))
+        ? 0
+        : NODE_SEARCH_INTERVAL_MS,
     );
   }
 

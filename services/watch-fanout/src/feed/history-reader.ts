@@ -9,13 +9,23 @@ import type { FeedFollower } from "./feed-follower";
 import { HistoryRequests } from "./history-requests";
 import type { MemberId } from "./node-directory";
 
-/** The minimum and maximum timeout of a history read. The timeout grows while reads from the same node keep timing out, because a chunk may need longer on a slow link. */
+/**
+ * The minimum and maximum timeout of a history read. The timeout grows while reads from the same node keep
+ * timing out, because a chunk may need longer on a slow link.
+ */
 const READ_TIMEOUT_MS = { min: 2000, max: 60_000 };
 
-/** How many empty responses the member in this process may give before the reader stops waiting for it to catch up. With 100 ms between reads, that is about five seconds. Reads are counted instead of time, because this process may have been paused. */
+/**
+ * How many empty responses the member in this process may give before the reader stops waiting for it to
+ * catch up. With 100 ms between reads, that is about five seconds. Reads are counted instead of time, because
+ * this process may have been paused.
+ */
 const EMPTY_HOME_READS_MAX = 50;
 
-/** How long history reads avoid the member in this process. `lacking` applies to revisions that the member hadn't reached yet. `failed` applies to all revisions after a failed read. */
+/**
+ * How long history reads avoid the member in this process. `lacking` applies to revisions that the member
+ * hadn't reached yet. `failed` applies to all revisions after a failed read.
+ */
 const AVOID_HOME_MS = { lacking: 1000, failed: 30_000 };
 
 type CompactedHistoryResult = HistoryQuery & { readonly compactRevision: Revision };
@@ -31,7 +41,10 @@ export interface HistoryReaderDependencies {
   readonly subjects: Subjects;
   readonly clock: Clock;
   readonly follower: FeedFollower;
-  /** The member that runs in this process. It keeps compacted history for as long as this fan-out's watchers need it. */
+  /**
+   * The member that runs in this process. It keeps compacted history for as long as this fan-out's watchers
+   * need it.
+   */
   readonly homeMember?: MemberId | undefined;
   readonly fanout: ActorRef<HistoryMessage>;
   readonly nextQuery: () => HistoryQuery | undefined;
@@ -40,23 +53,36 @@ export interface HistoryReaderDependencies {
 }
 
 /**
- * Reads past events one chunk at a time, for as long as a watcher needs them. The reader prefers the home member (the member in this process), because its responses don't cross the network. Revisions that the home member lacks are read from the node whose feed the fan-out follows.
+ * Reads past events one chunk at a time, for as long as a watcher needs them. The reader prefers the home
+ * member (the member in this process), because its responses don't cross the network. Revisions that the home
+ * member lacks are read from the node whose feed the fan-out follows.
  *
- * For watchers that were synced and then fell behind, the order is reversed. The followed node is asked first, because it has announced their events. If that node has compacted the events, the home member is tried.
+ * For watchers that were synced and then fell behind, the order is reversed. The followed node is asked
+ * first, because it has announced their events. If that node has compacted the events, the home member is
+ * tried.
  */
 export class HistoryReader {
   readonly #requests: HistoryRequests;
   #lastRead: { readonly member: MemberId; readonly tookMs: number } | undefined;
-  /** The "compacted" response from the node whose feed is followed. It is kept while the read is repeated at the member in this process, which may still have the events. */
+  /**
+   * The "compacted" response from the node whose feed is followed. It is kept while the read is repeated at
+   * the member in this process, which may still have the events.
+   */
   #deferredCompactedResult: CompactedHistoryResult | undefined;
   #emptyHomeReads = 0;
-  /** The revisions that the member in this process is assumed to lack: those starting at `from`. Until the time `until`, they are read from the followed node. */
+  /**
+   * The revisions that the member in this process is assumed to lack: those starting at `from`. Until the
+   * time `until`, they are read from the followed node.
+   */
   #homeMemberGap = { from: 0, until: -Infinity };
   /** True while the current read goes to the member in this process instead of the followed node. */
   #isTryingHomeMemberFirst = false;
 
   constructor(
-    /** How many bytes of events one read requests. A read requests up to twice as much if the watch stream's queue has room. */
+    /**
+     * How many bytes of events one read requests. A read requests up to twice as much if the watch stream's
+     * queue has room.
+     */
     private readonly chunkBytes: number,
     private readonly dependencies: HistoryReaderDependencies,
   ) {
@@ -88,7 +114,8 @@ export class HistoryReader {
     this.#requests.send(member, { ...query, bytesMax }, options, (response) => {
       this.#lastRead = { member, tookMs: clock.now() - sentAt };
       if (this.#isTryingHomeMemberFirst && !this.#acceptHomeResponse(query, response)) return this.readNext();
-      const mayHomeMemberRetainEvents = query.wasSynced === true && homeMember !== undefined && member !== homeMember;
+      const mayHomeMemberRetainEvents =
+        query.wasSynced === true && homeMember !== undefined && member !== homeMember;
       const earlierCompacted = this.#deferredCompactedResult;
       this.#deferredCompactedResult =
         mayHomeMemberRetainEvents && response?.kind === "compacted"
@@ -99,7 +126,8 @@ export class HistoryReader {
       const isEmpty = response?.kind === "events" && !isAfter(response.next, query.from);
       if (earlierCompacted !== undefined && this.#shouldGiveUpOnHomeMember(isRefused, isEmpty))
         return this.dependencies.fanout.tell({ kind: "history", read: earlierCompacted });
-      // Discard a response that starts at a different event within the revision than requested, because it would repeat events.
+      // Discard a response that starts at a different event within the revision than requested, because it
+      // would repeat events.
       if (response === undefined || (response.kind === "events" && response.fromSub !== query.from.sub)) {
         follower.checkNode(member);
         return this.#requests.pause();
@@ -115,7 +143,8 @@ export class HistoryReader {
               authVersion: response.authVersion,
             };
       this.dependencies.fanout.tell({ kind: "history", read: readResult });
-      if ("next" in readResult && !isAfter(readResult.next, query.from)) this.#requests.pause(); // no new events, so the node is lagging
+      // No new events, so the node is lagging.
+      if ("next" in readResult && !isAfter(readResult.next, query.from)) this.#requests.pause();
     });
   }
 
@@ -125,7 +154,10 @@ export class HistoryReader {
     return from.main < this.#homeMemberGap.from || clock.now() >= this.#homeMemberGap.until;
   }
 
-  /** Handles a response from the member in this process: records which revisions that member lacks, and returns whether the response can be used. */
+  /**
+   * Handles a response from the member in this process: records which revisions that member lacks, and
+   * returns whether the response can be used.
+   */
   #acceptHomeResponse({ from }: HistoryQuery, response: HistoryResponse | undefined): boolean {
     const now = this.dependencies.clock.now();
     if (response?.kind === "compacted") return true;
@@ -138,7 +170,10 @@ export class HistoryReader {
     return isAfter(response.next, from);
   }
 
-  /** Decides whether to stop waiting for the member in this process. That member may not be serving (as in repair mode) or may be cut off, and the watchers must not wait for it forever. */
+  /**
+   * Decides whether to stop waiting for the member in this process. That member may not be serving (as in
+   * repair mode) or may be cut off, and the watchers must not wait for it forever.
+   */
   #shouldGiveUpOnHomeMember(isRefused: boolean, isEmpty: boolean): boolean {
     this.#emptyHomeReads = isEmpty ? this.#emptyHomeReads + 1 : 0;
     return isRefused || this.#emptyHomeReads > EMPTY_HOME_READS_MAX;

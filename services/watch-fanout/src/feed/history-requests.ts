@@ -34,7 +34,8 @@ export class HistoryRequests {
   /**
    * Sends a history request to a member.
    *
-   * @param onResponse Called with the response, or with `undefined` if no valid response arrived. It isn't called after {@link close}.
+   * @param onResponse Called with the response, or with `undefined` if no valid response arrived. It isn't
+   *   called after {@link close}.
    */
   send(
     member: MemberId,
@@ -48,7 +49,9 @@ export class HistoryRequests {
     this.transport.request(subject, encodeHistoryRequest(request), options, (result) => {
       if (this.#isClosed || this.#inFlightRead !== inFlightRead) return;
       this.#inFlightRead = undefined;
-      onResponse(result.kind === "answer" ? tryDecode(decodeHistoryResponse, retainPayload(result)) : undefined);
+      onResponse(
+        result.kind === "answer" ? tryDecode(decodeHistoryResponse, retainPayload(result)) : undefined,
+      );
     });
   }
 

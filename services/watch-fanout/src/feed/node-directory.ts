@@ -5,10 +5,16 @@ import { decodeLeaderNotice, isStaleNotice, type LeaderNotice, type Subjects } f
 
 export type MemberId = LeaderNotice["sender"];
 
-/** Tracks the raft-nodes and the current leader, using the notices in which each node announces whom it considers the leader. */
+/**
+ * Tracks the raft-nodes and the current leader, using the notices in which each node announces whom it
+ * considers the leader.
+ */
 export class NodeDirectory {
   readonly #notices = new Map<MemberId, LeaderNotice>();
-  /** The nodes that have stopped responding since their last notice about the leader. Their notices are ignored, because an unreachable node can't correct a stale notice. */
+  /**
+   * The nodes that have stopped responding since their last notice about the leader. Their notices are
+   * ignored, because an unreachable node can't correct a stale notice.
+   */
   readonly #unresponsiveNodes = new Set<MemberId>();
   readonly #subscription: Subscription;
 
@@ -26,12 +32,16 @@ export class NodeDirectory {
     return [...this.#notices.keys()];
   }
 
-  /** The leader named by the notice with the highest term. A wrong answer does no harm, because the fan-out only prefers the leader and can use any node. */
+  /**
+   * The leader named by the notice with the highest term. A wrong answer does no harm, because the fan-out
+   * only prefers the leader and can use any node.
+   */
   get leader(): MemberId | undefined {
     let newestNotice: LeaderNotice | undefined;
     for (const notice of this.#notices.values()) {
       if (this.#unresponsiveNodes.has(notice.sender)) continue;
-      if (notice.leader !== undefined && (newestNotice === undefined || notice.term > newestNotice.term)) newestNotice = notice;
+      if (notice.leader !== undefined && (newestNotice === undefined || notice.term > newestNotice.term))
+        newestNotice = notice;
     }
     return newestNotice?.leader;
   }

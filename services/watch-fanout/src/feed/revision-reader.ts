@@ -10,13 +10,22 @@ const QUERY_TIMEOUT_MS = 1000;
 
 /** A fan-out's query for the cluster's current revision and for its users and roles. */
 export interface RevisionQuery {
-  /** The sequence number of the newest watch request that is waiting for this query's response, or 0 if no request is waiting. */
+  /**
+   * The sequence number of the newest watch request that is waiting for this query's response, or 0 if no
+   * request is waiting.
+   */
   readonly requestNumber: number;
-  /** False if the users and roles known to the followed node are sufficient, so that the query needs no quorum. */
+  /**
+   * False if the users and roles known to the followed node are sufficient, so that the query needs no
+   * quorum.
+   */
   readonly linearizable: boolean;
 }
 
-/** The cluster's revision, users and roles, as read after the watch request with the number `requestNumber` arrived. */
+/**
+ * The cluster's revision, users and roles, as read after the watch request with the number `requestNumber`
+ * arrived.
+ */
 export interface RevisionMessage extends UsersResponse {
   readonly kind: "revision";
   readonly revision: Revision;
@@ -30,13 +39,21 @@ export interface RevisionReaderDependencies {
   readonly clock: Clock;
   /** Returns the Raft leader, if it is known. */
   readonly leader: () => MemberId | undefined;
-  /** Returns the node whose events the fan-out is subscribed to. That node is queried if the leader doesn't respond. */
+  /**
+   * Returns the node whose events the fan-out is subscribed to. That node is queried if the leader doesn't
+   * respond.
+   */
   readonly followed: () => MemberId | undefined;
   readonly fanout: ActorRef<RevisionMessage>;
   readonly nextQuery: () => RevisionQuery | undefined;
 }
 
-/** Asks the leader for the store's current revision, and for the users and roles. A watch that starts "now" needs that revision, because the events received by the fan-out may lag behind writes that are already acknowledged. Only one query is in flight at a time, and it serves all watches that were requested before it was sent. */
+/**
+ * Asks the leader for the store's current revision, and for the users and roles. A watch that starts "now"
+ * needs that revision, because the events received by the fan-out may lag behind writes that are already
+ * acknowledged. Only one query is in flight at a time, and it serves all watches that were requested before
+ * it was sent.
+ */
 export class RevisionReader {
   readonly #requests: HistoryRequests;
   #hasLeaderFailed = false;
@@ -74,7 +91,11 @@ export class RevisionReader {
   }
 }
 
-/** A history request that starts beyond any real revision, so its response has no events and only reports the current revision. The response comes from the thread that applies writes, so no acknowledged write is newer than that revision. */
+/**
+ * A history request that starts beyond any real revision, so its response has no events and only reports the
+ * current revision. The response comes from the thread that applies writes, so no acknowledged write is newer
+ * than that revision.
+ */
 const REVISION_ONLY_REQUEST: HistoryRequest = {
   from: { main: Number.MAX_SAFE_INTEGER as Revision, sub: 0 },
   bytesMax: 1,

@@ -37,7 +37,12 @@ describe("eventStatus", () => {
     ['{"key":"a/"}', { event_subjects: "off" }],
     ['{"key":"a/bc/","prefix":true}', { event_subjects: "off" }],
   ])("tells whether %s is among the chosen prefixes", (request, expected) => {
-    const publishing = { subjects, published, isPublishingForbidden: false, prefixes: [utf8("a/b/"), utf8("c/")] };
+    const publishing = {
+      subjects,
+      published,
+      isPublishingForbidden: false,
+      prefixes: [utf8("a/b/"), utf8("c/")],
+    };
     const { event_subjects, only } = eventStatus(utf8(request), "text/json", publishing);
     expect({ event_subjects, only }).toEqual(expected);
   });

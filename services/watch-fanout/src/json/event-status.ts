@@ -3,9 +3,15 @@ import { prefixEventsSubject, keyEventsSubject, hasAnyPrefix } from "@quorate/pr
 import type { Subjects } from "@quorate/wire";
 import { JsonRequestError, readJsonRequest, type JsonEncoding } from "./json-request";
 
-/** The response to a client that asks about event subjects (the NATS subjects on which changes of keys are published). It says whether changes are published, and names the subject for a key or for a prefix. */
+/**
+ * The response to a client that asks about event subjects (the NATS subjects on which changes of keys are
+ * published). It says whether changes are published, and names the subject for a key or for a prefix.
+ */
 export interface EventStatus {
-  /** Whether changes are published on event subjects. Only fan-outs that are configured to publish them respond. If there is no such fan-out, the broker reports "no responders". */
+  /**
+   * Whether changes are published on event subjects. Only fan-outs that are configured to publish them
+   * respond. If there is no such fan-out, the broker reports "no responders".
+   */
   readonly event_subjects: "on" | "off";
   /** Why changes aren't published, if `event_subjects` is "off". */
   readonly reason?: string;
@@ -38,7 +44,8 @@ const OUTSIDE_PREFIXES_REASON = "only changes below --event-prefixes are publish
 /**
  * Builds the response to a request for the status of event subjects.
  *
- * @param payload The request: `{"key":…}`, with `"prefix":true` for all keys with that prefix. An empty payload means all keys.
+ * @param payload The request: `{"key":…}`, with `"prefix":true` for all keys with that prefix. An empty
+ *   payload means all keys.
  * @throws {JsonRequestError}
  */
 export function eventStatus(
@@ -51,7 +58,8 @@ export function eventStatus(
   if (isPublishingForbidden) return { event_subjects: "off", reason: AUTH_ON_REASON, subject };
   const revisionField = published === 0 ? {} : { published_revision: `${published}` };
   const enabledStatus = { event_subjects: "on", ...revisionField, subject } as const;
-  if (prefixes === undefined || (range !== undefined && hasAnyPrefix(prefixes, range.key))) return enabledStatus;
+  if (prefixes === undefined || (range !== undefined && hasAnyPrefix(prefixes, range.key)))
+    return enabledStatus;
   const publishedSubjects = prefixes
     .filter(
       (prefix) => range === undefined || (range.rangeEnd !== undefined && hasAnyPrefix([range.key], prefix)),

@@ -5,7 +5,11 @@ import { JsonMappingError, messageFromJson, parseJson, type JsonValue } from "@q
 import type { WatcherSpec } from "@quorate/watch";
 import { decodeWatchRequest } from "@quorate/wire";
 
-/** The position at which a JSON watch resumes: at `revision`, skipping the first `events` events of that revision, which were already sent. Messages encode the position as one string, `125` or `125.3`, so that subscribers have only one value to store. */
+/**
+ * The position at which a JSON watch resumes: at `revision`, skipping the first `events` events of that
+ * revision, which were already sent. Messages encode the position as one string, `125` or `125.3`, so that
+ * subscribers have only one value to store.
+ */
 export interface ResumePosition {
   /** The revision to resume at. 0 means that only new events are wanted. */
   readonly revision: Revision;
@@ -49,15 +53,21 @@ export type JsonEncoding = "application/json" | "text/json";
 
 const OPEN_BRACE = 0x7b;
 
-/** Returns the JSON encoding of a watch request, or `undefined` if the request is protobuf. A request without a content type is JSON if it begins with a brace, which a protobuf WatchOpen message never does. */
+/**
+ * Returns the JSON encoding of a watch request, or `undefined` if the request is protobuf. A request without
+ * a content type is JSON if it begins with a brace, which a protobuf WatchOpen message never does.
+ */
 export function jsonEncodingOf({ payload, headers }: InboundMessage): JsonEncoding | undefined {
   const contentType = headerOf(headers, "content-type")?.toLowerCase() ?? "";
   if (contentType.startsWith("text/json")) return "text/json";
-  return contentType.startsWith("application/json") || payload[0] === OPEN_BRACE ? "application/json" : undefined;
+  return contentType.startsWith("application/json") || payload[0] === OPEN_BRACE
+    ? "application/json"
+    : undefined;
 }
 
 /**
- * Parses etcd's WatchCreateRequest from JSON, with two extensions: `"prefix": true` may replace `range_end`, and `start_revision` may be the `next_revision` of an earlier watch message.
+ * Parses etcd's WatchCreateRequest from JSON, with two extensions: `"prefix": true` may replace `range_end`,
+ * and `start_revision` may be the `next_revision` of an earlier watch message.
  *
  * @throws {JsonRequestError}
  */
@@ -77,7 +87,8 @@ function toWatchRequest(json: JsonValue, encoding: JsonEncoding): JsonWatchReque
     throw new JsonRequestError('Cannot read the request: it must be an object, such as {"key":"Zm9v"}');
   const { create_request: wrappedRequest } = json;
   // Also accept the form `{"create_request": …}`, which etcd's HTTP gateway uses.
-  if (wrappedRequest !== undefined && Object.keys(json).length === 1) return toWatchRequest(wrappedRequest, encoding);
+  if (wrappedRequest !== undefined && Object.keys(json).length === 1)
+    return toWatchRequest(wrappedRequest, encoding);
   const { prefix = false, start_revision: startRevision, ...etcdFields } = json;
   if (typeof prefix !== "boolean") throw new JsonRequestError("prefix: it must be true or false");
   const options = { strict: true, text: encoding === "text/json" };
@@ -92,7 +103,12 @@ function toWatchRequest(json: JsonValue, encoding: JsonEncoding): JsonWatchReque
   let { range } = request;
   if (prefix) range = isEveryKey ? EVERY_KEY : { key, rangeEnd: afterPrefix(key) ?? UNBOUNDED_RANGE_END };
   if (isEmptyRange(range)) throw new JsonRequestError("range_end: it must come after key");
-  return { spec: { range, prevKv, noPut, noDelete }, from: parseStartRevision(startRevision), watchId, encoding };
+  return {
+    spec: { range, prevKv, noPut, noDelete },
+    from: parseStartRevision(startRevision),
+    watchId,
+    encoding,
+  };
 }
 
 function parseStartRevision(start: JsonValue | undefined): ResumePosition {

@@ -6,7 +6,10 @@ import { refusalMessage } from "./json-watch";
 import { eventStatus, type PublishingState } from "./event-status";
 import { jsonEncodingOf, JsonRequestError, readJsonRequest, type JsonWatchRequest } from "./json-request";
 
-/** The actor message for a plain NATS client's request to open a watch in JSON. The watch's messages are sent to `inbox`. */
+/**
+ * The actor message for a plain NATS client's request to open a watch in JSON. The watch's messages are sent
+ * to `inbox`.
+ */
 export interface JsonOpenMessage {
   readonly kind: "json-open";
   readonly request: JsonWatchRequest;
@@ -15,7 +18,9 @@ export interface JsonOpenMessage {
   readonly trace?: TraceContext | undefined;
 }
 
-/** Parses the JSON requests of plain NATS clients, and responds with an error message if a request is invalid. */
+/**
+ * Parses the JSON requests of plain NATS clients, and responds with an error message if a request is invalid.
+ */
 export class JsonRequests {
   constructor(
     private readonly transport: Transport,
@@ -43,7 +48,10 @@ export class JsonRequests {
     return true;
   }
 
-  /** Responds to a status request. The response says whether changes are published as NATS messages, and on which subject for the given key. */
+  /**
+   * Responds to a status request. The response says whether changes are published as NATS messages, and on
+   * which subject for the given key.
+   */
   readonly respondWithStatus = (message: InboundMessage): void => {
     const { payload, reply } = message;
     if (reply === undefined) return;

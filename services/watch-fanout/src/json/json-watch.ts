@@ -11,13 +11,19 @@ export const WATCH_LIMITS = { messageBytes: 256 * 1024, watchBytes: 4 * 1024 * 1
 export interface JsonWatchOptions {
   /** The target size of a message. A message ends after the event that makes its text reach this size. */
   readonly messageBytes: number;
-  /** The watch ends after sending about this many bytes, and the subscriber then requests a new watch for the rest. This limits how much data can pile up for a subscriber that reads slowly or not at all. */
+  /**
+   * The watch ends after sending about this many bytes, and the subscriber then requests a new watch for the
+   * rest. This limits how much data can pile up for a subscriber that reads slowly or not at all.
+   */
   readonly watchBytes: number;
 }
 
 type EventsItem = Extract<WatchItem, { kind: "events" }>;
 
-/** Converts one watcher's events and notifications into JSON messages for its subscriber. Each message has a sequence number and the position to resume from. */
+/**
+ * Converts one watcher's events and notifications into JSON messages for its subscriber. Each message has a
+ * sequence number and the position to resume from.
+ */
 export class JsonWatch {
   readonly #request: JsonWatchRequest;
   #sequence = 0;
@@ -41,7 +47,10 @@ export class JsonWatch {
     return this.#isCreated;
   }
 
-  /** Whether the watch has reached its byte limit, so that the subscriber must request a new watch for the remaining events. */
+  /**
+   * Whether the watch has reached its byte limit, so that the subscriber must request a new watch for the
+   * remaining events.
+   */
   get hasReachedByteLimit(): boolean {
     return this.#sentBytes >= this.options.watchBytes;
   }
@@ -64,16 +73,25 @@ export class JsonWatch {
     }
   }
 
-  /** Returns a heartbeat message. Heartbeats let the subscriber and the fan-out each detect that the other side is gone. */
+  /**
+   * Returns a heartbeat message. Heartbeats let the subscriber and the fan-out each detect that the other
+   * side is gone.
+   */
   heartbeat(revision: Revision, isBehind: boolean, origin: WatchOrigin): string {
     if (!isBehind && this.#resumePosition.revision <= revision)
       this.#resumePosition = { revision: (revision + 1) as Revision, events: 0 };
-    // While the watch is catching up, the revision in the header must stay below the events that haven't been sent yet.
-    const headerRevision = isBehind ? Math.min(revision, Math.max(0, this.#resumePosition.revision - 1)) : revision;
+    // While the watch is catching up, the revision in the header must stay below the events that haven't been
+    // sent yet.
+    const headerRevision = isBehind
+      ? Math.min(revision, Math.max(0, this.#resumePosition.revision - 1))
+      : revision;
     return this.#buildMessage({}, headerRevision as Revision, origin);
   }
 
-  /** Returns the final message of a watch that the subscriber can resume with a new request, possibly at another fan-out. The message has no sequence number, which makes subscribers send that new request. */
+  /**
+   * Returns the final message of a watch that the subscriber can resume with a new request, possibly at
+   * another fan-out. The message has no sequence number, which makes subscribers send that new request.
+   */
   endedMessage(reason: string): string {
     return JSON.stringify({ ended: reason, ...this.#resumeFields });
   }
@@ -108,12 +126,14 @@ export class JsonWatch {
         revision >= this.#lastEventPosition.revision,
         "a watcher gets its events in the order of their revisions",
       );
-      const earlierEventsOfRevision = revision === this.#lastEventPosition.revision ? this.#lastEventPosition.events : 0;
+      const earlierEventsOfRevision =
+        revision === this.#lastEventPosition.revision ? this.#lastEventPosition.events : 0;
       this.#lastEventPosition = { revision, events: earlierEventsOfRevision + 1 };
       // Skip events that the subscriber has already received from an earlier watch.
       if (revision === from.revision && earlierEventsOfRevision < from.events) continue;
       if (eventTextBytes >= this.options.messageBytes) {
-        yield this.#eventsMessage(eventTexts, (revision - 1) as Revision, origin); // the header has the previous revision, because this event hasn't been sent yet
+        // The header has the previous revision, because this event hasn't been sent yet.
+        yield this.#eventsMessage(eventTexts, (revision - 1) as Revision, origin);
         eventTexts = [];
         eventTextBytes = 0;
       }
@@ -122,7 +142,8 @@ export class JsonWatch {
       eventTexts.push(text);
       eventTextBytes += text.length;
     }
-    // `nextSub` is set if more events of the same revision follow. Otherwise the revision is complete, and the subscriber can resume at the next revision.
+    // `nextSub` is set if more events of the same revision follow. Otherwise the revision is complete, and
+    // the subscriber can resume at the next revision.
     if (item.nextSub === undefined) this.#resumePosition = { revision: item.next, events: 0 };
     if (eventTexts.length > 0) yield this.#eventsMessage(eventTexts, item.revision, origin);
   }
@@ -134,7 +155,11 @@ export class JsonWatch {
     return text;
   }
 
-  #buildMessage(fields: { readonly [name: string]: JsonValue }, revision: Revision, origin: WatchOrigin): string {
+  #buildMessage(
+    fields: { readonly [name: string]: JsonValue },
+    revision: Revision,
+    origin: WatchOrigin,
+  ): string {
     this.#sequence += 1;
     const header = toJsonHeader(revision, origin);
     return JSON.stringify({ sequence: this.#sequence, ...fields, ...this.#resumeFields, header });

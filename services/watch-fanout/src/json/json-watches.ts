@@ -17,7 +17,10 @@ import type { JsonEncoding } from "./json-request";
 
 /** Messages about JSON watches that the fan-out's actor sends to itself. */
 export type JsonWatchesMessage =
-  /** The deliveries up to `sequence` have been published, which frees their space in the stream's flow-control window. */
+  /**
+   * The deliveries up to `sequence` have been published, which frees their space in the stream's flow-control
+   * window.
+   */
   | { readonly kind: "json-sent"; readonly stream: StreamId; readonly sequence: number }
   /** The result of a heartbeat: whether anybody still subscribes to the watch's inbox. */
   | { readonly kind: "json-heartbeat"; readonly stream: StreamId; readonly hasSubscriber: boolean };
@@ -30,7 +33,10 @@ export interface JsonHeartbeat {
 }
 
 export interface JsonWatchesDependencies {
-  /** Publishes a payload as one NATS message, without splitting it. Returns false if the payload is larger than the broker allows. */
+  /**
+   * Publishes a payload as one NATS message, without splitting it. Returns false if the payload is larger
+   * than the broker allows.
+   */
   readonly publishJson: (inbox: string, payload: Uint8Array, encoding: JsonEncoding) => boolean;
   /** Sends a heartbeat, and reports with "json-heartbeat" whether anybody subscribes to the inbox. */
   readonly sendHeartbeat: (heartbeat: JsonHeartbeat) => void;
@@ -49,18 +55,29 @@ interface ActiveWatch {
 }
 
 const FLOW_CONTROL_WINDOW_BYTES = 512 * 1024;
-/** The interval between the heartbeats of a JSON watch. A subscriber that misses a few heartbeats sends a new watch request. */
+/**
+ * The interval between the heartbeats of a JSON watch. A subscriber that misses a few heartbeats sends a new
+ * watch request.
+ */
 const HEARTBEAT_INTERVAL_MS = 2000;
-/** A JSON watch ends after this many consecutive heartbeats without a subscriber. The delay gives a subscriber time to reconnect to another broker. */
+/**
+ * A JSON watch ends after this many consecutive heartbeats without a subscriber. The delay gives a subscriber
+ * time to reconnect to another broker.
+ */
 const MISSED_HEARTBEATS_MAX = 3;
 const ONLY_WATCHER_NUMBER = 1 as WatcherNumber;
-/** How many stream ids are reserved for JSON watches. That is more than a fan-out opens during its lifetime. */
+/**
+ * How many stream ids are reserved for JSON watches. That is more than a fan-out opens during its lifetime.
+ */
 const RESERVED_STREAM_ID_COUNT = 2n ** 32n;
 
 /**
- * Manages the JSON watches of plain NATS clients, which send one request and then only read. In the `WatchHub`, each such watch is a stream with one watcher.
+ * Manages the JSON watches of plain NATS clients, which send one request and then only read. In the
+ * `WatchHub`, each such watch is a stream with one watcher.
  *
- * The subscriber sends no acknowledgements. It detects a lost message by a gap in the sequence numbers, and a stopped fan-out by missing heartbeats. The fan-out learns from the broker when nobody subscribes to the inbox any more.
+ * The subscriber sends no acknowledgements. It detects a lost message by a gap in the sequence numbers, and a
+ * stopped fan-out by missing heartbeats. The fan-out learns from the broker when nobody subscribes to the
+ * inbox any more.
  */
 export class JsonWatches {
   readonly #watches = new Map<StreamId, ActiveWatch>();
@@ -68,7 +85,10 @@ export class JsonWatches {
   #openedWatchCount = 0n;
 
   constructor(
-    /** The fan-out's id: 64 random bits, new at each start. The stream ids of JSON watches count up from this id. */
+    /**
+     * The fan-out's id: 64 random bits, new at each start. The stream ids of JSON watches count up from this
+     * id.
+     */
     private readonly source: SourceId,
     private readonly dependencies: JsonWatchesDependencies,
   ) {}
@@ -81,7 +101,10 @@ export class JsonWatches {
     return this.#watches.has(stream);
   }
 
-  /** Returns true if this stream id lies in the range reserved for JSON watches. Other subscribers may not use these ids, because the ids are easy to guess. */
+  /**
+   * Returns true if this stream id lies in the range reserved for JSON watches. Other subscribers may not use
+   * these ids, because the ids are easy to guess.
+   */
   isReservedStreamId(stream: StreamId): boolean {
     return BigInt.asUintN(64, stream - this.source) <= RESERVED_STREAM_ID_COUNT;
   }
@@ -112,7 +135,16 @@ export class JsonWatches {
     hub.open(stream, FLOW_CONTROL_WINDOW_BYTES, true, flow);
     const { spec, from } = request;
     const lastSeenRevision = 0 as WatchDelivery["revision"];
-    return { stream, create: { kind: "create", watcher: ONLY_WATCHER_NUMBER, spec, next: from.revision, seen: lastSeenRevision } };
+    return {
+      stream,
+      create: {
+        kind: "create",
+        watcher: ONLY_WATCHER_NUMBER,
+        spec,
+        next: from.revision,
+        seen: lastSeenRevision,
+      },
+    };
   }
 
   /** Refuses a watch. With the code UNAVAILABLE, the client should retry, maybe at another fan-out. */
@@ -126,7 +158,9 @@ export class JsonWatches {
     if (activeWatch === undefined) return;
     this.#send(
       activeWatch,
-      code === GrpcCode.UNAVAILABLE ? activeWatch.watch.endedMessage(text) : activeWatch.watch.canceledMessage(text),
+      code === GrpcCode.UNAVAILABLE
+        ? activeWatch.watch.endedMessage(text)
+        : activeWatch.watch.canceledMessage(text),
     );
     this.close(hub, stream);
   }
@@ -179,7 +213,9 @@ export class JsonWatches {
     if (this.#watches.delete(stream)) hub?.close(stream);
   }
 
-  /** Ends the given JSON watches, or by default all of them. Their subscribers then send new watch requests. */
+  /**
+   * Ends the given JSON watches, or by default all of them. Their subscribers then send new watch requests.
+   */
   end(hub: WatchHub | undefined, reason: string, streams = [...this.#watches.keys()]): void {
     for (const stream of streams) {
       const activeWatch = this.#watches.get(stream);

@@ -6,7 +6,10 @@ import type { Headers } from "@quorate/transport";
 import type { StreamId, WatchDelivery, WatcherNumber, WatchHub, WatchItem } from "@quorate/watch";
 import type { Subjects } from "@quorate/wire";
 
-/** The result of the latest election of the fan-out that publishes changes as NATS messages: whether this fan-out was elected, and up to which revision events have been published. */
+/**
+ * The result of the latest election of the fan-out that publishes changes as NATS messages: whether this
+ * fan-out was elected, and up to which revision events have been published.
+ */
 export interface PublisherElectionMessage {
   readonly kind: "publisher-election";
   readonly isElected: boolean;
@@ -16,32 +19,52 @@ export interface PublisherElectionMessage {
 
 export type EventPublisherMessage =
   | PublisherElectionMessage
-  /** The result of flushing the NATS connection. `isConfirmed` is true if the broker has received everything that was published before the flush. */
+  /**
+   * The result of flushing the NATS connection. `isConfirmed` is true if the broker has received everything
+   * that was published before the flush.
+   */
   | { readonly kind: "flushed"; readonly isConfirmed: boolean };
 
-/** The id of the internal watch stream through which a fan-out receives the events that it publishes as NATS messages. Subscribers use other ids. */
+/**
+ * The id of the internal watch stream through which a fan-out receives the events that it publishes as NATS
+ * messages. Subscribers use other ids.
+ */
 export const EVENT_PUBLISHER_STREAM_ID = 0n as StreamId;
 const ONLY_WATCHER_NUMBER = 1 as WatcherNumber;
 const EVERY_KEY: KeyRange = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
 
 interface PublishedPosition {
-  /** The sequence number of the last delivery that was published. `revision` is the last revision in that delivery. */
+  /**
+   * The sequence number of the last delivery that was published. `revision` is the last revision in that
+   * delivery.
+   */
   readonly sequence: number;
   readonly revision: Revision;
 }
 
 /**
- * Publishes every change of a key as a NATS message on the key's event subject, while this fan-out is the elected publisher. The publisher watches all keys like any other subscriber, so the `WatchHub` takes care of missed events, switches between nodes, and catching up. Events are acknowledged to the hub once the broker has confirmed them.
+ * Publishes every change of a key as a NATS message on the key's event subject, while this fan-out is the
+ * elected publisher. The publisher watches all keys like any other subscriber, so the `WatchHub` takes care
+ * of missed events, switches between nodes, and catching up. Events are acknowledged to the hub once the
+ * broker has confirmed them.
  *
- * Revisions are published in order. After a lost connection or a change of publisher, publishing resumes after the last confirmed revision, so some events may be published twice. No event is skipped, unless it has been compacted in the meantime.
+ * Revisions are published in order. After a lost connection or a change of publisher, publishing resumes
+ * after the last confirmed revision, so some events may be published twice. No event is skipped, unless it
+ * has been compacted in the meantime.
  */
 export class EventPublisher {
   #publishedRevision = 0 as Revision;
-  /** The lowest revision at which this fan-out started to receive events from a node. Publishing starts after this revision if no published revision is known. */
+  /**
+   * The lowest revision at which this fan-out started to receive events from a node. Publishing starts after
+   * this revision if no published revision is known.
+   */
   #firstFollowedRevision: Revision | undefined;
   #isStreamOpen = false;
   #sentPosition: PublishedPosition = { sequence: 0, revision: 0 as Revision };
-  /** The position that the flush in progress will confirm. It is "void" if the watch stream was closed during the flush, and `undefined` if no flush is in progress. */
+  /**
+   * The position that the flush in progress will confirm. It is "void" if the watch stream was closed during
+   * the flush, and `undefined` if no flush is in progress.
+   */
   #positionBeingFlushed: PublishedPosition | "void" | undefined;
 
   constructor(
@@ -60,13 +83,19 @@ export class EventPublisher {
     return this.#publishedRevision;
   }
 
-  /** Records the revision at which a new `WatchHub` starts. The first election of a publisher takes seconds, and the events from that time must still be published. */
+  /**
+   * Records the revision at which a new `WatchHub` starts. The first election of a publisher takes seconds,
+   * and the events from that time must still be published.
+   */
   onHubOpened(revision: Revision): void {
     if (this.#firstFollowedRevision === undefined || revision < this.#firstFollowedRevision)
       this.#firstFollowedRevision = revision;
   }
 
-  /** Stops publishing, and marks the events up to `revision` as done, so that they won't be published later either. */
+  /**
+   * Stops publishing, and marks the events up to `revision` as done, so that they won't be published later
+   * either.
+   */
   suppress(hub: WatchHub | undefined, revision: Revision): void {
     this.onElection(hub, { kind: "publisher-election", isElected: false, published: revision });
   }
@@ -90,7 +119,8 @@ export class EventPublisher {
     for (const item of items) revision = this.#publishItem(item, revision);
     this.#sentPosition = { sequence, revision };
     if (items.some(({ kind }) => kind === "compacted")) {
-      this.#stopPublishing(hub); // the next election result reopens the stream, at the oldest revision that wasn't compacted
+      // The next election result reopens the stream, at the oldest revision that wasn't compacted.
+      this.#stopPublishing(hub);
       this.#publishedRevision = revision;
       return;
     }
@@ -102,7 +132,8 @@ export class EventPublisher {
     this.#positionBeingFlushed = undefined;
     if (hub === undefined || !this.#isStreamOpen) return;
     if (flushedPosition === undefined || flushedPosition === "void") return this.#flush();
-    // If the flush failed, close the stream. The next election result reopens it after the last confirmed revision.
+    // If the flush failed, close the stream. The next election result reopens it after the last confirmed
+    // revision.
     if (!isConfirmed) return this.#stopPublishing(hub);
     this.#publishedRevision = flushedPosition.revision;
     hub.acknowledge(EVENT_PUBLISHER_STREAM_ID, flushedPosition.sequence);
@@ -110,14 +141,17 @@ export class EventPublisher {
   }
 
   #startPublishing(hub: WatchHub): void {
-    const startAfterRevision = this.#publishedRevision === 0 ? (this.#firstFollowedRevision ?? hub.revision) : this.#publishedRevision;
+    const startAfterRevision =
+      this.#publishedRevision === 0 ? (this.#firstFollowedRevision ?? hub.revision) : this.#publishedRevision;
     const firstRevision = (startAfterRevision + 1) as Revision;
     this.logger.info("publishing event subjects", { from: firstRevision });
     this.#isStreamOpen = true;
     this.#sentPosition = { sequence: 0, revision: startAfterRevision };
     hub.open(EVENT_PUBLISHER_STREAM_ID, this.windowBytes, true);
     const spec = { range: EVERY_KEY, prevKv: false, noPut: false, noDelete: false };
-    hub.command(EVENT_PUBLISHER_STREAM_ID, 1, [{ kind: "create", watcher: ONLY_WATCHER_NUMBER, spec, next: firstRevision, seen: 0 as Revision }]);
+    hub.command(EVENT_PUBLISHER_STREAM_ID, 1, [
+      { kind: "create", watcher: ONLY_WATCHER_NUMBER, spec, next: firstRevision, seen: 0 as Revision },
+    ]);
   }
 
   #stopPublishing(hub: WatchHub): void {
@@ -127,7 +161,10 @@ export class EventPublisher {
     this.hubLost();
   }
 
-  /** Publishes the events of one watch item, and returns the revision up to which all events have now been sent. */
+  /**
+   * Publishes the events of one watch item, and returns the revision up to which all events have now been
+   * sent.
+   */
   #publishItem(item: WatchItem, sentRevision: Revision): Revision {
     switch (item.kind) {
       case "created":
@@ -150,7 +187,8 @@ export class EventPublisher {
 
   #publishEvent(event: Uint8Array): void {
     const message = toEventMessage(event, this.subjects, this.prefixes);
-    // Skip a key that is outside `--event-prefixes`, or too long for a NATS subject. Clients that need such a key must use a watch.
+    // Skip a key that is outside `--event-prefixes`, or too long for a NATS subject. Clients that need such a
+    // key must use a watch.
     if (message === undefined) return;
     this.publish(message.subject, message.payload, message.headers);
   }

@@ -14,10 +14,16 @@ import type { MemberId } from "../feed/node-directory";
 
 export interface PublisherCandidateOptions {
   readonly source: SourceId;
-  /** How often the fan-out renews its candidacy for publishing event subjects at the Raft leader, in milliseconds. */
+  /**
+   * How often the fan-out renews its candidacy for publishing event subjects at the Raft leader, in
+   * milliseconds.
+   */
   readonly renewMs: number;
   readonly responseTimeoutMs: number;
-  /** How long this fan-out keeps publishing without a response from the Raft leader. The leader must wait at least as long before it elects another fan-out, so that there is only one publisher at a time. */
+  /**
+   * How long this fan-out keeps publishing without a response from the Raft leader. The leader must wait at
+   * least as long before it elects another fan-out, so that there is only one publisher at a time.
+   */
   readonly leaseMs: number;
 }
 
@@ -32,7 +38,11 @@ export interface PublisherCandidateDependencies {
   readonly fanout: ActorRef<PublisherElectionMessage>;
 }
 
-/** Regularly asks the Raft leader to elect this fan-out as the one that publishes changes as NATS messages. Each request includes the revision up to which events have been published, so that a new Raft leader learns that revision. */
+/**
+ * Regularly asks the Raft leader to elect this fan-out as the one that publishes changes as NATS messages.
+ * Each request includes the revision up to which events have been published, so that a new Raft leader learns
+ * that revision.
+ */
 export class PublisherCandidate {
   #renewalTimer: Timer | undefined;
   #leaseExpiresAt = -Infinity;
@@ -64,7 +74,8 @@ export class PublisherCandidate {
       const response = decodeElectionResult(result);
       if (response?.holder === undefined) return this.#onNoResponse();
       const isElected = response.holder === source;
-      // This fan-out counts its lease from when it sent the request. The leader counts from when the request arrived, so the lease expires here first.
+      // This fan-out counts its lease from when it sent the request. The leader counts from when the request
+      // arrived, so the lease expires here first.
       this.#leaseExpiresAt = isElected ? sentAt + this.options.leaseMs : -Infinity;
       this.dependencies.fanout.tell({ kind: "publisher-election", isElected, published: response.published });
     });

@@ -2,10 +2,17 @@ import type { Clock } from "@quorate/base";
 import type { MemoryPressure } from "@quorate/memory";
 import type { WatchDelivery, WatchHub } from "@quorate/watch";
 
-/** How long to pause after a full byte budget of large deliveries has been sent, while memory is low (`short`) or critical (`full`). During the pause the sockets drain and free memory, and clients that don't read are disconnected. */
+/**
+ * How long to pause after a full byte budget of large deliveries has been sent, while memory is low (`short`)
+ * or critical (`full`). During the pause the sockets drain and free memory, and clients that don't read are
+ * disconnected.
+ */
 const MEMORY_PRESSURE_PAUSE_MS = { short: 30, full: 250 };
 
-/** Paces the sending of large watch deliveries: takes only a limited number of bytes from the `WatchHub` at a time, and pauses in between while memory is low. */
+/**
+ * Paces the sending of large watch deliveries: takes only a limited number of bytes from the `WatchHub` at a
+ * time, and pauses in between while memory is low.
+ */
 export class DeliveryPacer {
   #isPaused = false;
   #hasReadHistoryInPause = false;
@@ -30,7 +37,11 @@ export class DeliveryPacer {
     if (memory.isUnderPressure) {
       this.#isPaused = true;
       clock.setTimer(
-        Math.ceil(((memory.isCritical ? MEMORY_PRESSURE_PAUSE_MS.full : MEMORY_PRESSURE_PAUSE_MS.short) * newlyTakenBytes) / this.bytesPerTurn),
+        Math.ceil(
+          ((memory.isCritical ? MEMORY_PRESSURE_PAUSE_MS.full : MEMORY_PRESSURE_PAUSE_MS.short) *
+            newlyTakenBytes) /
+            this.bytesPerTurn,
+        ),
         () => {
           this.#isPaused = false;
           this.#hasReadHistoryInPause = false;
@@ -41,7 +52,10 @@ export class DeliveryPacer {
     return deliveries;
   }
 
-  /** Returns whether more history may be read. While large deliveries are paused for lack of memory, only one read is allowed per pause, because further events would only queue up behind those deliveries. */
+  /**
+   * Returns whether more history may be read. While large deliveries are paused for lack of memory, only one
+   * read is allowed per pause, because further events would only queue up behind those deliveries.
+   */
   mayReadHistory(hub: WatchHub): boolean {
     return !(this.#isPaused && this.#hasReadHistoryInPause && hub.deliveryScheduler.hasLargeDeliveries);
   }

@@ -137,7 +137,11 @@ function start(clientMemory = new ClientMemory()) {
   const follow = (changes: Partial<FeedPosition> = {}): void =>
     actor.receive({
       kind: "position",
-      position: { ...position, authVersion: authVersionOf(INITIAL_AUTH_STATE), ...changes } as unknown as FeedPosition,
+      position: {
+        ...position,
+        authVersion: authVersionOf(INITIAL_AUTH_STATE),
+        ...changes,
+      } as unknown as FeedPosition,
     });
   const open = (id: number, command: WatchCommand | null = create, application?: Application): void => {
     const stream = BigInt(id) as StreamId;

@@ -45,18 +45,32 @@ export type FanoutMessage =
   | JsonOpenMessage
   | OpenMessage
   | ControlMessage
-  /** A wake-up message without content. It makes the actor run again, so that more events are replayed or delivered. */
+  /**
+   * A wake-up message without content. It makes the actor run again, so that more events are replayed or
+   * delivered.
+   */
   | { readonly kind: "replay" }
   | WatchersCountedMessage
-  /** The periodic timer tick. It drops subscribers that have been idle for too long, and watchers that remain behind the compacted revision. */
+  /**
+   * The periodic timer tick. It drops subscribers that have been idle for too long, and watchers that remain
+   * behind the compacted revision.
+   */
   | { readonly kind: "tick" };
 
 export interface FanoutActorOptions extends WatchHubOptions, SubscriberStreamsOptions {
-  /** The maximum bytes of large deliveries to subscribers that the actor sends in one run through its mailbox. */
+  /**
+   * The maximum bytes of large deliveries to subscribers that the actor sends in one run through its mailbox.
+   */
   readonly deliveryTurnBytes: number;
-  /** The flow-control window for changes that are published as plain NATS messages: the maximum bytes that the broker hasn't confirmed yet. */
+  /**
+   * The flow-control window for changes that are published as plain NATS messages: the maximum bytes that the
+   * broker hasn't confirmed yet.
+   */
   readonly eventWindowBytes: number;
-  /** If set, only changes of keys with these prefixes are published as plain NATS messages, whether authentication is on or off. */
+  /**
+   * If set, only changes of keys with these prefixes are published as plain NATS messages, whether
+   * authentication is on or off.
+   */
   readonly eventPrefixes?: readonly Uint8Array[] | undefined;
 }
 
@@ -72,14 +86,22 @@ export interface FanoutActorDependencies extends Omit<
   readonly flush: () => void;
   /** Posts a message to this actor's own mailbox. */
   readonly tell: (message: FanoutMessage) => void;
-  /** Called after each run through the mailbox, so that a history read can start if a watcher now needs one. */
+  /**
+   * Called after each run through the mailbox, so that a history read can start if a watcher now needs one.
+   */
   readonly onTurnEnded: () => void;
 }
 
 /**
- * The fan-out's actor. It owns the `WatchHub`, which matches events to the watch streams of all subscribers, and passes the events from a raft-node to that hub. Each run through the mailbox sends at most one message per stream. While the fan-out is connected to no node, there is no hub. New streams are then refused, and subscribers that ask about an existing stream learn that it has ended, so that they can try another fan-out.
+ * The fan-out's actor. It owns the `WatchHub`, which matches events to the watch streams of all subscribers,
+ * and passes the events from a raft-node to that hub. Each run through the mailbox sends at most one message
+ * per stream. While the fan-out is connected to no node, there is no hub. New streams are then refused, and
+ * subscribers that ask about an existing stream learn that it has ended, so that they can try another
+ * fan-out.
  *
- * The hub doesn't get events that were written under a newer version of the users and roles than the fan-out knows. It reads such events later as history, after the watches that are no longer permitted have been ended.
+ * The hub doesn't get events that were written under a newer version of the users and roles than the fan-out
+ * knows. It reads such events later as history, after the watches that are no longer permitted have been
+ * ended.
  */
 export class FanoutActor implements Actor<FanoutMessage> {
   readonly #streams: SubscriberStreams;
@@ -91,7 +113,10 @@ export class FanoutActor implements Actor<FanoutMessage> {
   #origin: Omit<WatchOrigin, "authVersion"> = { clusterId: 0n, memberId: 0n, term: 0 };
   /** The revision that the followed raft-node reported in its previous position message. */
   #lastPositionRevision = 0 as Revision;
-  /** True if this fan-out is elected to publish changes as NATS messages, but publishes nothing because authentication is on. */
+  /**
+   * True if this fan-out is elected to publish changes as NATS messages, but publishes nothing because
+   * authentication is on.
+   */
   #isPublishingSuppressed = false;
   #isWakeUpScheduled = false;
 
@@ -141,7 +166,10 @@ export class FanoutActor implements Actor<FanoutMessage> {
       : { requestNumber: requestNumber ?? 0, linearizable: true };
   }
 
-  /** True if changes must not be published as NATS messages. While authentication is on, only the prefixes in `--event-prefixes` may be published, because the broker can't enforce roles. */
+  /**
+   * True if changes must not be published as NATS messages. While authentication is on, only the prefixes in
+   * `--event-prefixes` may be published, because the broker can't enforce roles.
+   */
   get areEventsForbidden(): boolean {
     return this.options.eventPrefixes === undefined && this.#permissions.isAuthRequired;
   }
@@ -154,7 +182,10 @@ export class FanoutActor implements Actor<FanoutMessage> {
     return this.#hub !== undefined && this.#hub.watcherCount > 0;
   }
 
-  /** Returns the revision from which the member in this process should keep its history, or `undefined` if no watcher needs any. */
+  /**
+   * Returns the revision from which the member in this process should keep its history, or `undefined` if no
+   * watcher needs any.
+   */
   retainFromRevision(): Revision | undefined {
     return this.hasWatchers ? this.#hub?.retainFromRevision() : undefined;
   }
@@ -189,12 +220,18 @@ export class FanoutActor implements Actor<FanoutMessage> {
     return topWatchers(this.#streams.namedWatchers());
   }
 
-  /** Ends all JSON watches before the process exits, so that their clients switch to another fan-out immediately. */
+  /**
+   * Ends all JSON watches before the process exits, so that their clients switch to another fan-out
+   * immediately.
+   */
   stop(): void {
     this.#streams.endJson("the fan-out stops: ask again, from next_revision on");
   }
 
-  /** Handles a message. An exception ends the watch stream that caused it, or all streams if no single stream is to blame. Subscribers then reopen their streams, and miss no event. */
+  /**
+   * Handles a message. An exception ends the watch stream that caused it, or all streams if no single stream
+   * is to blame. Subscribers then reopen their streams, and miss no event.
+   */
   receive(message: FanoutMessage): void {
     let stream: StreamId | undefined;
     if (message.kind === "open") stream = message.open.stream;
@@ -257,7 +294,10 @@ export class FanoutActor implements Actor<FanoutMessage> {
 
   turnEnded(): void {
     let deliveries: readonly WatchDelivery[] = [];
-    this.#runGuarded(undefined, () => (deliveries = this.#hub === undefined ? [] : this.#pacer.take(this.#hub)));
+    this.#runGuarded(
+      undefined,
+      () => (deliveries = this.#hub === undefined ? [] : this.#pacer.take(this.#hub)),
+    );
     for (const delivery of deliveries) this.#runGuarded(delivery.stream, () => this.#deliver(delivery));
     this.#spans.turnEnded(deliveries.length, (id) => this.#hub?.isBehind(id) ?? false);
     if (this.#hub?.isReplaying === true) this.#scheduleTurn();
@@ -283,7 +323,9 @@ export class FanoutActor implements Actor<FanoutMessage> {
       this.#eventPublisher.onHubOpened(revision);
       return;
     }
-    // A raft-node in the same process sends its position (its current revision) directly, but its events travel through the broker. So a position may arrive before its events. Events count as lost only if they are still missing when the next position arrives.
+    // A raft-node in the same process sends its position (its current revision) directly, but its events
+    // travel through the broker. So a position may arrive before its events. Events count as lost only if
+    // they are still missing when the next position arrives.
     const expectedRevision = isSameNode ? this.#lastPositionRevision : revision;
     this.#lastPositionRevision = revision;
     if (expectedRevision > this.#hub.revision) {
@@ -302,7 +344,8 @@ export class FanoutActor implements Actor<FanoutMessage> {
       this.#streams.onUsersChanged();
       if (this.areEventsForbidden) this.#eventPublisher.suppress(this.#hub, revision);
     }
-    // As in etcd, a cluster without users serves watches even without a quorum, so an unconfirmed revision is enough.
+    // As in etcd, a cluster without users serves watches even without a quorum, so an unconfirmed revision is
+    // enough.
     if (isCurrent || !this.#permissions.hasUsers) this.#streams.onLeaderRevision(requestNumber, revision);
   }
 
@@ -333,7 +376,8 @@ export class FanoutActor implements Actor<FanoutMessage> {
     const { read } = message;
     this.#pacer.onHistoryRead();
     if ("compactRevision" in read) return this.#hub?.historyCompacted(read.compactRevision, read);
-    // The chunk may come from a member that lags behind the node whose feed is followed. So its older auth version must not hide that the users and roles are outdated.
+    // The chunk may come from a member that lags behind the node whose feed is followed. So its older auth
+    // version must not hide that the users and roles are outdated.
     if (!this.#permissions.areOutdated) this.#permissions.recordNodeVersion(read);
     if (!this.#permissions.areOutdated) this.#hub?.history(read);
   }

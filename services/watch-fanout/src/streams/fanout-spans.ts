@@ -1,7 +1,11 @@
 import type { Span, TraceContext, Tracer } from "@quorate/telemetry";
 import type { StreamId } from "@quorate/watch";
 
-/** Records the fan-out's tracing spans. A watcher's span lasts from its creation until it has caught up. A write's span covers the delivery of its events. While no request is sampled, the cost is one check per actor turn. */
+/**
+ * Records the fan-out's tracing spans. A watcher's span lasts from its creation until it has caught up. A
+ * write's span covers the delivery of its events. While no request is sampled, the cost is one check per
+ * actor turn.
+ */
 export class FanoutSpans {
   #watcherSpans: { readonly stream: StreamId | undefined; readonly span: Span }[] = [];
   #deliverySpans: Span[] = [];
@@ -13,7 +17,10 @@ export class FanoutSpans {
     return this.#watcherSpans[0]?.span.context;
   }
 
-  /** Starts a span for watchers that a traced request has created. A JSON watch has no stream id yet, so its span ends with the current actor turn. */
+  /**
+   * Starts a span for watchers that a traced request has created. A JSON watch has no stream id yet, so its
+   * span ends with the current actor turn.
+   */
   onWatchersCreated(stream: StreamId | undefined, trace: TraceContext | undefined): void {
     const span = this.#startSpan("watch-fanout create", trace, "server");
     if (span !== undefined) this.#watcherSpans.push({ stream, span });

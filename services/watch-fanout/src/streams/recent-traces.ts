@@ -3,10 +3,16 @@ import { revisionOfEvent, type RevisionTraces } from "@quorate/protocol";
 import { guardTelemetry } from "@quorate/telemetry";
 import type { WatchItem } from "@quorate/watch";
 
-/** The maximum number of write traces that are kept, which take about 1.5 MB. A watcher that is further behind gets its events without trace contexts. */
+/**
+ * The maximum number of write traces that are kept, which take about 1.5 MB. A watcher that is further behind
+ * gets its events without trace contexts.
+ */
 export const TRACES_MAX = 10_000;
 
-/** Keeps the trace contexts of the most recent traced writes, by revision. Events that are read from history carry no trace context. */
+/**
+ * Keeps the trace contexts of the most recent traced writes, by revision. Events that are read from history
+ * carry no trace context.
+ */
 export class RecentTraces {
   readonly #traceparentByRevision = new Map<number, string>();
   /** The revisions that have a trace, oldest first. */
@@ -23,7 +29,10 @@ export class RecentTraces {
     }
   }
 
-  /** Returns the trace contexts of only the events in `items`, because a subscriber may not be allowed to know about other writes. */
+  /**
+   * Returns the trace contexts of only the events in `items`, because a subscriber may not be allowed to know
+   * about other writes.
+   */
   forItems(items: readonly WatchItem[]): RevisionTraces | undefined {
     return this.#newestRevision === 0 ? undefined : guardTelemetry("tracing", () => this.#findTraces(items));
   }

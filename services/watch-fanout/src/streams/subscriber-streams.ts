@@ -40,7 +40,10 @@ import { startingAfter, WaitingRequests } from "./waiting-requests";
 export interface OpenMessage {
   readonly kind: "open";
   readonly open: WatchOpen;
-  /** The application that sent the request. It is `undefined` if the sender is a gateway, which itself tracks what its clients have seen and may read. */
+  /**
+   * The application that sent the request. It is `undefined` if the sender is a gateway, which itself tracks
+   * what its clients have seen and may read.
+   */
   readonly application: Application | undefined;
   /** True if the subscriber can't reassemble a message that was split into several NATS messages. */
   readonly needsSingleMessage: boolean;
@@ -51,13 +54,19 @@ export interface OpenMessage {
 export interface ControlMessage {
   readonly kind: "control";
   readonly control: WatchControl;
-  /** The application that sent the message, or `undefined` if the sender is a gateway. If the message has no token, the stream's previous token stays in effect. */
+  /**
+   * The application that sent the message, or `undefined` if the sender is a gateway. If the message has no
+   * token, the stream's previous token stays in effect.
+   */
   readonly application: Application | undefined;
   readonly reply: string | undefined;
   readonly trace: TraceContext | undefined;
 }
 
-/** Wakes the actor after an asynchronous quota check has opened watchers, so that the actor sends their first deliveries. */
+/**
+ * Wakes the actor after an asynchronous quota check has opened watchers, so that the actor sends their first
+ * deliveries.
+ */
 export interface WatchersCountedMessage {
   readonly kind: "watchers-counted";
 }
@@ -67,9 +76,15 @@ export interface SubscriberStreamsOptions {
   readonly source: SourceId;
   /** How long a subscriber may send nothing before it is dropped, in milliseconds. */
   readonly streamIdleMs: number;
-  /** The maximum number of watch streams that are served at once. Further streams are refused, and their subscribers try another fan-out. */
+  /**
+   * The maximum number of watch streams that are served at once. Further streams are refused, and their
+   * subscribers try another fan-out.
+   */
   readonly streamsMax: number;
-  /** Returns the nonce that identifies this incarnation of the cluster, if it has one. The nonce changes when the cluster is restored, which lets applications detect a restore. */
+  /**
+   * Returns the nonce that identifies this incarnation of the cluster, if it has one. The nonce changes when
+   * the cluster is restored, which lets applications detect a restore.
+   */
   readonly lineageMark?: () => number | undefined;
 }
 
@@ -81,7 +96,10 @@ export interface SubscriberStreamsDependencies extends JsonWatchesDependencies {
   /** Limits the memory that watchers may use. If absent, there is no limit. */
   readonly clientMemory?: ClientMemory | undefined;
   readonly publish: (subject: string, payload: Payload, headers?: Headers) => void;
-  /** Publishes a payload as one NATS message, without splitting it. Returns false if the payload is larger than the broker allows. */
+  /**
+   * Publishes a payload as one NATS message, without splitting it. Returns false if the payload is larger
+   * than the broker allows.
+   */
   readonly publishUnsplit: (subject: string, payload: Uint8Array) => boolean;
   readonly tell: (message: JsonWatchesMessage | WatchersCountedMessage) => void;
   readonly refuse: (reply: string, refusal: Refusal) => void;
@@ -94,11 +112,17 @@ export interface SubscriberStreamsDependencies extends JsonWatchesDependencies {
 
 interface SubscriberStream {
   readonly deliver: string;
-  /** The reply subject of the request that opened the stream. The subject identifies the subscriber's NATS connection. */
+  /**
+   * The reply subject of the request that opened the stream. The subject identifies the subscriber's NATS
+   * connection.
+   */
   readonly reply: string;
   /** True if the subscriber can't reassemble a message that was split into several NATS messages. */
   readonly needsSingleMessage: boolean;
-  /** The subscribing application. It is `undefined` if the subscriber is a gateway, which checks its clients' permissions itself. */
+  /**
+   * The subscribing application. It is `undefined` if the subscriber is a gateway, which checks its clients'
+   * permissions itself.
+   */
   application: Application | undefined;
   lastSeenAt: number;
   /** True while the quota check for the stream's new watchers is in progress. */
@@ -112,7 +136,10 @@ interface CommandRequest {
   readonly commands: readonly WatchCommand[];
 }
 
-/** A subscriber's request for the position (the revision reached) of its watch stream. `stream` is `undefined` if the sender has no such stream. */
+/**
+ * A subscriber's request for the position (the revision reached) of its watch stream. `stream` is `undefined`
+ * if the sender has no such stream.
+ */
 interface PositionRequest {
   readonly id: StreamId;
   readonly stream: SubscriberStream | undefined;
@@ -135,7 +162,10 @@ const STREAM_ID_IN_USE: Refusal = {
   text: "the id of the stream is taken: use another one",
 };
 
-/** A watch stream that is opened while the fan-out is cut off from the leader is kept for at least this long. That is enough for a heartbeat to tell the subscriber the stream's position. */
+/**
+ * A watch stream that is opened while the fan-out is cut off from the leader is kept for at least this long.
+ * That is enough for a heartbeat to tell the subscriber the stream's position.
+ */
 const CUT_OFF_STREAM_LIFETIME_MS = 3000;
 
 /** The approximate memory of a request that waits for the leader, not counting its watchers. */
@@ -147,16 +177,24 @@ const STREAM_WINDOW_BYTES = { min: 1024, max: 16 * 1024 * 1024 };
 /**
  * Manages the watch streams of gateways and applications, and enforces what applications may watch.
  *
- * Gateways and applications send to different NATS subjects, and the broker lets only gateways use the gateway subjects. Gateways have already checked their clients' permissions. Applications are checked here, against the users and roles from a linearizable read made after their request arrived.
+ * Gateways and applications send to different NATS subjects, and the broker lets only gateways use the
+ * gateway subjects. Gateways have already checked their clients' permissions. Applications are checked here,
+ * against the users and roles from a linearizable read made after their request arrived.
  */
 export class SubscriberStreams {
   readonly #streams = new Map<StreamId, SubscriberStream>();
   readonly #jsonWatches: JsonWatches;
   readonly #requestsAwaitingLeader = new WaitingRequests();
   #traces = new RecentTraces();
-  /** The requests for stream positions that arrived in the current actor turn. They are answered at the end of the turn, after the deliveries of their streams. */
+  /**
+   * The requests for stream positions that arrived in the current actor turn. They are answered at the end of
+   * the turn, after the deliveries of their streams.
+   */
   #positionRequests: PositionRequest[] = [];
-  /** While the fan-out is cut off from the leader, the opening time of each recently opened stream. `undefined` while the fan-out isn't cut off. */
+  /**
+   * While the fan-out is cut off from the leader, the opening time of each recently opened stream.
+   * `undefined` while the fan-out isn't cut off.
+   */
   #openedWhileCutOff: Map<StreamId, number> | undefined;
   #knowsLeader = true;
 
@@ -171,12 +209,18 @@ export class SubscriberStreams {
     return this.#streams.size + this.#jsonWatches.size;
   }
 
-  /** True if the fan-out has been without a leader for some seconds, and its raft-node still reports none. Once the node reports a leader, events usually flow again. */
+  /**
+   * True if the fan-out has been without a leader for some seconds, and its raft-node still reports none.
+   * Once the node reports a leader, events usually flow again.
+   */
   get isCutOffWithoutLeader(): boolean {
     return this.#openedWhileCutOff !== undefined && !this.#knowsLeader;
   }
 
-  /** The sequence number of the newest request that is waiting for the leader to report the current revision, users and roles. */
+  /**
+   * The sequence number of the newest request that is waiting for the leader to report the current revision,
+   * users and roles.
+   */
   get newestRequestAwaitingLeader(): number | undefined {
     return this.#requestsAwaitingLeader.newestRequestNumber;
   }
@@ -201,7 +245,8 @@ export class SubscriberStreams {
     const countWatchers = (id: StreamId): number => this.dependencies.hub()?.rangeCountOf(id) ?? 0;
     for (const [id, { application }] of this.#streams)
       if (application !== undefined) yield { application, watchers: countWatchers(id) };
-    for (const [id, application] of this.#jsonWatches.applications()) yield { application, watchers: countWatchers(id) };
+    for (const [id, application] of this.#jsonWatches.applications())
+      yield { application, watchers: countWatchers(id) };
   }
 
   addTraces(traces: RevisionTraces): void {
@@ -212,7 +257,10 @@ export class SubscriberStreams {
     this.#requestsAwaitingLeader.executeUpTo(requestNumber, revision);
   }
 
-  /** Called when the users or roles have changed. Ends the watches of applications that may no longer read their keys, and tells gateways to recheck their own clients' watches. */
+  /**
+   * Called when the users or roles have changed. Ends the watches of applications that may no longer read
+   * their keys, and tells gateways to recheck their own clients' watches.
+   */
   onUsersChanged(): void {
     const { permissions } = this.dependencies;
     const hub = this.dependencies.hub();
@@ -232,7 +280,11 @@ export class SubscriberStreams {
     }
   }
 
-  /** Sets whether the fan-out is cut off from the leader. While it is cut off, the streams of applications that have caught up are ended, because a silent stream would look like a store without changes. Gateways are only notified, and decide for their own clients. */
+  /**
+   * Sets whether the fan-out is cut off from the leader. While it is cut off, the streams of applications
+   * that have caught up are ended, because a silent stream would look like a store without changes. Gateways
+   * are only notified, and decide for their own clients.
+   */
   setCutOff(isCutOff: boolean, knowsLeader: boolean): void {
     this.#knowsLeader = knowsLeader;
     const { hub, clock, logger } = this.dependencies;
@@ -256,8 +308,11 @@ export class SubscriberStreams {
     if (refusal !== undefined) return this.dependencies.refuse(reply, refusal);
     if (application === undefined) return this.#openCheckedStream(message);
     if (this.#requestsAwaitingLeader.isFull) return this.dependencies.refuse(reply, TOO_MANY_STREAMS);
-    const startRevisions = open.commands.flatMap((command) => (command.kind === "create" ? [command.next] : []));
-    if (this.#isCutOffWithNoEventsFor(startRevisions)) return this.dependencies.refuse(reply, CUT_OFF_REFUSAL);
+    const startRevisions = open.commands.flatMap((command) =>
+      command.kind === "create" ? [command.next] : [],
+    );
+    if (this.#isCutOffWithNoEventsFor(startRevisions))
+      return this.dependencies.refuse(reply, CUT_OFF_REFUSAL);
     const ranges = createdRanges(open.commands);
     this.#runAfterLeaderResponds(open.stream, ranges, (revision) => {
       this.#checkNewWatchers(open.stream, { application, reply }, ranges, (admissionRefusal) => {
@@ -270,8 +325,10 @@ export class SubscriberStreams {
   openJson(message: JsonOpenMessage): void {
     const { request, application } = message;
     if (this.dependencies.hub() === undefined) return this.#jsonWatches.refuse(message, NO_NODE_REFUSAL);
-    if (this.#isAtStreamLimit || this.#requestsAwaitingLeader.isFull) return this.#jsonWatches.refuse(message, TOO_MANY_STREAMS);
-    if (this.#isCutOffWithNoEventsFor([request.from.revision])) return this.#jsonWatches.refuse(message, CUT_OFF_REFUSAL);
+    if (this.#isAtStreamLimit || this.#requestsAwaitingLeader.isFull)
+      return this.#jsonWatches.refuse(message, TOO_MANY_STREAMS);
+    if (this.#isCutOffWithNoEventsFor([request.from.revision]))
+      return this.#jsonWatches.refuse(message, CUT_OFF_REFUSAL);
     const ranges = [request.spec.range];
     this.#runAfterLeaderResponds(undefined, ranges, (revision) => {
       this.#checkNewWatchers(undefined, { application, reply: message.inbox }, ranges, (admissionRefusal) => {
@@ -309,7 +366,8 @@ export class SubscriberStreams {
     const stream = this.#streams.get(delivery.stream);
     if (stream === undefined) return;
     const { source } = this.options;
-    // etcd's watch events have no field for a trace context, so trace contexts are sent only to applications, not to gateways.
+    // etcd's watch events have no field for a trace context, so trace contexts are sent only to applications,
+    // not to gateways.
     const traces = stream.application && this.#traces.forItems(delivery.items);
     const message = packDelivery({ kind: "delivery", source, origin, delivery, traces });
     const { publish, publishUnsplit, logger } = this.dependencies;
@@ -320,7 +378,10 @@ export class SubscriberStreams {
     this.close(delivery.stream);
   }
 
-  /** Responds to the subscribers' requests for their stream positions. Called at the end of an actor turn, after its deliveries. */
+  /**
+   * Responds to the subscribers' requests for their stream positions. Called at the end of an actor turn,
+   * after its deliveries.
+   */
   respondWithPositions(): void {
     const requests = this.#positionRequests;
     this.#positionRequests = [];
@@ -344,7 +405,10 @@ export class SubscriberStreams {
     this.#streams.delete(id);
   }
 
-  /** Ends all JSON watches with a final message. Other subscribers detect the end of their streams by themselves. */
+  /**
+   * Ends all JSON watches with a final message. Other subscribers detect the end of their streams by
+   * themselves.
+   */
   endJson(reason: string): void {
     this.#jsonWatches.end(this.dependencies.hub(), reason);
   }
@@ -362,13 +426,18 @@ export class SubscriberStreams {
    *
    * @param revision The store's revision, if the leader reported it after the request arrived.
    */
-  #openCheckedStream({ open, application, needsSingleMessage, reply }: OpenMessage, revision?: Revision): void {
+  #openCheckedStream(
+    { open, application, needsSingleMessage, reply }: OpenMessage,
+    revision?: Revision,
+  ): void {
     const { publish, refuse, clock, hub, permissions } = this.dependencies;
     const { stream: id, deliver, windowBytes, parts, commands } = open;
-    const refusal = this.#checkNewStream(id); // check again, because the request may have waited for the leader
+    // Check again, because the request may have waited for the leader.
+    const refusal = this.#checkNewStream(id);
     if (refusal !== undefined) return refuse(reply, refusal);
     const { min, max } = STREAM_WINDOW_BYTES;
-    // Choose the stream's flow in the fair queue. Only a gateway may name the flow of its client. A stream without a named flow gets its own.
+    // Choose the stream's flow in the fair queue. Only a gateway may name the flow of its client. A stream
+    // without a named flow gets its own.
     const flow = application === undefined ? open.share : permissions.flowOf(application, reply);
     hub()?.open(id, Math.max(min, Math.min(max, windowBytes)), parts, flow ?? ["", deliver]);
     this.#streams.set(id, { deliver, reply, needsSingleMessage, application, lastSeenAt: clock.now() });
@@ -387,11 +456,17 @@ export class SubscriberStreams {
     this.#executeCommands({ id, firstCommandNumber: 1, commands: [create] }, revision);
   }
 
-  /** Returns true if the fan-out is cut off from the leader, and all requested watchers start after the fan-out's latest revision. That is also the case when a subscriber reopens a stream that was ended because of the cut-off. */
+  /**
+   * Returns true if the fan-out is cut off from the leader, and all requested watchers start after the
+   * fan-out's latest revision. That is also the case when a subscriber reopens a stream that was ended
+   * because of the cut-off.
+   */
   #isCutOffWithNoEventsFor(startRevisions: readonly Revision[]): boolean {
     const revision = this.dependencies.hub()?.revision ?? 0;
     return (
-      this.#openedWhileCutOff !== undefined && startRevisions.length > 0 && startRevisions.every((next) => next > revision)
+      this.#openedWhileCutOff !== undefined &&
+      startRevisions.length > 0 &&
+      startRevisions.every((next) => next > revision)
     );
   }
 
@@ -399,7 +474,8 @@ export class SubscriberStreams {
   #checkNewStream(id: StreamId): Refusal | undefined {
     const hub = this.dependencies.hub();
     if (hub === undefined) return NO_NODE_REFUSAL;
-    if (id === EVENT_PUBLISHER_STREAM_ID || this.#jsonWatches.isReservedStreamId(id) || hub.has(id)) return STREAM_ID_IN_USE;
+    if (id === EVENT_PUBLISHER_STREAM_ID || this.#jsonWatches.isReservedStreamId(id) || hub.has(id))
+      return STREAM_ID_IN_USE;
     return this.#isAtStreamLimit ? TOO_MANY_STREAMS : undefined;
   }
 
@@ -417,7 +493,9 @@ export class SubscriberStreams {
   }
 
   /**
-   * Defers an application's request until the leader has reported the store's revision, users and roles. If too many requests are waiting, the request is dropped. That is safe, because subscribers resend their commands and their token.
+   * Defers an application's request until the leader has reported the store's revision, users and roles. If
+   * too many requests are waiting, the request is dropped. That is safe, because subscribers resend their
+   * commands and their token.
    *
    * @param ranges The key ranges of the watchers that the request creates.
    */
@@ -432,29 +510,43 @@ export class SubscriberStreams {
     );
   }
 
-  /** Handles the watch commands of a stream. If an application creates a watcher, the commands first wait for the leader's revision, users and roles. The application may have written through any gateway, and its user's permissions may have changed. */
+  /**
+   * Handles the watch commands of a stream. If an application creates a watcher, the commands first wait for
+   * the leader's revision, users and roles. The application may have written through any gateway, and its
+   * user's permissions may have changed.
+   */
   #handleCommands(request: CommandRequest, stream: SubscriberStream): void {
     const { id, firstCommandNumber, commands } = request;
     const ranges = stream.application === undefined ? [] : createdRanges(commands);
     if (ranges.length === 0) return this.#executeCommands(request);
     this.#runAfterLeaderResponds(id, ranges, (revision) => {
-      // The subscriber resends its commands until they are confirmed. Skip such repeats, so that a watcher is counted against the quota only once.
+      // The subscriber resends its commands until they are confirmed. Skip such repeats, so that a watcher is
+      // counted against the quota only once.
       if (this.#streams.get(id) !== stream || stream.isCheckingQuota === true) return;
       const executedCount = this.dependencies.hub()?.commandCountOf(id) ?? 0;
       const newRanges = createdRanges(commands.slice(Math.max(0, executedCount + 1 - firstCommandNumber)));
       if (newRanges.length === 0) return this.#executeCommands(request, revision);
       stream.isCheckingQuota = true;
-      this.#checkNewWatchers(id, { application: stream.application!, reply: stream.reply }, newRanges, (admissionRefusal) => {
-        stream.isCheckingQuota = false;
-        if (this.#streams.get(id) !== stream) return;
-        // Close the stream on a refusal. The subscriber then reopens the stream, and gets the reason in the response.
-        if (admissionRefusal !== undefined) this.close(id);
-        else this.#executeCommands(request, revision);
-      });
+      this.#checkNewWatchers(
+        id,
+        { application: stream.application!, reply: stream.reply },
+        newRanges,
+        (admissionRefusal) => {
+          stream.isCheckingQuota = false;
+          if (this.#streams.get(id) !== stream) return;
+          // Close the stream on a refusal. The subscriber then reopens the stream, and gets the reason in the
+          // response.
+          if (admissionRefusal !== undefined) this.close(id);
+          else this.#executeCommands(request, revision);
+        },
+      );
     });
   }
 
-  /** Checks whether an application may add watchers: its permissions, the memory limit, and its user's quota. The quota check is asynchronous, so permissions and memory are checked again after it. */
+  /**
+   * Checks whether an application may add watchers: its permissions, the memory limit, and its user's quota.
+   * The quota check is asynchronous, so permissions and memory are checked again after it.
+   */
   #checkNewWatchers(
     id: StreamId | undefined,
     { application, reply }: { readonly application: Application; readonly reply: string },
@@ -491,7 +583,8 @@ export class SubscriberStreams {
   /**
    * Passes watch commands to the `WatchHub`.
    *
-   * @param revision The store's current revision. Watchers that want only new events start after this revision.
+   * @param revision The store's current revision. Watchers that want only new events start after this
+   *   revision.
    */
   #executeCommands({ id, firstCommandNumber, commands }: CommandRequest, revision?: Revision): void {
     const adjustedCommands =
@@ -499,14 +592,20 @@ export class SubscriberStreams {
     this.dependencies.hub()?.command(id, firstCommandNumber, adjustedCommands);
   }
 
-  /** Finds the stream that a control message refers to. An application can't control a gateway's stream, even if it knows the stream's id. */
+  /**
+   * Finds the stream that a control message refers to. An application can't control a gateway's stream, even
+   * if it knows the stream's id.
+   */
   #findStream(id: StreamId, sender: Application | undefined): SubscriberStream | undefined {
     const stream = this.#streams.get(id);
     const isSameSenderKind = (stream?.application === undefined) === (sender === undefined);
     return isSameSenderKind ? stream : undefined;
   }
 
-  /** Replaces the authentication token of a stream. The old token stays in effect until the new token has been checked. */
+  /**
+   * Replaces the authentication token of a stream. The old token stays in effect until the new token has been
+   * checked.
+   */
   #changeToken(id: StreamId, stream: SubscriberStream, application: Application): void {
     this.#runAfterLeaderResponds(id, [], () => {
       const hub = this.dependencies.hub();

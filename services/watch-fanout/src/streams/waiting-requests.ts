@@ -8,10 +8,16 @@ interface WaitingRequest {
   readonly execute: (revision: Revision) => void;
 }
 
-/** The memory limit for watch requests that wait for the leader. Without a quorum no request completes, and every subscriber resends its request each second. */
+/**
+ * The memory limit for watch requests that wait for the leader. Without a quorum no request completes, and
+ * every subscriber resends its request each second.
+ */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
 
-/** A queue of applications' watch requests that wait until the leader has reported the current revision, users and roles. */
+/**
+ * A queue of applications' watch requests that wait until the leader has reported the current revision, users
+ * and roles.
+ */
 export class WaitingRequests {
   #requests: WaitingRequest[] = [];
   #lastRequestNumber = 0;

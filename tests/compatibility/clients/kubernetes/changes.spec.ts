@@ -177,7 +177,8 @@ async function compact(address: string, isSaved?: (revision: number) => Promise<
     const repository = new BackupRepository({ cluster: members.name, key: undefined }, { store });
     await compact(
       address,
-      async (revision) => findChainToTarget((await repository.list()).manifests, "newest").revision >= revision,
+      async (revision) =>
+        findChainToTarget((await repository.list()).manifests, "newest").revision >= revision,
     );
     const asked = ["--kubernetes-namespace", "shop", "--since", new Date(since).toISOString()];
     const shown = await quorate("changes", ...asked, "--data-dir", dataDir);

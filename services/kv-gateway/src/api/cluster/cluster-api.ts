@@ -25,7 +25,10 @@ export class ClusterApi {
     private readonly clock: Clock,
   ) {}
 
-  /** Returns the member list. With `linearizable`, a quorum confirms the list. Otherwise the list is one member's local view. */
+  /**
+   * Returns the member list. With `linearizable`, a quorum confirms the list. Otherwise the list is one
+   * member's local view.
+   */
   readonly memberList: ApiMethod = (request, context, done) => {
     if (!checkDecodable(etcdserverpb.MemberListRequest, request, done)) return undefined;
     if (failIfNoLeader(context, this.tracker, done)) return undefined;
@@ -33,7 +36,9 @@ export class ClusterApi {
     const { requestTimeoutMs } = this.options;
     const { homeMember } = this.directory;
     const deadline = this.clock.now() + Math.min(context.timeoutMs, requestTimeoutMs);
-    // The gateway's home member (the member whose id it reports) is asked first. For a non-linearizable list, which many clients request, the leader is asked next, because the leader knows every acknowledged change.
+    // The gateway's home member (the member whose id it reports) is asked first. For a non-linearizable list,
+    // which many clients request, the leader is asked next, because the leader knows every acknowledged
+    // change.
     const otherMembers = (linearizable ? this.directory.voters : this.directory.leaderFirst).filter(
       (member) => member !== homeMember,
     );
@@ -47,13 +52,16 @@ export class ClusterApi {
     const member = search.candidates[search.attempt % Math.max(1, search.candidates.length)];
     if (remainingMs <= 0 || member === undefined) return fail(done, "timeout");
     const timeoutMs = Math.max(1, Math.min(remainingMs, NODE_TIMEOUT_MS));
-    // After all candidates have been tried once, the next attempt is delayed, so that immediate refusals don't cause a busy loop.
+    // After all candidates have been tried once, the next attempt is delayed, so that immediate refusals
+    // don't cause a busy loop.
     const nextSearch = { ...search, attempt: search.attempt + 1 };
     const pauseMs = nextSearch.attempt % search.candidates.length === 0 ? Math.min(200, remainingMs) : 0;
-    const tryNext = (): void => void this.clock.setTimer(pauseMs, () => this.#queryNextCandidate(nextSearch, done));
+    const tryNext = (): void =>
+      void this.clock.setTimer(pauseMs, () => this.#queryNextCandidate(nextSearch, done));
     const queryStatus = (): void =>
       this.queries.status(member, timeoutMs, (status) => {
-        // Tries the next member if this member didn't respond, or has just started and doesn't know the member list yet.
+        // Tries the next member if this member didn't respond, or has just started and doesn't know the
+        // member list yet.
         if (status === undefined || status.members.length === 0) tryNext();
         else done({ kind: "ok", bytes: this.#encodeMemberList(status) });
       });
@@ -85,7 +93,10 @@ function toResponseHeader({
 }
 
 export interface MemberListOptions {
-  /** The client URLs to report for the gateway's home member (the member whose id it reports), if that member has published no client URLs. */
+  /**
+   * The client URLs to report for the gateway's home member (the member whose id it reports), if that member
+   * has published no client URLs.
+   */
   readonly advertiseClientUrls: readonly string[];
 }
 

@@ -48,7 +48,10 @@ export class MembershipApi {
     private readonly randomId: () => bigint,
   ) {}
 
-  /** Adds a member with a random id. etcd derives the id from the peer URLs and the time, which is effectively random too. */
+  /**
+   * Adds a member with a random id. etcd derives the id from the peer URLs and the time, which is effectively
+   * random too.
+   */
   readonly memberAdd: ApiMethod = (bytes, context, done) =>
     this.calls.runChecked(context, done, () => {
       const { isLearner, peerURLs } = decodeMessage("MemberAddRequest", etcdserverpb.MemberAddRequest, bytes);
@@ -96,15 +99,22 @@ export class MembershipApi {
       );
     });
 
-  /** Transfers the leadership. As in etcd, the call must go to the leader: a gateway that represents a member refuses the call unless that member is the leader. */
+  /**
+   * Transfers the leadership. As in etcd, the call must go to the leader: a gateway that represents a member
+   * refuses the call unless that member is the leader.
+   */
   readonly moveLeader: ApiMethod = (bytes, context, done) => {
     const { homeMember } = this.directory;
     const limits = this.#requestLimits(context);
-    const limitsWithRequiredLeader = homeMember === undefined ? limits : { ...limits, requiredLeader: homeMember };
+    const limitsWithRequiredLeader =
+      homeMember === undefined ? limits : { ...limits, requiredLeader: homeMember };
     return this.#moveLeader(bytes, limitsWithRequiredLeader, context, done);
   };
 
-  /** Transfers the leadership like `moveLeader`, but works on every gateway. This is for callers that can't choose their gateway. */
+  /**
+   * Transfers the leadership like `moveLeader`, but works on every gateway. This is for callers that can't
+   * choose their gateway.
+   */
   readonly moveLeaderFromAnywhere: ApiMethod = (bytes, context, done) =>
     this.#moveLeader(bytes, this.#requestLimits(context), context, done);
 
@@ -142,7 +152,8 @@ export class MembershipApi {
       (outcome) => {
         if (outcome.kind === "failed") return done(outcome);
         const response = this.#toChangeResponse(outcome.bytes, outcome.responder);
-        // The change took effect, but the leader's response can't be decoded. So the outcome is reported as unknown.
+        // The change took effect, but the leader's response can't be decoded. So the outcome is reported as
+        // unknown.
         if (response === undefined) return done({ kind: "failed", failure: unknownOutcome("timeout") });
         done({ kind: "ok", bytes: encode(response) });
       },
@@ -169,7 +180,9 @@ function toMemberId(id: WireInt64): MemberId {
 }
 
 /**
- * Validates the peer URLs of a new member. As in etcd, a peer URL is `http://HOST:PORT` or `https://HOST:PORT` without a path, or a Unix socket. A NATS broker's URL is allowed too, because members without peer URLs report their broker's URL instead. Nothing connects to these URLs.
+ * Validates the peer URLs of a new member. As in etcd, a peer URL is `http://HOST:PORT` or
+ * `https://HOST:PORT` without a path, or a Unix socket. A NATS broker's URL is allowed too, because members
+ * without peer URLs report their broker's URL instead. Nothing connects to these URLs.
  *
  * @returns The URLs sorted as in etcd, or `undefined` if any URL is invalid.
  */

@@ -50,7 +50,10 @@ export class SiteApi {
       });
     });
 
-  /** Finds the member with the highest applied index. A lagging member may have an outdated member list, and so not know the members that have the newest writes. */
+  /**
+   * Finds the member with the highest applied index. A lagging member may have an outdated member list, and
+   * so not know the members that have the newest writes.
+   */
   #findMostUpToDate(done: (member: MemberId | undefined) => void): void {
     const { directory, queries } = this.routing;
     const members = directory.knownMembers;
@@ -69,7 +72,11 @@ export class SiteApi {
 
 const TIMED_OUT: CallOutcome = { kind: "failed", failure: unknownOutcome("timeout") };
 
-/** Returns true if the first member has a higher applied index than the second. A member in repair mode always ranks last, because it handles a failover request only if it followed an earlier failover whose source member is lost. */
+/**
+ * Returns true if the first member has a higher applied index than the second. A member in repair mode always
+ * ranks last, because it handles a failover request only if it followed an earlier failover whose source
+ * member is lost.
+ */
 function isMoreUpToDate(status: NodeStatus, other: NodeStatus): boolean {
   return (Number(other.repairing) - Number(status.repairing) || status.appliedIndex - other.appliedIndex) > 0;
 }

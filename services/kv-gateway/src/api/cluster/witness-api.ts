@@ -8,7 +8,11 @@ import type { ApiCalls } from "../api-calls";
 
 const { SetWitnessRequest } = quorate.api.v1;
 
-/** The timeout for changing the witness (the external tie-breaker store). The leader first tests the new store, and this timeout is longer than that test may take. The usual request timeout would be too short for a distant store. */
+/**
+ * The timeout for changing the witness (the external tie-breaker store). The leader first tests the new
+ * store, and this timeout is longer than that test may take. The usual request timeout would be too short for
+ * a distant store.
+ */
 const WITNESS_CHANGE_TIMEOUT_MS = 90_000;
 
 /** Forwards requests to set or remove the witness (the external tie-breaker store) to the leader. */
@@ -22,7 +26,8 @@ export class WitnessApi {
   readonly set: ApiMethod = (bytes, context, done) =>
     this.calls.runChecked(context, done, () => {
       const { address } = decodeMessage("SetWitnessRequest", SetWitnessRequest, bytes);
-      // An empty address is rejected, because the leader would interpret it as a request to remove the witness.
+      // An empty address is rejected, because the leader would interpret it as a request to remove the
+      // witness.
       if (address === "") return done(toRefusalOutcome("the address of the witness is missing"));
       this.#sendToLeader(address, context.timeoutMs, done);
     });

@@ -55,14 +55,22 @@ export interface InspectionApiDependencies {
 }
 
 const { EventsRequest, OverviewRequest, RevisionTimesRequest, UsageRequest, Report } = quorate.api.v1;
-/** A member that takes longer than this to respond counts as down. The web UI polls twice a second, so it shows a failed member within two seconds. */
+/**
+ * A member that takes longer than this to respond counts as down. The web UI polls twice a second, so it
+ * shows a failed member within two seconds.
+ */
 const MEMBER_TIMEOUT_MS = 1000;
 const QUEUE_COUNT_TIMEOUT_MS = 5000;
 const QUEUE_COUNT_FAILURES_MAX = 12;
-/** The lowest possible key, a single zero byte. As a `range_end` it means that the range has no upper bound. */
+/**
+ * The lowest possible key, a single zero byte. As a `range_end` it means that the range has no upper bound.
+ */
 const ZERO_KEY = Uint8Array.of(0);
 
-/** Implements the Inspection service, which reports the cluster's overview, events, revision times and space usage. */
+/**
+ * Implements the Inspection service, which reports the cluster's overview, events, revision times and space
+ * usage.
+ */
 export class InspectionApi {
   /** The job counts of the work queues, from the last call of {@link countQueues}. */
   queues: readonly QueueFacts[] = [];
@@ -74,14 +82,20 @@ export class InspectionApi {
   /** The overview that is being collected. Callers that arrive meanwhile share it. */
   #pendingOverview: Promise<Overview> | undefined;
 
-  /** The NATS broker that this gateway was last connected to. The transport forgets its broker when the connection is lost, but the overview must then say which broker was lost. */
+  /**
+   * The NATS broker that this gateway was last connected to. The transport forgets its broker when the
+   * connection is lost, but the overview must then say which broker was lost.
+   */
   #lastKnownBroker: BrokerFacts | undefined;
 
   constructor(private readonly dependencies: InspectionApiDependencies) {
     this.#lastKnownBroker = dependencies.transport.broker?.();
   }
 
-  /** Returns the cluster overview. The call also works without a quorum, because operators need it most then. In that case permissions are checked against the last known users and roles. */
+  /**
+   * Returns the cluster overview. The call also works without a quorum, because operators need it most then.
+   * In that case permissions are checked against the last known users and roles.
+   */
   readonly overview: ApiMethod = (request, { caller }, done) => {
     if (!checkDecodable(OverviewRequest, request, done)) return undefined;
     const { access } = this.dependencies.users;
@@ -140,7 +154,10 @@ export class InspectionApi {
     return undefined;
   };
 
-  /** Queries a member for the space usage of a prefix, and adds how much each size has grown since earlier samples. The caller's permissions are not checked. */
+  /**
+   * Queries a member for the space usage of a prefix, and adds how much each size has grown since earlier
+   * samples. The caller's permissions are not checked.
+   */
   measureUsage(
     request: { readonly prefix: Uint8Array; readonly from: Uint8Array },
     timeoutMs: number,
@@ -190,7 +207,8 @@ export class InspectionApi {
     buildReport: (statuses: readonly StatusWithTimeline[]) => Timeline | RevisionTimes,
   ): void {
     void this.#queryTimelines(query)
-      // If no member responded, fail with a timeout. An empty timeline would wrongly tell the caller that nothing has happened.
+      // If no member responded, fail with a timeout. An empty timeline would wrongly tell the caller that
+      // nothing has happened.
       .then((statuses) => (statuses.length === 0 ? definiteFailure("timeout") : buildReport(statuses)))
       .catch(unreadableResponseFailure)
       .then((result) => done(toJsonOutcome(result)));
@@ -213,7 +231,8 @@ export class InspectionApi {
       this.#members.map(({ id }) => id).filter((id) => !knownMemberIds.has(id)),
     );
     const overview = buildOverview(this.#members, [...statuses, ...newMemberStatuses], wallClock());
-    // If no member responds, the watch probe must fail too. That is not the fault of a watch fan-out, so no watch fault is reported.
+    // If no member responds, the watch probe must fail too. That is not the fault of a watch fan-out, so no
+    // watch fault is reported.
     const watchFault = statuses.length === 0 ? undefined : await watchProbeResult;
     const members = this.#lastSeenServices.addUnresponsiveSince(overview.members, overview.time);
     const reports = [...statuses, ...newMemberStatuses].flatMap((status) => status.notes);
@@ -223,7 +242,10 @@ export class InspectionApi {
     const isWithoutBroker = transport.status !== "connected" || undefined;
     this.#lastKnownBroker = transport.broker?.() ?? this.#lastKnownBroker;
     const lostBroker = isWithoutBroker &&
-      this.#lastKnownBroker && { ...this.#lastKnownBroker, name: brokerDisplayName(this.#lastKnownBroker.name) };
+      this.#lastKnownBroker && {
+        ...this.#lastKnownBroker,
+        name: brokerDisplayName(this.#lastKnownBroker.name),
+      };
     const details = {
       ...overview.details,
       quotas: quotas.mostUtilized,

@@ -15,14 +15,21 @@ import type { StatusReportWithAge } from "@quorate/wire";
 import { parseNewestReports } from "./status-reports";
 import { isSameProcess, SeparateServices, type ServicePresence } from "./separate-services";
 
-/** For each kind of service, the time without a status report after which the service counts as unresponsive. The overview lists the services in the order of these keys. An idle gateway reports only every ten seconds, and its report also covers its broker, so these two kinds get more time. */
+/**
+ * For each kind of service, the time without a status report after which the service counts as unresponsive.
+ * The overview lists the services in the order of these keys. An idle gateway reports only every ten seconds,
+ * and its report also covers its broker, so these two kinds get more time.
+ */
 const UNRESPONSIVE_AFTER_MS: Readonly<Record<ServiceOverview["kind"], number>> = {
   gateway: 13_000,
   "fan-out": 5000,
   broker: 13_000,
   "backup agent": 5000,
 };
-/** An unresponsive service that sends no presence reports (periodic heartbeats) is removed from the service list after this time, because it may have been stopped on purpose. */
+/**
+ * An unresponsive service that sends no presence reports (periodic heartbeats) is removed from the service
+ * list after this time, because it may have been stopped on purpose.
+ */
 const FORGET_SERVICE_AFTER_MS = 10 * 60_000;
 const MISSING_SERVICES_MAX = 256;
 const EXITED_GATEWAY_REPORTS_MAX = 16;
@@ -34,11 +41,17 @@ interface SeenService {
   readonly service: ServiceOverview;
   readonly lastSeenAt: number;
   readonly process?: ProcessFacts | undefined;
-  /** True for a broker that is embedded in the member with the same name, and so runs only while that member runs. */
+  /**
+   * True for a broker that is embedded in the member with the same name, and so runs only while that member
+   * runs.
+   */
   readonly isEmbeddedBroker?: boolean;
 }
 
-/** Remembers the members and services of earlier overviews, so that a failed member or service stays in the overview with the time when it was last seen. */
+/**
+ * Remembers the members and services of earlier overviews, so that a failed member or service stays in the
+ * overview with the time when it was last seen.
+ */
 export class LastSeenServices {
   #services = new Map<string, SeenService>();
   #unresponsiveSince = new Map<string, number>();
@@ -47,9 +60,12 @@ export class LastSeenServices {
 
   /** Adds `silentSince` to each unresponsive member for which the leader has reported no time. */
   addUnresponsiveSince(members: readonly MemberOverview[], time: number): MemberOverview[] {
-    const previousUnresponsiveSince = time - this.#lastOverviewAt <= OVERVIEW_GAP_MS_MAX ? this.#unresponsiveSince : undefined;
+    const previousUnresponsiveSince =
+      time - this.#lastOverviewAt <= OVERVIEW_GAP_MS_MAX ? this.#unresponsiveSince : undefined;
     const unresponsive = members.filter(({ state }) => state === undefined);
-    this.#unresponsiveSince = new Map(unresponsive.map(({ id }) => [id, previousUnresponsiveSince?.get(id) ?? time]));
+    this.#unresponsiveSince = new Map(
+      unresponsive.map(({ id }) => [id, previousUnresponsiveSince?.get(id) ?? time]),
+    );
     this.#lastOverviewAt = time;
     return members.map((member) => ({
       ...member,
@@ -57,7 +73,10 @@ export class LastSeenServices {
     }));
   }
 
-  /** Adds up the activity statistics of all gateways, including gateways that have exited. Otherwise a gateway's crash would remove its data from the very charts that explain the crash. */
+  /**
+   * Adds up the activity statistics of all gateways, including gateways that have exited. Otherwise a
+   * gateway's crash would remove its data from the very charts that explain the crash.
+   */
   activity(statusReports: readonly StatusReportWithAge[], time: number): Activity {
     const currentGatewayReports = parseNewestReports("gateway", statusReports);
     const reports = new Map(
@@ -89,28 +108,48 @@ export class LastSeenServices {
     time: number,
   ): ServiceOverview[] {
     const separateServices = new SeparateServices(reports);
-    const reportedServices = listReportedServices(separateServices.currentReports, separateServices.running, time);
+    const reportedServices = listReportedServices(
+      separateServices.currentReports,
+      separateServices.running,
+      time,
+    );
     const lacksPresence = (seen: SeenService): boolean =>
       !separateServices.all.some((presence) => isPresenceOfService(presence, seen));
-    const latestInstances = reportedServices.filter((each) => !reportedServices.some((other) => isRestartOf(other, each)));
+    const latestInstances = reportedServices.filter(
+      (each) => !reportedServices.some((other) => isRestartOf(other, each)),
+    );
     const withoutPresence = latestInstances.filter(lacksPresence);
-    // The services that run inside a member send their status reports to that member. So their reports disappear when the member goes down.
-    const downMemberNames = new Set(members.filter(({ state }) => state === undefined).map(({ name }) => name));
+    // The services that run inside a member send their status reports to that member. So their reports
+    // disappear when the member goes down.
+    const downMemberNames = new Set(
+      members.filter(({ state }) => state === undefined).map(({ name }) => name),
+    );
     const currentServiceKeys = new Set(latestInstances.map(({ service }) => serviceKey(service)));
     const missingServices = [...this.#services.values()]
       .filter(lacksPresence)
-      .filter(({ service, lastSeenAt }) => time - lastSeenAt < FORGET_SERVICE_AFTER_MS && !currentServiceKeys.has(serviceKey(service)));
+      .filter(
+        ({ service, lastSeenAt }) =>
+          time - lastSeenAt < FORGET_SERVICE_AFTER_MS && !currentServiceKeys.has(serviceKey(service)),
+      );
     const trackedServices = [...withoutPresence, ...missingServices.slice(0, MISSING_SERVICES_MAX)];
     this.#services = new Map(trackedServices.map((each) => [serviceKey(each.service), each]));
     const kinds = Object.keys(UNRESPONSIVE_AFTER_MS);
     const trackedOverviews = trackedServices.map((seen) => {
       const { service, lastSeenAt } = seen;
-      // A status report that is over a second old means that the service has stopped. Gateways are the exception, because an idle gateway reports less often.
-      const hasStopped = missingServices.includes(seen) || (service.kind !== "gateway" && time - lastSeenAt > 1000);
+      // A status report that is over a second old means that the service has stopped. Gateways are the
+      // exception, because an idle gateway reports less often.
+      const hasStopped =
+        missingServices.includes(seen) || (service.kind !== "gateway" && time - lastSeenAt > 1000);
       const isUnresponsive =
-        time - lastSeenAt > UNRESPONSIVE_AFTER_MS[service.kind] || (downMemberNames.has(service.name) && hasStopped);
-      // A broker is reported only by the services that are connected to it. Without such reports it is unknown whether the broker is down, so it is shown as unused.
-      if (isUnresponsive && service.kind === "broker" && !(seen.isEmbeddedBroker && downMemberNames.has(service.name)))
+        time - lastSeenAt > UNRESPONSIVE_AFTER_MS[service.kind] ||
+        (downMemberNames.has(service.name) && hasStopped);
+      // A broker is reported only by the services that are connected to it. Without such reports it is
+      // unknown whether the broker is down, so it is shown as unused.
+      if (
+        isUnresponsive &&
+        service.kind === "broker" &&
+        !(seen.isEmbeddedBroker && downMemberNames.has(service.name))
+      )
         return { ...service, work: "used by no service" };
       return isUnresponsive ? { ...service, work: "", silentSince: lastSeenAt } : service;
     });
@@ -128,7 +167,10 @@ export class LastSeenServices {
   }
 }
 
-/** Returns a broker's display name. A member's embedded broker is named after the member plus the suffix `-private`, which is removed here. */
+/**
+ * Returns a broker's display name. A member's embedded broker is named after the member plus the suffix
+ * `-private`, which is removed here.
+ */
 export function brokerDisplayName(name: string): string {
   return name.replace(/-private$/, "");
 }
@@ -150,7 +192,11 @@ function toServiceOverview({
   };
 }
 
-/** Whether a presence report (a service's periodic heartbeat) belongs to the given service. The service's process is compared only if it is known: standby backup agents are known by name alone, from the active agent's report. */
+/**
+ * Whether a presence report (a service's periodic heartbeat) belongs to the given service. The service's
+ * process is compared only if it is known: standby backup agents are known by name alone, from the active
+ * agent's report.
+ */
 function isPresenceOfService(presence: ServicePresence, { service, process }: SeenService): boolean {
   return (
     presence.kind === service.kind &&
@@ -235,27 +281,40 @@ function listReportedServices(
   ];
 }
 
-/** Returns the address at which applications reach a broker. A member's own services connect to its embedded broker at an internal port, so only the report of that member's gateway has the public address. */
+/**
+ * Returns the address at which applications reach a broker. A member's own services connect to its embedded
+ * broker at an internal port, so only the report of that member's gateway has the public address.
+ */
 function applicationAddressOf(
   { name, address }: BrokerFacts,
   gateways: readonly StatusReports["gateway"][],
 ): string | undefined {
-  const owningGateway = gateways.find(({ process, ownBrokerUrls }) => ownBrokerUrls && process.broker?.name === name);
-  if (owningGateway?.ownBrokerUrls) return formatUrlsWithHost(owningGateway.ownBrokerUrls, owningGateway.process.host) || undefined;
+  const owningGateway = gateways.find(
+    ({ process, ownBrokerUrls }) => ownBrokerUrls && process.broker?.name === name,
+  );
+  if (owningGateway?.ownBrokerUrls)
+    return formatUrlsWithHost(owningGateway.ownBrokerUrls, owningGateway.process.host) || undefined;
   const mayBeInternal = name.endsWith(PRIVATE_BROKER_SUFFIX) && address.startsWith("127.0.0.1:");
   return mayBeInternal ? undefined : address;
 }
 
-/** Whether `newer` is the restarted process of the service `older`. Both can appear at once, because a restarted process reports under a new id and the old status report is kept for a while. */
+/**
+ * Whether `newer` is the restarted process of the service `older`. Both can appear at once, because a
+ * restarted process reports under a new id and the old status report is kept for a while.
+ */
 function isRestartOf(newer: SeenService, older: SeenService): boolean {
-  const hasOlderStoppedReporting = newer.lastSeenAt - older.lastSeenAt > UNRESPONSIVE_AFTER_MS[older.service.kind];
+  const hasOlderStoppedReporting =
+    newer.lastSeenAt - older.lastSeenAt > UNRESPONSIVE_AFTER_MS[older.service.kind];
   return (
     serviceKey(newer.service) === serviceKey(older.service) &&
     (hasOlderStoppedReporting || (newer.service.startedAt ?? 0) > older.lastSeenAt + 1000)
   );
 }
 
-/** Returns a key that identifies a service. A broker's key leaves out the address, because different services may reach the same broker at different addresses. */
+/**
+ * Returns a key that identifies a service. A broker's key leaves out the address, because different services
+ * may reach the same broker at different addresses.
+ */
 function serviceKey({ kind, name, address }: ServiceOverview): string {
   return [kind, name, kind === "gateway" || kind === "fan-out" ? address : ""].join();
 }
@@ -264,7 +323,10 @@ function formatCount(count: number, noun: string): string {
   return `${numberText(count)} ${noun}${count === 1 ? "" : "s"}`;
 }
 
-/** Joins URLs with commas. A wildcard address such as 0.0.0.0 tells the reader nothing, so it is replaced with the host name. */
+/**
+ * Joins URLs with commas. A wildcard address such as 0.0.0.0 tells the reader nothing, so it is replaced with
+ * the host name.
+ */
 function formatUrlsWithHost(urls: readonly string[], host: string): string {
   return urls.join(", ").replaceAll(/(?<=\/\/)(0\.0\.0\.0|\[::\])/g, () => host);
 }

@@ -29,7 +29,8 @@ export function buildOverview(
   const highestCommitIndex = maxOf([0, ...statuses.map(({ commitIndex }) => commitIndex)]);
   // A deposed leader may still believe that it leads, so the leader with the highest term is chosen.
   const [leader] = statuses.filter((each) => each.leader === each.memberId).sort((a, b) => b.term - a.term);
-  const spareMemberIds = parseNewestReports("machine", mostUpToDateStatus(statuses)?.notes ?? [])[0]?.spares ?? [];
+  const spareMemberIds =
+    parseNewestReports("machine", mostUpToDateStatus(statuses)?.notes ?? [])[0]?.spares ?? [];
   const {
     absences = {},
     silentMs = {},
@@ -38,7 +39,8 @@ export function buildOverview(
   const memberOverviews = members.map(({ id, name, clientUrls, peerUrls, role, isStandby }) => {
     const status = statuses.find(({ memberId }) => memberId === id);
     const unresponsiveMs = status ? undefined : silentMs[hexId(id)];
-    // If the member responded, take its site from its own report. Otherwise take it from the reports of the other members.
+    // If the member responded, take its site from its own report. Otherwise take it from the reports of the
+    // other members.
     const [site] = (status ? [status] : statuses).flatMap(
       ({ notes }) => parseNewestReports("machine", notes)[0]?.sites[hexId(id)] ?? [],
     );

@@ -30,7 +30,10 @@ export class QueueSampler {
   };
 }
 
-/** Adds the age of the oldest waiting job to a work queue's counts. A delayed job counts as waiting from its due time, even if no worker has moved it to the ready state yet. */
+/**
+ * Adds the age of the oldest waiting job to a work queue's counts. A delayed job counts as waiting from its
+ * due time, even if no worker has moved it to the ready state yet.
+ */
 export function withOldestJobAge(
   { readyRevision, dueTime = Infinity, ...jobCounts }: CountedQueue,
   times: readonly RevisionTime[],

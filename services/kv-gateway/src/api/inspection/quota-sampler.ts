@@ -10,11 +10,22 @@ import { NAMES_MAX } from "../../middleware/metrics/named-totals";
 
 const { QuotaListRequest, QuotaListResponse } = quorate.api.v1;
 
-/** After a sample, the sampler pauses this long for each page of quotas that it read. So the load on the members stays constant, however many quotas exist. */
+/**
+ * After a sample, the sampler pauses this long for each page of quotas that it read. So the load on the
+ * members stays constant, however many quotas exist.
+ */
 const PAGE_PAUSE_MS = 1000;
-/** While no quota exists and none is changed, the sampler waits this many pauses of `PAGE_PAUSE_MS` between two samples. */
+/**
+ * While no quota exists and none is changed, the sampler waits this many pauses of `PAGE_PAUSE_MS` between
+ * two samples.
+ */
 const PAUSES_BETWEEN_IDLE_SAMPLES = 30;
-const SAMPLER_CONTEXT = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM_CALLER, mayLag: true } as const;
+const SAMPLER_CONTEXT = {
+  timeoutMs: Infinity,
+  requireLeader: false,
+  caller: SYSTEM_CALLER,
+  mayLag: true,
+} as const;
 
 /** Reads the usage of all quotas periodically, for overviews and metrics. */
 export class QuotaSampler {
@@ -47,7 +58,8 @@ export class QuotaSampler {
     this.#timer = setAlignedTimer(this.clock, PAGE_PAUSE_MS, () => {
       if (pauseCount > 1) return this.#scheduleNextSample(pauseCount - 1);
       this.#remainingIdlePauses -= 1;
-      if (this.#remainingIdlePauses > 0 && this.#lastSeenChangeCount === this.guard.changeCount) return this.#scheduleNextSample(1);
+      if (this.#remainingIdlePauses > 0 && this.#lastSeenChangeCount === this.guard.changeCount)
+        return this.#scheduleNextSample(1);
       this.#lastSeenChangeCount = this.guard.changeCount;
       this.#readQuotaPage(EMPTY_BYTES, [], 1);
     });
@@ -56,20 +68,24 @@ export class QuotaSampler {
   /** Reads the quotas page by page. After a failure, the last sample is kept. */
   #readQuotaPage(from: Uint8Array, gauges: QuotaGauge[], pageCount: number): void {
     this.#remainingIdlePauses = 0;
-    this.listQuotas(QuotaListRequest.encode({ from, serializable: true }).finish(), SAMPLER_CONTEXT, (outcome) => {
-      if (this.#isClosed) return;
-      const page = outcome.kind === "ok" ? tryDecode(decodePage, outcome.bytes) : undefined;
-      if (page === undefined) return this.#scheduleNextSample(pageCount);
-      pushAll(gauges, guardTelemetry("metrics", () => this.#toGauges(page.quotas)) ?? []);
-      if (page.next.length > 0) return this.#readQuotaPage(copyBytes(page.next), gauges, pageCount + 1);
-      const sorted = sortByUtilization(gauges);
-      this.mostUtilized = sorted.slice(0, NAMES_MAX);
-      this.peakUtilization = new Map(
-        sorted.toReversed().map(({ resource, used, limit }) => [resource, used / limit]),
-      );
-      if (gauges.length === 0) this.#remainingIdlePauses = PAUSES_BETWEEN_IDLE_SAMPLES;
-      this.#scheduleNextSample(pageCount);
-    });
+    this.listQuotas(
+      QuotaListRequest.encode({ from, serializable: true }).finish(),
+      SAMPLER_CONTEXT,
+      (outcome) => {
+        if (this.#isClosed) return;
+        const page = outcome.kind === "ok" ? tryDecode(decodePage, outcome.bytes) : undefined;
+        if (page === undefined) return this.#scheduleNextSample(pageCount);
+        pushAll(gauges, guardTelemetry("metrics", () => this.#toGauges(page.quotas)) ?? []);
+        if (page.next.length > 0) return this.#readQuotaPage(copyBytes(page.next), gauges, pageCount + 1);
+        const sorted = sortByUtilization(gauges);
+        this.mostUtilized = sorted.slice(0, NAMES_MAX);
+        this.peakUtilization = new Map(
+          sorted.toReversed().map(({ resource, used, limit }) => [resource, used / limit]),
+        );
+        if (gauges.length === 0) this.#remainingIdlePauses = PAUSES_BETWEEN_IDLE_SAMPLES;
+        this.#scheduleNextSample(pageCount);
+      },
+    );
   }
 
   #toGauges(quotas: readonly quorate.api.v1.Quota.$Properties[]): QuotaGauge[] {

@@ -1,4 +1,7 @@
-// Separate services are gateways, fan-outs and backup agents that run outside a member's process. No configuration lists them. Instead each sends a periodic presence report (a heartbeat), and the members remember the senders. This file decides which unresponsive services an operator should still be warned about. All times are ages, so clocks of different hosts are never compared.
+// Separate services are gateways, fan-outs and backup agents that run outside a member's process. No
+// configuration lists them. Instead each sends a periodic presence report (a heartbeat), and the members
+// remember the senders. This file decides which unresponsive services an operator should still be warned
+// about. All times are ages, so clocks of different hosts are never compared.
 import {
   PRESENCE_INTERVAL_MS,
   type BackupRecency,
@@ -9,17 +12,32 @@ import {
 import type { StatusReportWithAge } from "@quorate/wire";
 import { parseNewestReports, newestReports } from "./status-reports";
 
-/** The latest presence report (a periodic heartbeat) of a service that runs outside a member's process, with the report's age. */
-export type ServicePresence = StatusReports["presence"] & { readonly ageMs: number; readonly ageSeconds: number };
+/**
+ * The latest presence report (a periodic heartbeat) of a service that runs outside a member's process, with
+ * the report's age.
+ */
+export type ServicePresence = StatusReports["presence"] & {
+  readonly ageMs: number;
+  readonly ageSeconds: number;
+};
 
 const UNRESPONSIVE_AFTER_MS = 3.5 * PRESENCE_INTERVAL_MS;
-/** How long a dead process is still reported after a process with another name has started. The new process may replace the dead one, as in a Kubernetes Deployment, but it may also be an additional instance. */
+/**
+ * How long a dead process is still reported after a process with another name has started. The new process
+ * may replace the dead one, as in a Kubernetes Deployment, but it may also be an additional instance.
+ */
 const REPORT_REPLACED_FOR_MS = 10 * 60_000;
-/** The default service names. Unrelated processes share them, so an equal name doesn't show that one process is a restart of another. */
+/**
+ * The default service names. Unrelated processes share them, so an equal name doesn't show that one process
+ * is a restart of another.
+ */
 const DEFAULT_NAMES = ["kv-gateway", "watch-fanout", "backup-agent"];
 const SERVICE_KIND_BY_REPORT = { gateway: "gateway", fanout: "fan-out", backups: "backup agent" } as const;
 
-/** The gateways, fan-outs and backup agents that run outside a member's process, as known from their presence reports (heartbeats). */
+/**
+ * The gateways, fan-outs and backup agents that run outside a member's process, as known from their presence
+ * reports (heartbeats).
+ */
 export class SeparateServices {
   readonly all: readonly ServicePresence[];
   readonly running: readonly ServicePresence[];
@@ -27,7 +45,8 @@ export class SeparateServices {
   readonly dead: readonly ServicePresence[];
 
   constructor(private readonly reports: readonly StatusReportWithAge[]) {
-    // A service's final report, which says that it has stopped, may have the same age as the report before it. So look for `hasStopped` in all reports, not only in the newest.
+    // A service's final report, which says that it has stopped, may have the same age as the report before
+    // it. So look for `hasStopped` in all reports, not only in the newest.
     const stoppedSenders = new Set(
       reports
         .filter((report) => parseNewestReports("presence", [report])[0]?.hasStopped)
@@ -42,7 +61,10 @@ export class SeparateServices {
     this.dead = findUnreplacedDeadServices(this.all);
   }
 
-  /** The status reports, except those of services that have exited. The members keep the reports of an exited service for a while, but they are stale. */
+  /**
+   * The status reports, except those of services that have exited. The members keep the reports of an exited
+   * service for a while, but they are stale.
+   */
   get currentReports(): StatusReportWithAge[] {
     return this.reports.filter((report) => {
       if (!Object.hasOwn(SERVICE_KIND_BY_REPORT, report.kind)) return true;
@@ -55,7 +77,10 @@ export class SeparateServices {
     });
   }
 
-  /** The newest backup and the newest backup verification that any backup agent has reported, including agents that no longer run. */
+  /**
+   * The newest backup and the newest backup verification that any backup agent has reported, including agents
+   * that no longer run.
+   */
   get backups(): BackupRecency | undefined {
     const reports = this.all.flatMap(({ backups }) => backups ?? []);
     if (reports.length === 0) return undefined;
@@ -67,7 +92,10 @@ export class SeparateServices {
     };
   }
 
-  /** Returns the credentials of the services. A dead service's credential is included only if it had expired when the service stopped reporting, because the expiry is then the likely cause of death. */
+  /**
+   * Returns the credentials of the services. A dead service's credential is included only if it had expired
+   * when the service stopped reporting, because the expiry is then the likely cause of death.
+   */
   credentials(time: number): OwnedCredential[] {
     return [...this.running, ...this.dead].flatMap((each) =>
       each.credentials
@@ -85,13 +113,19 @@ function isRunning({ hasStopped, ageMs }: ServicePresence): boolean {
   return !hasStopped && ageMs <= UNRESPONSIVE_AFTER_MS;
 }
 
-/** Returns the dead services that haven't been replaced. Each process that started later counts as the replacement of at most one process that exited. The likeliest pairs are matched first, so that the restart of one service doesn't hide the death of another. */
+/**
+ * Returns the dead services that haven't been replaced. Each process that started later counts as the
+ * replacement of at most one process that exited. The likeliest pairs are matched first, so that the restart
+ * of one service doesn't hide the death of another.
+ */
 function findUnreplacedDeadServices(all: readonly ServicePresence[]): ServicePresence[] {
   const msSinceStart = ({ ageMs, uptimeMs }: ServicePresence): number => ageMs + uptimeMs;
   // `all` is sorted so that the most recent exit comes first.
   const unmatchedExits = new Set(all.filter((each) => !isRunning(each)));
   const unmatchedStarts = new Set(all.toSorted((a, b) => msSinceStart(b) - msSinceStart(a)));
-  const matchReplacements = (canReplace: (old: ServicePresence, next: ServicePresence) => boolean): ServicePresence[] =>
+  const matchReplacements = (
+    canReplace: (old: ServicePresence, next: ServicePresence) => boolean,
+  ): ServicePresence[] =>
     [...unmatchedExits].filter((old) => {
       const next = [...unmatchedStarts].find(
         (each) => each.kind === old.kind && msSinceStart(each) < old.ageMs && canReplace(old, each),

@@ -1,7 +1,10 @@
 import { topWatchers, type NamedWatchers, type StatusReports } from "@quorate/inspection";
 import type { StatusReportWithAge } from "@quorate/wire";
 
-/** Caches parsed status reports. Building one overview reads each report several times, and a busy gateway's report is large. */
+/**
+ * Caches parsed status reports. Building one overview reads each report several times, and a busy gateway's
+ * report is large.
+ */
 const PARSE_CACHE = new WeakMap<StatusReportWithAge, unknown>();
 
 /**
@@ -27,7 +30,10 @@ export function parseNewestReports<Kind extends keyof StatusReports>(
   }));
 }
 
-/** The maximum age of a fan-out's status report whose watchers are still counted. A fan-out reports every second. If its report is older, its clients have moved to another fan-out. */
+/**
+ * The maximum age of a fan-out's status report whose watchers are still counted. A fan-out reports every
+ * second. If its report is older, its clients have moved to another fan-out.
+ */
 const FANOUT_REPORT_SECONDS_MAX = 3;
 
 /** Adds up the watchers of NATS clients in the status reports of the fan-outs. */

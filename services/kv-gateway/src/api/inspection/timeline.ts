@@ -7,14 +7,20 @@ import {
 } from "@quorate/inspection";
 import type { StatusWithTimeline } from "@quorate/wire";
 
-/** Merges the cluster events that the members have recorded, so that an event appears no matter which member observed it. */
+/**
+ * Merges the cluster events that the members have recorded, so that an event appears no matter which member
+ * observed it.
+ */
 export function mergeEvents(statuses: readonly StatusWithTimeline[], isRoot: boolean): ClusterEvent[] {
   return visibleEvents(mergeEventRecords(parseTimelines(statuses).flatMap(({ events = [] }) => events)), {
     isRoot,
   });
 }
 
-/** Merges the members' estimates of when each revision was written. Each estimate is a time interval, and the narrowest one per revision is kept. The result is sorted by revision. */
+/**
+ * Merges the members' estimates of when each revision was written. Each estimate is a time interval, and the
+ * narrowest one per revision is kept. The result is sorted by revision.
+ */
 export function mergeRevisionTimes(statuses: readonly StatusWithTimeline[]): RevisionTime[] {
   const widthOf = ({ earliest, latest }: RevisionTime): number => latest - earliest;
   return parseTimelines(statuses)

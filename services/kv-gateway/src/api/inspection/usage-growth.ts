@@ -25,14 +25,18 @@ export class UsageGrowth {
   record(usage: Usage, now: number): void {
     const { name } = usage.total;
     const samples = this.#unexpiredSamples(name, now);
-    if (now - (samples.at(-1)?.sampledAt ?? -Infinity) >= SAMPLE_SPACING_MS) samples.push({ sampledAt: now, usage });
+    if (now - (samples.at(-1)?.sampledAt ?? -Infinity) >= SAMPLE_SPACING_MS)
+      samples.push({ sampledAt: now, usage });
     this.#samples.delete(name);
     this.#samples.set(name, samples);
     const [leastRecentlyUsedPrefix] = this.#samples.keys();
     if (this.#samples.size > PREFIXES_MAX) this.#samples.delete(leastRecentlyUsedPrefix!);
   }
 
-  /** Adds a `growth` field to each key or prefix in `usage`. The growth is measured against the oldest sample from which its earlier size is known. */
+  /**
+   * Adds a `growth` field to each key or prefix in `usage`. The growth is measured against the oldest sample
+   * from which its earlier size is known.
+   */
   withGrowth(usage: Usage, now: number): Usage {
     const samples = [...this.#samples.keys()]
       .filter((prefix) => usage.total.name.startsWith(prefix))
@@ -58,7 +62,10 @@ export class UsageGrowth {
   }
 }
 
-/** Returns the size that the key or prefix `entry` had in an earlier usage sample, or `undefined` if that sample doesn't show it. */
+/**
+ * Returns the size that the key or prefix `entry` had in an earlier usage sample, or `undefined` if that
+ * sample doesn't show it.
+ */
 function findEarlierSize(
   { total, entries, next }: Usage,
   entry: UsageEntry,

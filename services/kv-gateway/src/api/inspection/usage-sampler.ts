@@ -9,7 +9,10 @@ const SAMPLE_INTERVAL_MS = 60_000;
 const RETRY_MS = 5000;
 const USAGE_ENTRIES_MAX = 30;
 
-/** Measures the space usage of the largest prefixes once a minute. The sizes are exported as metrics, and also serve as the baseline from which a later usage request computes growth. */
+/**
+ * Measures the space usage of the largest prefixes once a minute. The sizes are exported as metrics, and also
+ * serve as the baseline from which a later usage request computes growth.
+ */
 export class UsageSampler {
   /** The prefixes of the last sample. */
   rows: readonly UsageRow[] = [];
@@ -42,13 +45,18 @@ export class UsageSampler {
       .sort((a, b) => b.bytes - a.bytes)
       .slice(0, NAMES_MAX);
     if (this.#isClosed) return;
-    this.#timer = this.clock.setTimer(rows.length > 1 ? SAMPLE_INTERVAL_MS : RETRY_MS, () => void this.#sample());
+    this.#timer = this.clock.setTimer(
+      rows.length > 1 ? SAMPLE_INTERVAL_MS : RETRY_MS,
+      () => void this.#sample(),
+    );
   }
 
   #measure(prefix: string): Promise<Usage> {
     return new Promise((resolve, reject) =>
-      this.api.measureUsage({ prefix: parseKeyText(prefix), from: EMPTY_BYTES }, SAMPLE_INTERVAL_MS, (result) =>
-        "code" in result ? reject(result) : resolve(result),
+      this.api.measureUsage(
+        { prefix: parseKeyText(prefix), from: EMPTY_BYTES },
+        SAMPLE_INTERVAL_MS,
+        (result) => ("code" in result ? reject(result) : resolve(result)),
       ),
     );
   }

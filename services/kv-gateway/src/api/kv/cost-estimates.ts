@@ -1,7 +1,10 @@
 import type { KeyRequest } from "../../call/routed-call";
 import { isSingleKey, type RequestOp } from "@quorate/mvcc";
 
-/** Counts the puts with `ignore_value` in a request. Each of them rewrites the key's existing value. For a transaction, the branch with more such puts is counted. */
+/**
+ * Counts the puts with `ignore_value` in a request. Each of them rewrites the key's existing value. For a
+ * transaction, the branch with more such puts is counted.
+ */
 export function countIgnoreValuePuts(request: KeyRequest): number {
   if (!("compare" in request)) return "ignoreValue" in request && request.ignoreValue ? 1 : 0;
   return Math.max(sumOf(request.success, countIgnoreValuePuts), sumOf(request.failure, countIgnoreValuePuts));

@@ -36,19 +36,40 @@ import { NO_NAME, PrefixNames } from "../../middleware/metrics/prefix-names";
 import type { ReportedSpace, LeaderTracker } from "../../routing/leader-tracker";
 import { RecentWrites, type WriteTotals } from "./recent-writes";
 
-/** The maximum size of a write at the moment when the store's free space has shrunk to the reserve (the space kept for clients that write little). The limit falls steeply as the reserve is used up. */
+/**
+ * The maximum size of a write at the moment when the store's free space has shrunk to the reserve (the space
+ * kept for clients that write little). The limit falls steeply as the reserve is used up.
+ */
 const WRITE_BYTES_MAX_AT_RESERVE = 2 * 1024 * 1024;
-/** The lower bound of the size limit for a write. It is the smaller of `bytes` and `fractionMax` times the free space. */
+/**
+ * The lower bound of the size limit for a write. It is the smaller of `bytes` and `fractionMax` times the
+ * free space.
+ */
 const WRITE_LIMIT_FLOOR = { bytes: 1024, fractionMax: 1 / 256 };
-/** When less than this fraction of the reserved space is left, the guard's second stage begins. It also refuses clients that spread heavy writes over many prefixes or connections. */
+/**
+ * When less than this fraction of the reserved space is left, the guard's second stage begins. It also
+ * refuses clients that spread heavy writes over many prefixes or connections.
+ */
 const SECOND_STAGE_RESERVE_FRACTION = 0.8;
-/** The minimum period for which a client's writes are remembered. With a shorter period, the guard would forget a client between two bursts of writes. */
+/**
+ * The minimum period for which a client's writes are remembered. With a shorter period, the guard would
+ * forget a client between two bursts of writes.
+ */
 const RECENT_WRITES_PERIOD_MS_MIN = 10_000;
-/** The maximum time for which a completed write is subtracted from the free space that the leader last reported. A limit is needed because the leader sends a new report only after a large change. */
+/**
+ * The maximum time for which a completed write is subtracted from the free space that the leader last
+ * reported. A limit is needed because the leader sends a new report only after a large change.
+ */
 const UNREPORTED_WRITE_MS_MAX = 1000;
-/** A write that is smaller than this fraction of the free space is too small to matter. It is removed from the pending bytes as soon as it completes, without waiting for the leader's next space report. */
+/**
+ * A write that is smaller than this fraction of the free space is too small to matter. It is removed from the
+ * pending bytes as soon as it completes, without waiting for the leader's next space report.
+ */
 const TRACKED_WRITE_FRACTION_MIN = 2 ** -16;
-/** With less free space than this, the store counts as nearly full: a few batches of puts with `ignore_value`, which rewrite existing values, could fill it. */
+/**
+ * With less free space than this, the store counts as nearly full: a few batches of puts with `ignore_value`,
+ * which rewrite existing values, could fill it.
+ */
 const NEARLY_FULL_BYTES = 512 * 1024 * 1024;
 const RETRY_MS_MIN = 100;
 /**
@@ -67,7 +88,10 @@ export class HistoryGuard {
    * the free space doesn't include yet. These are the writes in flight, and those in `#unreportedWrites`.
    */
   #pendingBytes = 0;
-  /** The completed writes that the leader's last report of the free space doesn't include yet, oldest first. A write's response arrives before the report that includes the write. */
+  /**
+   * The completed writes that the leader's last report of the free space doesn't include yet, oldest first. A
+   * write's response arrives before the report that includes the write.
+   */
   readonly #unreportedWrites = new Deque<{
     readonly bytes: number;
     readonly revision: number;
@@ -88,17 +112,22 @@ export class HistoryGuard {
     return (this.routing.tracker.storeSpace?.freeBytes ?? Infinity) < NEARLY_FULL_BYTES;
   }
 
-  /** Checks a write that may add data, and returns the failure if the write is refused. The caller must call {@link ended} when the write has ended. */
+  /**
+   * Checks a write that may add data, and returns the failure if the write is refused. The caller must call
+   * {@link ended} when the write has ended.
+   */
   checkWrite(call: RoutedCall, context: CallContext): RequestFailure | undefined {
     const { storeSpace: space } = this.routing.tracker;
     if (space === undefined) return undefined;
-    // The store is already full, but this write of a work queue's worker is flagged as allowed to exceed the storage quota by a margin. The leader enforces that margin.
+    // The store is already full, but this write of a work queue's worker is flagged as allowed to exceed the
+    // storage quota by a margin. The leader enforces that margin.
     if (space.freeBytes === 0 && hasQuotaMarginFlag(call.bytes)) return undefined;
     this.#forgetReportedWrites(space, call.startedAt);
     const bytes = estimateStoredBytes(call.bytes.length);
     const historyBytes = space.historyBytes + this.#pendingBytes;
     const reserveBytes = reservedStoreBytes(space);
-    // The leader itself refuses writes that would use the second half of the reserve. So the pending writes can't reduce the free space below half of the reserve.
+    // The leader itself refuses writes that would use the second half of the reserve. So the pending writes
+    // can't reduce the free space below half of the reserve.
     const remainingBytes =
       Math.max(space.freeBytes - this.#pendingBytes, Math.min(space.freeBytes, reserveBytes / 2)) - bytes;
     // Writes are tracked per client only once the history is larger than the remaining free space.
@@ -146,7 +175,10 @@ export class HistoryGuard {
     else this.#pendingBytes -= bytes;
   }
 
-  /** Accounts for the existing values that a write with `ignore_value` has stored again. The size of the request didn't include them. */
+  /**
+   * Accounts for the existing values that a write with `ignore_value` has stored again. The size of the
+   * request didn't include them.
+   */
   recordRewrittenValues(call: RoutedCall): void {
     const { storeSpace: space } = this.routing.tracker;
     if (space === undefined) return;
@@ -176,7 +208,11 @@ export class HistoryGuard {
     }
   }
 
-  #refuseWrite({ keptMs, waitMs, since }: ReportedSpace, prefix: string, isOffender: boolean): RequestFailure {
+  #refuseWrite(
+    { keptMs, waitMs, since }: ReportedSpace,
+    prefix: string,
+    isOffender: boolean,
+  ): RequestFailure {
     this.limitReached("history");
     const retryMs = Math.ceil(Math.max(RETRY_MS_MIN, since + waitMs - this.clock.now()));
     const prefixText = prefix === NO_NAME ? "" : ` under ${prefix}`;
@@ -189,7 +225,11 @@ export class HistoryGuard {
   }
 }
 
-/** Returns the client name and the host name under which a write is counted. An authenticated client is counted by its user name only. Without a user, each service or connection counts as a client, because one host may run many programs. The write is then also counted for the host. */
+/**
+ * Returns the client name and the host name under which a write is counted. An authenticated client is
+ * counted by its user name only. Without a user, each service or connection counts as a client, because one
+ * host may run many programs. The write is then also counted for the host.
+ */
 function writerNames([userOrHost, connection]: FlowKey): readonly [client: string, host?: string] {
   return isUser(userOrHost) ? [userOrHost] : [connection, userOrHost];
 }
@@ -206,12 +246,22 @@ function isLargeWriter(
   reserveFraction: number,
 ): boolean {
   if (recentWrites.prefixBytes + bytes > remainingBytes) return true;
-  // A client may spread its writes over many prefixes, so that no single prefix is over the limit. Then the client's total is checked. Only its busy prefixes are refused: those with at least half of its average bytes per prefix.
-  const isBusyPrefix = 2 * (recentWrites.prefixBytes + bytes) * recentWrites.prefixes >= recentWrites.clientBytes;
-  return reserveFraction < SECOND_STAGE_RESERVE_FRACTION && recentWrites.clientBytes > remainingBytes && isBusyPrefix;
+  // A client may spread its writes over many prefixes, so that no single prefix is over the limit. Then the
+  // client's total is checked. Only its busy prefixes are refused: those with at least half of its average
+  // bytes per prefix.
+  const isBusyPrefix =
+    2 * (recentWrites.prefixBytes + bytes) * recentWrites.prefixes >= recentWrites.clientBytes;
+  return (
+    reserveFraction < SECOND_STAGE_RESERVE_FRACTION &&
+    recentWrites.clientBytes > remainingBytes &&
+    isBusyPrefix
+  );
 }
 
-/** Whether a write belongs to a flood of writes that one host spreads over many connections. A write of less than half the host's average size is assumed to come from another program on that host. */
+/**
+ * Whether a write belongs to a flood of writes that one host spreads over many connections. A write of less
+ * than half the host's average size is assumed to come from another program on that host.
+ */
 function isPartOfFlood(
   hostWrites: WriteTotals,
   bytes: number,
@@ -240,7 +290,10 @@ function isTooLarge(bytes: number, remainingBytes: number, reserveFraction: numb
   );
 }
 
-/** Estimates the space that a write takes in the store. A value of up to 1 KiB is stored twice, under its key and in its history event, until that event is compacted. */
+/**
+ * Estimates the space that a write takes in the store. A value of up to 1 KiB is stored twice, under its key
+ * and in its history event, until that event is compacted.
+ */
 function estimateStoredBytes(requestBytes: number): number {
   return requestBytes + Math.min(requestBytes, 1024) + 64;
 }

@@ -35,10 +35,17 @@ import type { SliceOptions, SliceReader } from "./range-slices";
 import { touchesManyKeys } from "../../routing/call-costs";
 import { UnaryRange } from "./unary-range";
 
-/** The batch cost that is assumed for an operation whose work can't be derived from its request size, such as a put with `ignore_value`. A batch can hold at most 16 such operations. */
+/**
+ * The batch cost that is assumed for an operation whose work can't be derived from its request size, such as
+ * a put with `ignore_value`. A batch can hold at most 16 such operations.
+ */
 const UNKNOWN_WORK_COST = BATCH_COST.max / 16;
 
-/** The batch cost that is assumed for a put with `ignore_value` if the previous write of that kind was cheap, as when a queue's worker takes small jobs. A batch can hold 128 such puts, so it rewrites no more values than one transaction can. */
+/**
+ * The batch cost that is assumed for a put with `ignore_value` if the previous write of that kind was cheap,
+ * as when a queue's worker takes small jobs. A batch can hold 128 such puts, so it rewrites no more values
+ * than one transaction can.
+ */
 const SMALL_VALUE_COST = BATCH_COST.max / 128;
 
 /** One reader actor for linearizable reads and one for serializable reads. */
@@ -48,13 +55,24 @@ export interface ReaderPair {
 }
 
 export interface KvReaders extends ReaderPair {
-  /** The readers for ranges that may be large. These are kept apart from small reads, because all calls in a batch wait for the batch's whole response. */
+  /**
+   * The readers for ranges that may be large. These are kept apart from small reads, because all calls in a
+   * batch wait for the batch's whole response.
+   */
   readonly long: ReaderPair;
-  /** The readers for retrying a read that a member deferred, because the read is too long to run in one step. */
+  /**
+   * The readers for retrying a read that a member deferred, because the read is too long to run in one step.
+   */
   readonly stepped: ReaderPair;
-  /** The readers for reads that accept stale data. These are kept apart, so that they are not batched with reads that wait for a member to catch up. */
+  /**
+   * The readers for reads that accept stale data. These are kept apart, so that they are not batched with
+   * reads that wait for a member to catch up.
+   */
   readonly lagging: ReaderPair;
-  /** The reader for the range requests that a work queue's workers send to poll for jobs. These reads skip ReadIndex, because their results are only hints. */
+  /**
+   * The reader for the range requests that a work queue's workers send to poll for jobs. These reads skip
+   * ReadIndex, because their results are only hints.
+   */
   readonly jobPolls: ActorRef<ReadCall>;
 }
 
@@ -224,12 +242,15 @@ export class KvApi implements SliceReader {
     call.assumedCost = request === undefined ? 0 : UNKNOWN_WORK_COST * countRangeCompares(request);
     if (touchesManyKeys(call)) call.assumedCostUnlessCheap = UNKNOWN_WORK_COST;
     if (ignoreValuePuts > 0) {
-      // A put with `ignore_value` rewrites the existing value, and only the response reveals that value's size. So the limits are checked as late as possible, just before the put is sent. By then the sizes from earlier responses have been counted.
+      // A put with `ignore_value` rewrites the existing value, and only the response reveals that value's
+      // size. So the limits are checked as late as possible, just before the put is sent. By then the sizes
+      // from earlier responses have been counted.
       call.checkBeforeSend = () => this.#checkLimits(call, context, addsData);
       const isNearLimit =
         history.isNearlyFull || rates?.appliesTo(toPutOrTxnOp(request), context.caller) === true;
       const isLikelySmallValue = ignoreValuePuts === 1 && !isNearLimit;
-      // Near a space or rate limit, a batch of several such writes could exceed the limit. So each write is given the cost of a full batch.
+      // Near a space or rate limit, a batch of several such writes could exceed the limit. So each write is
+      // given the cost of a full batch.
       call.assumedCostUnlessCheap = isNearLimit ? BATCH_COST.max : call.assumedCost + UNKNOWN_WORK_COST;
       call.assumedCost += isLikelySmallValue ? SMALL_VALUE_COST : ignoreValuePuts * UNKNOWN_WORK_COST;
     }
@@ -248,7 +269,10 @@ export class KvApi implements SliceReader {
   }
 }
 
-/** Wraps a put or a transaction as a `RequestOp`. Any other request can't put a key, and becomes the operation "none". */
+/**
+ * Wraps a put or a transaction as a `RequestOp`. Any other request can't put a key, and becomes the operation
+ * "none".
+ */
 function toPutOrTxnOp(request: KeyRequest | undefined): RequestOp {
   if (request !== undefined && "compare" in request) return { kind: "txn", request };
   return request !== undefined && "value" in request ? { kind: "put", request } : { kind: "none" };

@@ -8,12 +8,16 @@ import type { MemberDirectory } from "../../routing/member-directory";
 import { NODE_TIMEOUT_MS, type NodeQueries } from "../../routing/node-queries";
 
 /** The request of `etcdctl endpoint health`. */
-const HEALTH_PROBE_REQUEST = Uint8Array.from(etcdserverpb.RangeRequest.encode({ key: utf8("health") }).finish());
+const HEALTH_PROBE_REQUEST = Uint8Array.from(
+  etcdserverpb.RangeRequest.encode({ key: utf8("health") }).finish(),
+);
 
 /**
- * Wraps the Range method so that `etcdctl endpoint health` fails at a learner, as in etcd. A rolling update then waits until the learner is a voter. All other requests are served.
+ * Wraps the Range method so that `etcdctl endpoint health` fails at a learner, as in etcd. A rolling update
+ * then waits until the learner is a voter. All other requests are served.
  *
- * @param range The Range method, including its permission check. The permission check must run after the learner check, because etcdctl counts "permission denied" as healthy.
+ * @param range The Range method, including its permission check. The permission check must run after the
+ *   learner check, because etcdctl counts "permission denied" as healthy.
  */
 export function withLearnerHealthCheck(
   range: ApiMethod,
@@ -25,17 +29,23 @@ export function withLearnerHealthCheck(
     readonly directory: Pick<MemberDirectory, "homeMember" | "isLearner">;
   },
 ): ApiMethod {
-  /** The gateway's home member (the member whose id and status it reports), once that member is confirmed to be a voter. */
+  /**
+   * The gateway's home member (the member whose id and status it reports), once that member is confirmed to
+   * be a voter.
+   */
   let confirmedVoter: MemberId | undefined;
   return (request, context, done) => {
     const { homeMember } = directory;
-    if (homeMember === undefined || !equalBytes(request, HEALTH_PROBE_REQUEST)) return range(request, context, done);
-    // Forget the confirmation if the member is a learner again, which happens only in a switchover between sites.
+    if (homeMember === undefined || !equalBytes(request, HEALTH_PROBE_REQUEST))
+      return range(request, context, done);
+    // Forget the confirmation if the member is a learner again, which happens only in a switchover between
+    // sites.
     if (directory.isLearner(homeMember)) confirmedVoter = undefined;
     if (confirmedVoter === homeMember) return range(request, context, done);
     let call: Abandonable | undefined;
     let isAbandoned = false;
-    // Ask the member itself. The gateway's cached member list may be seconds old, and may mistake a newly started learner for a voter.
+    // Ask the member itself. The gateway's cached member list may be seconds old, and may mistake a newly
+    // started learner for a voter.
     queries.status(homeMember, NODE_TIMEOUT_MS, (status) => {
       if (status?.members.some((member) => member.id === homeMember && hasVote(member)) === true)
         confirmedVoter = homeMember;

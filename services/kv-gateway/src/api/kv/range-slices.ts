@@ -11,7 +11,10 @@ import type { CallOutcome, ReadCall } from "../../call/routed-call";
 import type { Abandonable, CallContext } from "../../call/api-method";
 import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 
-/** If the key-values fill at least this fraction of the buffer in which they arrived, they are passed on without a copy. Otherwise they are copied. */
+/**
+ * If the key-values fill at least this fraction of the buffer in which they arrived, they are passed on
+ * without a copy. Otherwise they are copied.
+ */
 const ZERO_COPY_FRACTION_MIN = 7 / 8;
 
 export interface SliceOptions {
@@ -20,9 +23,15 @@ export interface SliceOptions {
   readonly serializable: boolean;
   /** Whether the response may be large, so that other calls shouldn't share a batch with it. */
   readonly mayBeLarge: boolean;
-  /** Whether this is the retry of a range that a node deferred, because the range is too long to read in one step. */
+  /**
+   * Whether this is the retry of a range that a node deferred, because the range is too long to read in one
+   * step.
+   */
   readonly needsSteps?: boolean;
-  /** Whether the member should send the whole range as a multi-part response, instead of only its first slice. Requires `needsSteps`. */
+  /**
+   * Whether the member should send the whole range as a multi-part response, instead of only its first slice.
+   * Requires `needsSteps`.
+   */
   readonly inParts?: boolean;
   /** Whether this is a poll for jobs by a worker of a queue. */
   readonly isJobPoll?: boolean;
@@ -44,7 +53,8 @@ export interface RangeSlicesListener {
   /**
    * Receives the next part of the range. To get the part after it, call `RangeSlices.next`.
    *
-   * @param kvs The encoded `kvs` fields of a RangeResponse, possibly empty. The listener owns the buffer, and should call `releaseBuffer` after its last use.
+   * @param kvs The encoded `kvs` fields of a RangeResponse, possibly empty. The listener owns the buffer, and
+   *   should call `releaseBuffer` after its last use.
    * @param end Set only for the last part.
    */
   onPart(kvs: Uint8Array, end: RangeEnd | undefined): void;
@@ -65,7 +75,10 @@ export class RangeSlices implements Abandonable {
   #totalKeyCount = 0;
   #hasMore = false;
   #header: Uint8Array | undefined;
-  /** What the next request to a member asks for: "keys" reads more keys, "one-more" checks whether a key exists beyond the limit, and "count" counts the remaining keys. */
+  /**
+   * What the next request to a member asks for: "keys" reads more keys, "one-more" checks whether a key
+   * exists beyond the limit, and "count" counts the remaining keys.
+   */
   #nextRequestKind: "keys" | "one-more" | "count" = "keys";
   #currentSliceCall: Abandonable | undefined;
   #isFinished = false;
@@ -125,7 +138,8 @@ export class RangeSlices implements Abandonable {
   #onResponse(outcome: CallOutcome, serializable: boolean): void {
     if (this.#isFinished) return;
     if (outcome.kind === "failed") {
-      // A "future-revision" error means that this member lags behind the member that served the first slice. Retry with a linearizable read, which waits until the member has caught up.
+      // A "future-revision" error means that this member lags behind the member that served the first slice.
+      // Retry with a linearizable read, which waits until the member has caught up.
       const isMemberLagging = outcome.failure.code === "future-revision" && this.#header !== undefined;
       return isMemberLagging && serializable ? this.#requestSlice(false) : this.#fail(outcome.failure);
     }
@@ -136,7 +150,9 @@ export class RangeSlices implements Abandonable {
       if (!(error instanceof DecodeError)) throw error;
       return this.#fail(definiteFailure("internal", error.message));
     }
-    // Releasing the response's buffer lets a member in this process reuse it for a later slice. If the buffers were left to the garbage collector, they would add up to the size of the whole range. The key-values are not copied out of the buffer, unless they fill too little of it.
+    // Releasing the response's buffer lets a member in this process reuse it for a later slice. If the
+    // buffers were left to the garbage collector, they would add up to the size of the whole range. The
+    // key-values are not copied out of the buffer, unless they fill too little of it.
     const { kvs } = page;
     const isZeroCopy =
       outcome.memoryHandle !== undefined &&
@@ -157,7 +173,11 @@ export class RangeSlices implements Abandonable {
     if (page.more) this.#hasMore = true;
     if (nextKey === undefined) {
       this.#isFinished = true;
-      return this.listener.onPart(kvs, { header: this.#header, more: this.#hasMore, count: this.#totalKeyCount });
+      return this.listener.onPart(kvs, {
+        header: this.#header,
+        more: this.#hasMore,
+        count: this.#totalKeyCount,
+      });
     }
     this.#nextKey = new Uint8Array(nextKey);
     const { limit } = this.#decodedRequest;

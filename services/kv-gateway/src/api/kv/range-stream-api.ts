@@ -8,7 +8,11 @@ import type { StreamMethod, StreamCall, StreamSink } from "../../call/stream-met
 import type { KvApi } from "./kv-api";
 import { RangeSlices, type RangeSlicesListener } from "./range-slices";
 
-/** Implements etcd 3.7's `RangeStream`, which sends the response to one range request in chunks, as fast as the caller reads them. Merged, the chunks equal the response of `Range`. The node, the broker and the gateway never hold more than one chunk. */
+/**
+ * Implements etcd 3.7's `RangeStream`, which sends the response to one range request in chunks, as fast as
+ * the caller reads them. Merged, the chunks equal the response of `Range`. The node, the broker and the
+ * gateway never hold more than one chunk.
+ */
 export function rangeStreamMethod(kv: KvApi): StreamMethod {
   return (context, sink) => new RangeStream(kv, context, sink);
 }

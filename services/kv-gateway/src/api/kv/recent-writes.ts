@@ -14,7 +14,10 @@ type WritesInPeriod = Map<
   { bytes: number; readonly byPrefix: Map<string, { bytes: number; writes: number }> }
 >;
 
-/** The maximum number of (client, prefix) pairs that are tracked in one period. When it is reached, the next period begins early, which bounds the memory. */
+/**
+ * The maximum number of (client, prefix) pairs that are tracked in one period. When it is reached, the next
+ * period begins early, which bounds the memory.
+ */
 const CLIENT_PREFIX_PAIRS_MAX = 10_000;
 
 /**

@@ -55,7 +55,8 @@ export class ContiguousCollector implements ResponseCollector {
     this.add(head);
     this.add(tail);
     const bytes = new Uint8Array(this.#buffer, 0, this.#buffer.byteLength);
-    // Free the buffer as soon as the response is sent. Its share of the memory budget goes to the next response at once, and the garbage collector may run much later.
+    // Free the buffer as soon as the response is sent. Its share of the memory budget goes to the next
+    // response at once, and the garbage collector may run much later.
     recycleOnRelease(bytes, (memory) => memory.resize(0));
     return { bytes };
   }

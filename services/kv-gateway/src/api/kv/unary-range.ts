@@ -40,16 +40,25 @@ interface UnaryRangeDependencies {
   readonly done: ResponseCallback;
 }
 
-/** The maximum number of attempts for a large range at the current revision. An attempt fails if the revision of its first slice is compacted before the last slice is read. */
+/**
+ * The maximum number of attempts for a large range at the current revision. An attempt fails if the revision
+ * of its first slice is compacted before the last slice is read.
+ */
 const ATTEMPTS_MAX = 3;
 /**
  * The timeout for a large response over NATS, if the caller sets none. The broker doesn't report when a
  * caller has disconnected.
  */
 const NATS_TIMEOUT_MS = 60_000;
-/** If the memory budget grants nothing for this long, a response that waits for memory is streamed in parts instead, provided that its caller accepts parts. */
+/**
+ * If the memory budget grants nothing for this long, a response that waits for memory is streamed in parts
+ * instead, provided that its caller accepts parts.
+ */
 const STALL_TIMEOUT_MS = 1000;
-/** A response up to this size is buffered for a client's batch request even if the memory for batch responses is full. */
+/**
+ * A response up to this size is buffered for a client's batch request even if the memory for batch responses
+ * is full.
+ */
 const ALWAYS_BUFFERED_BYTES_MAX = 64 * 1024;
 const TOO_LARGE_CODES: ReadonlySet<FailureCode> = new Set(["answer-too-large", "range-too-large"]);
 
@@ -99,7 +108,10 @@ export class UnaryRange implements Abandonable {
     this.#reservation = undefined;
   }
 
-  /** Returns how many more bytes the caller's connection may use for responses that are assembled in memory from slices. */
+  /**
+   * Returns how many more bytes the caller's connection may use for responses that are assembled in memory
+   * from slices.
+   */
   #connectionBytesLeft(): number {
     const { responseBudget } = this.dependencies;
     return this.#canFallBackToParts
@@ -111,7 +123,8 @@ export class UnaryRange implements Abandonable {
     const { responseBudget, clock } = this.dependencies;
     const { grants: grantsAtStart } = responseBudget;
     this.#stallTimer = clock.setTimer(STALL_TIMEOUT_MS, () => {
-      if (!responseBudget.hasWaiting || responseBudget.grants !== grantsAtStart) return this.#startStallTimer();
+      if (!responseBudget.hasWaiting || responseBudget.grants !== grantsAtStart)
+        return this.#startStallTimer();
       this.#stopJoining();
       this.#requestInParts();
     });
@@ -126,7 +139,8 @@ export class UnaryRange implements Abandonable {
       mayBeLarge: isLongRange(request),
       needsSteps: this.#needsSteps,
       isJobPoll: isShortOfferRequest(bytes, request),
-      // While other responses wait for memory, this slice will probably be dropped and read again later. So request a small slice in that case.
+      // While other responses wait for memory, this slice will probably be dropped and read again later. So
+      // request a small slice in that case.
       prefersLarge: this.#reservation !== undefined || !responseBudget.hasWaiting,
     };
     return kv.readSlice(bytes, options, context, (outcome) => {
@@ -146,7 +160,8 @@ export class UnaryRange implements Abandonable {
       const retry = (): void => void (this.#currentCall = this.#requestFirstSlice());
       this.#startDeadlineTimer();
       if (this.#canFallBackToParts && this.#stallTimer === undefined) this.#startStallTimer();
-      // The member returned no keys: either other calls in the batch filled the response, or the member deferred this read. So request the first slice again.
+      // The member returned no keys: either other calls in the batch filled the response, or the member
+      // deferred this read. So request the first slice again.
       if (outcome.next !== undefined && equalBytes(outcome.next, request.key)) {
         this.#needsSteps = options.mayBeLarge && !request.countOnly && isSorted(request);
         this.#reservation?.release(); // other responses must not wait for this memory during the retry
@@ -164,7 +179,8 @@ export class UnaryRange implements Abandonable {
         this.#reservation === undefined &&
         !responseBudget.hasCapacity(length, outcome.next === undefined)
       ) {
-        // The memory budget has no room for this slice. Keeping the slice while waiting would use that memory anyway. So drop the slice, and read it again once the memory is reserved.
+        // The memory budget has no room for this slice. Keeping the slice while waiting would use that memory
+        // anyway. So drop the slice, and read it again once the memory is reserved.
         releaseBuffer(outcome.bytes);
         this.#reservation = responseBudget.open(flowOfCall(context));
         return this.#reservation.reserve(length, retry);
@@ -181,16 +197,23 @@ export class UnaryRange implements Abandonable {
     });
   }
 
-  /** True if the gateway should not buffer this response, but fetch it from the member in parts later. This applies to a large response to a client's batch request while the memory for batch responses is full. */
+  /**
+   * True if the gateway should not buffer this response, but fetch it from the member in parts later. This
+   * applies to a large response to a client's batch request while the memory for batch responses is full.
+   */
   #mustAvoidBuffering({ bytes, next }: Extract<CallOutcome, { readonly kind: "ok" }>): boolean {
     if (next === undefined && bytes.length <= ALWAYS_BUFFERED_BYTES_MAX) return false;
     return this.#call.context.batch?.isFull === true && !this.#call.request.countOnly;
   }
 
-  /** Starts the deadline timer for the whole call. Each slice request has its own deadline, but without this timer a wait for memory would have none. */
+  /**
+   * Starts the deadline timer for the whole call. Each slice request has its own deadline, but without this
+   * timer a wait for memory would have none.
+   */
   #startDeadlineTimer(): void {
     const { timeoutMs, client } = this.#call.context;
-    const effectiveTimeoutMs = timeoutMs === Infinity && client?.protocol === "nats" ? NATS_TIMEOUT_MS : timeoutMs;
+    const effectiveTimeoutMs =
+      timeoutMs === Infinity && client?.protocol === "nats" ? NATS_TIMEOUT_MS : timeoutMs;
     if (effectiveTimeoutMs === Infinity) return;
     this.#deadline ??= this.dependencies.clock.setTimer(effectiveTimeoutMs, () => {
       this.abandon();
@@ -221,13 +244,17 @@ export class UnaryRange implements Abandonable {
       prefersLarge: false,
     };
     this.#partsCall = kv.readSlice(bytes, options, context, (outcome) => {
-      // The call may have been abandoned, for example at its deadline, while the multi-part response was queued.
+      // The call may have been abandoned, for example at its deadline, while the multi-part response was
+      // queued.
       if (this.#isAbandoned) return outcome.kind === "ok" ? outcome.parts?.close() : undefined;
       this.#finish(outcome);
     });
   }
 
-  /** Responds with a large response that arrived in a single slice. The same memory limits apply as for a response that is assembled from several slices. */
+  /**
+   * Responds with a large response that arrived in a single slice. The same memory limits apply as for a
+   * response that is assembled from several slices.
+   */
   #respondLarge(
     { bytes, memoryHandle }: Extract<CallOutcome, { readonly kind: "ok" }>,
     reservation: MemoryReservation,
@@ -237,12 +264,15 @@ export class UnaryRange implements Abandonable {
       reservation.release();
       return fail(done, "answer-too-large");
     }
-    // The response may have to wait for memory, so copy the bytes if they are only borrowed for this callback.
+    // The response may have to wait for memory, so copy the bytes if they are only borrowed for this
+    // callback.
     const ownedBytes = memoryHandle === undefined ? new Uint8Array(bytes) : bytes;
     this.#currentCall = { abandon: () => reservation.release() };
     const onSettled = (refusal: ResponseRefusal | undefined): void => {
       if (refusal === undefined) return respondWithReservation(ownedBytes, reservation, done);
-      // "gave-way" means that the response was preempted: it needed more than its reservation, and lost the reservation while it waited. The response is already complete, so it is not read again. It only waits for memory once more.
+      // "gave-way" means that the response was preempted: it needed more than its reservation, and lost the
+      // reservation while it waited. The response is already complete, so it is not read again. It only waits
+      // for memory once more.
       if (refusal === "gave-way")
         return reservation.takeAll(ownedBytes.length, () =>
           respondWithReservation(ownedBytes, reservation, done),
@@ -258,7 +288,10 @@ function isSorted({ sortOrder, sortTarget }: RangeRequest): boolean {
   return sortOrder === "descend" || sortTarget !== "key";
 }
 
-/** Returns the maximum response size: the smaller of the caller's limit and the memory budget for large responses. */
+/**
+ * Returns the maximum response size: the smaller of the caller's limit and the memory budget for large
+ * responses.
+ */
 function responseSizeLimit(
   { responseBytesMax = RESPONSE_BYTES_MAX }: CallContext,
   budget: ResponseBudget,
@@ -277,7 +310,10 @@ class LargeRange implements Abandonable {
   #collectedBytes = 0;
   #slices: RangeSlices;
   #attempts = 1;
-  /** True if the current attempt has had to wait for memory. If such an attempt fails because its revision was compacted, it doesn't count towards `ATTEMPTS_MAX`. */
+  /**
+   * True if the current attempt has had to wait for memory. If such an attempt fails because its revision was
+   * compacted, it doesn't count towards `ATTEMPTS_MAX`.
+   */
   #hasWaitedForMemory = false;
   #isFinished = false;
 

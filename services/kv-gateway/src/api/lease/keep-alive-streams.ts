@@ -9,7 +9,10 @@ export interface KeepAliveStreamsDependencies {
   readonly tracker: LeaderTracker;
 }
 
-/** The maximum number of in-flight renewals per stream. At this limit the stream stops reading requests, which applies backpressure to the client. */
+/**
+ * The maximum number of in-flight renewals per stream. At this limit the stream stops reading requests, which
+ * applies backpressure to the client.
+ */
 const OUTSTANDING_RENEWALS_MAX = 1000;
 
 /** Serves etcd's streaming call `Lease.LeaseKeepAlive`, and tracks the open streams. */

@@ -47,7 +47,8 @@ export class LeaseApi {
       const request = decodeLeaseGrantRequest(bytes);
       if (request.ttlSeconds > LEASE_TTL_SECONDS_MAX) return "lease-ttl-too-large";
       if (this.dependencies.tracker.isFullOfLeases) return "too-many-leases";
-      // The id and the TTL are chosen before the entry is proposed, so that every member applies the same values.
+      // The id and the TTL are chosen before the entry is proposed, so that every member applies the same
+      // values.
       const id = request.id === NO_LEASE ? this.dependencies.randomLeaseId() : request.id;
       const ttlSeconds = Math.max(request.ttlSeconds, leaseTtlSecondsMin(this.electionTimeoutMs));
       const { calls, proposer } = this.dependencies;
@@ -58,7 +59,8 @@ export class LeaseApi {
         context,
         done,
       );
-      // No other request can refer to a lease id that is generated here, so such a grant needs no ordering with other writes.
+      // No other request can refer to a lease id that is generated here, so such a grant needs no ordering
+      // with other writes.
       call.isIndependent = request.id === NO_LEASE;
       proposer.tell(call);
       return call;
@@ -77,7 +79,9 @@ export class LeaseApi {
       const renew = (): Abandonable =>
         this.dependencies.calls.send(this.dependencies.leaseReader, "keep-alive", bytes, context, done);
       const access = { id, access: "write" } as const;
-      // A renewal must not wait behind a large write, so permissions are first checked against the leader's applied state. That state has every acknowledged change of users, unless the leader was just elected. So only a refusal is checked again, with a linearizable read.
+      // A renewal must not wait behind a large write, so permissions are first checked against the leader's
+      // applied state. That state has every acknowledged change of users, unless the leader was just elected.
+      // So only a refusal is checked again, with a linearizable read.
       const recheckRefusal: ResponseCallback = (outcome) =>
         outcome.kind === "failed" && outcome.failure.code === "timeout"
           ? done(outcome)
@@ -91,7 +95,8 @@ export class LeaseApi {
       const { calls, leaseKeysReader, leaseReader } = this.dependencies;
       const query = (): Abandonable =>
         calls.send(keys ? leaseKeysReader : leaseReader, "time-to-live", bytes, context, done);
-      // Any user may query the TTL without the keys. For that case check access to NO_LEASE, which has no keys, so that only the user's identity is checked.
+      // Any user may query the TTL without the keys. For that case check access to NO_LEASE, which has no
+      // keys, so that only the user's identity is checked.
       return this.#withAccess({ id: keys ? id : NO_LEASE, access: "read" }, context, done, query);
     });
 
@@ -102,7 +107,10 @@ export class LeaseApi {
       return this.dependencies.calls.send(this.dependencies.serializable, "leases", bytes, context, done);
     });
 
-  /** Runs `onAllowed` if the caller has permission for the keys that are attached to the lease. This separate check is needed because the leader's lessor checks only whether authentication is required. */
+  /**
+   * Runs `onAllowed` if the caller has permission for the keys that are attached to the lease. This separate
+   * check is needed because the leader's lessor checks only whether authentication is required.
+   */
   #withAccess(
     access: LeaseAccess,
     context: CallContext,

@@ -19,9 +19,14 @@ export interface MaintenanceApiOptions {
   readonly requestTimeoutMs: number;
 }
 
-/** The timeout for a hash, which reads the whole store, and for the physical part of a compaction. etcd has no such timeout. */
+/**
+ * The timeout for a hash, which reads the whole store, and for the physical part of a compaction. etcd has no
+ * such timeout.
+ */
 const LONG_OPERATION_TIMEOUT_MS = 10 * 60_000;
-/** The timeout of one query that waits for a member to finish a compaction. After it, the query is sent again. */
+/**
+ * The timeout of one query that waits for a member to finish a compaction. After it, the query is sent again.
+ */
 const COMPACTION_POLL_TIMEOUT_MS = 2000;
 /** The maximum time for which `Defragment` waits before it responds. */
 const DEFRAGMENT_WAIT_MS_MAX = 30_000;
@@ -45,7 +50,11 @@ export class MaintenanceApi {
     this.#leaderStatus = new LeaderStatus(queries, clock);
   }
 
-  /** Returns the status of the gateway's home member (the member whose id it reports). No quorum is needed, and the call fails if that member is down, so monitoring notices. A gateway without a home member returns the leader's status. */
+  /**
+   * Returns the status of the gateway's home member (the member whose id it reports). No quorum is needed,
+   * and the call fails if that member is down, so monitoring notices. A gateway without a home member returns
+   * the leader's status.
+   */
   readonly status: ApiMethod = (request, context, done) => {
     if (!checkDecodable(etcdserverpb.StatusRequest, request, done)) return undefined;
     if (failIfNoLeader(context, this.tracker, done)) return undefined;
@@ -82,7 +91,11 @@ export class MaintenanceApi {
     return this.#hash({ kind: "hash", bytes: request }, context, done);
   };
 
-  /** Serves `Defragment`. It responds once the member has deleted all compacted versions, so that the member's reported size has fallen. RocksDB shrinks its files later by itself. A slow or unreachable member doesn't fail the call, because the deletion continues in the background anyway. */
+  /**
+   * Serves `Defragment`. It responds once the member has deleted all compacted versions, so that the member's
+   * reported size has fallen. RocksDB shrinks its files later by itself. A slow or unreachable member doesn't
+   * fail the call, because the deletion continues in the background anyway.
+   */
   readonly defragment: ApiMethod = (request, context, done) => {
     if (!checkDecodable(etcdserverpb.DefragmentRequest, request, done)) return undefined;
     if (failIfNoLeader(context, this.tracker, done)) return undefined;
@@ -135,7 +148,8 @@ export class MaintenanceApi {
     const revision = this.newestSeen.clientVisibleRevision;
     const respond = (status: NodeStatus): void => {
       this.newestSeen.record(status.revision);
-      // Monitoring also needs the status of a member that can't catch up. Such a status is reported with the newest revision that clients have seen, and its applied index still shows the lag.
+      // Monitoring also needs the status of a member that can't catch up. Such a status is reported with the
+      // newest revision that clients have seen, and its applied index still shows the lag.
       const reportedStatus =
         status.revision >= revision ? status : { ...status, revision: revision as Revision };
       done({ kind: "ok", bytes: encode(reportedStatus) });
@@ -145,7 +159,8 @@ export class MaintenanceApi {
       const waitMs = Math.min(STATUS_CATCH_UP_MS, (deadline - this.clock.now()) / 3);
       if (status.revision >= revision || waitMs < 1) return respond(status);
       this.queries.waitForRevision(status.memberId, revision, waitMs, (hasReached) => {
-        if (hasReached) this.queries.status(status.memberId, waitMs, (newerStatus) => respond(newerStatus ?? status));
+        if (hasReached)
+          this.queries.status(status.memberId, waitMs, (newerStatus) => respond(newerStatus ?? status));
         else respond(status);
       });
     });
@@ -161,7 +176,8 @@ export class MaintenanceApi {
   }
 
   /**
-   * Sends a possibly slow maintenance query to the gateway's home member (the member whose id it reports), or to the leader if there is no home member.
+   * Sends a possibly slow maintenance query to the gateway's home member (the member whose id it reports), or
+   * to the leader if there is no home member.
    *
    * @param minRevision The query first waits briefly for the member to reach this revision.
    */
@@ -177,7 +193,11 @@ export class MaintenanceApi {
     return undefined;
   }
 
-  /** Sends the query to the first candidate member. The next candidate is tried only if a member isn't connected or can't catch up. A timeout is not retried, because a slow hash would be just as slow at another member. */
+  /**
+   * Sends the query to the first candidate member. The next candidate is tried only if a member isn't
+   * connected or can't catch up. A timeout is not retried, because a slow hash would be just as slow at
+   * another member.
+   */
   #queryCandidates(
     candidates: readonly MemberId[],
     pendingQuery: PendingQuery,
@@ -206,7 +226,10 @@ export class MaintenanceApi {
     );
   }
 
-  /** Returns the members to query, in order of preference: only the gateway's home member (the member whose id it reports) if it has one, or else all members with the leader first. */
+  /**
+   * Returns the members to query, in order of preference: only the gateway's home member (the member whose id
+   * it reports) if it has one, or else all members with the leader first.
+   */
   #candidateMembers(): readonly MemberId[] {
     const { homeMember } = this.directory;
     return homeMember === undefined ? this.directory.leaderFirst : [homeMember];
@@ -221,7 +244,10 @@ interface PendingQuery {
 
 type StatusEncoder = (status: NodeStatus) => Uint8Array;
 
-/** Builds the response header for `Status` and `Downgrade`. Unlike the header of `MemberList`, it includes a revision. */
+/**
+ * Builds the response header for `Status` and `Downgrade`. Unlike the header of `MemberList`, it includes a
+ * revision.
+ */
 function toResponseHeader({
   clusterId,
   memberId,
@@ -242,7 +268,8 @@ function encodeStatus(status: NodeStatus): Uint8Array {
   return etcdserverpb.StatusResponse.encode({
     header: toResponseHeader(status),
     version: ETCD_COMPATIBLE_VERSION,
-    // The part after the "+" is semver build metadata. Programs that compare versions ignore it, but `etcdctl endpoint status` shows it.
+    // The part after the "+" is semver build metadata. Programs that compare versions ignore it, but
+    // `etcdctl endpoint status` shows it.
     storageVersion: `${ETCD_STORAGE_VERSION}+quorate.${status.clusterVersion}`,
     // Alerts and runbooks compare this size with the quota. etcdctl divides by it, so it must not be 0.
     dbSize: Math.max(1, status.storedBytes),
@@ -256,7 +283,8 @@ function encodeStatus(status: NodeStatus): Uint8Array {
     raftAppliedIndex: status.appliedIndex,
     isLearner: status.members.some(({ id, role }) => id === status.memberId && isLearnerRole(role)),
     downgradeInfo: { enabled: false, targetVersion: "" },
-    // This spread is placed near the end for speed: V8 adds every property that follows a spread through a slow path.
+    // This spread is placed near the end for speed: V8 adds every property that follows a spread through a
+    // slow path.
     ...status.statusResponse,
     errors: [
       ...(status.leader === undefined ? ["etcdserver: no leader"] : []),

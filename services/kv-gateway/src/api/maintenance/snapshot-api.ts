@@ -23,7 +23,10 @@ const SNAPSHOTS_MAX = 2;
  */
 export class SnapshotApi {
   readonly #streams = new Set<SnapshotStream>();
-  /** Settles when all started snapshots have been converted to etcd's file format. Conversions run one at a time: each takes about 40 MiB of memory, and two on one thread would finish no sooner. */
+  /**
+   * Settles when all started snapshots have been converted to etcd's file format. Conversions run one at a
+   * time: each takes about 40 MiB of memory, and two on one thread would finish no sooner.
+   */
   #lastConversion: Promise<unknown> = Promise.resolve();
 
   constructor(
@@ -83,7 +86,11 @@ export class SnapshotApi {
       queries.timeline(member, { told: [event] }, NODE_TIMEOUT_MS, () => undefined);
   }
 
-  /** Returns the members to take a snapshot from, in order of preference. If the gateway has a home member (the member whose id it reports), that is the only one. Otherwise followers come first, then the busier leader, then learners. */
+  /**
+   * Returns the members to take a snapshot from, in order of preference. If the gateway has a home member
+   * (the member whose id it reports), that is the only one. Otherwise followers come first, then the busier
+   * leader, then learners.
+   */
   #candidateMembers(): readonly MemberId[] {
     const { homeMember } = this.dependencies.directory;
     if (homeMember !== undefined) return [homeMember];

@@ -17,7 +17,10 @@ export interface SnapshotStreamOptions {
   readonly directory: string;
   /** The members to read the state from, in order of preference. */
   readonly candidates: readonly MemberId[];
-  /** Settles when all earlier snapshots have been converted to etcd's file format. This snapshot reads nothing before then. */
+  /**
+   * Settles when all earlier snapshots have been converted to etcd's file format. This snapshot reads nothing
+   * before then.
+   */
   readonly startAfter: Promise<unknown>;
 }
 
@@ -39,7 +42,10 @@ const STORAGE_VERSION = "3.5.0";
 const READ_BARRIER_TIMEOUT_MS = 1000;
 /** The longest wait for a member that lags, and the pause between two attempts, in milliseconds. */
 const CATCH_UP_MS = { max: 30_000, pause: 200 };
-/** The options for transferring a member's state to the gateway. There is no rate limit, because a client is waiting for the snapshot. */
+/**
+ * The options for transferring a member's state to the gateway. There is no rate limit, because a client is
+ * waiting for the snapshot.
+ */
 const TRANSFER_OPTIONS = {
   since: 0,
   bytesPerSecondMax: Infinity,
@@ -69,7 +75,10 @@ export class SnapshotStream {
     private readonly sink: StreamSink,
   ) {}
 
-  /** Settles when the temporary snapshot file is complete or has failed. The next snapshot may start then, because sending a finished file takes little memory. */
+  /**
+   * Settles when the temporary snapshot file is complete or has failed. The next snapshot may start then,
+   * because sending a finished file takes little memory.
+   */
   get converted(): Promise<void> {
     return this.#conversionDone.promise;
   }
@@ -127,7 +136,10 @@ export class SnapshotStream {
     }
   }
 
-  /** Starts a state transfer from a member that has applied every acknowledged write, as confirmed by a quorum. If the cluster has no leader, any member's state is accepted, as in etcd. */
+  /**
+   * Starts a state transfer from a member that has applied every acknowledged write, as confirmed by a
+   * quorum. If the cluster has no leader, any member's state is accepted, as in etcd.
+   */
   async #openMemberState(): Promise<StateChunks | RequestFailure> {
     const { clock, tracker } = this.dependencies;
     const deadline = clock.now() + CATCH_UP_MS.max;

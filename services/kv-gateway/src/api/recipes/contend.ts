@@ -30,14 +30,21 @@ export interface ContendResult {
 export interface ContendDependencies {
   readonly store: RecipeStore;
   readonly deletions: DeletionWatcher;
-  /** Runs a cleanup in the background and retries it until the cluster responds, even after the caller has disconnected. */
+  /**
+   * Runs a cleanup in the background and retries it until the cluster responds, even after the caller has
+   * disconnected.
+   */
   readonly cleanUpInBackground: (attempt: () => Promise<unknown>) => void;
 }
 
 /**
- * Queues a key for the lease, and waits until the lease holds the lock or wins the election. The queue logic is the client library's `ContenderQueue`. This function adds the gateway's caller identity and failure codes.
+ * Queues a key for the lease, and waits until the lease holds the lock or wins the election. The queue logic
+ * is the client library's `ContenderQueue`. This function adds the gateway's caller identity and failure
+ * codes.
  *
- * If the call fails or the caller disconnects, the key is deleted. As in etcd, this includes a key that an earlier call created, unless that key was already first in the queue. If the client has retried the call, the key is left for the retry.
+ * If the call fails or the caller disconnects, the key is deleted. As in etcd, this includes a key that an
+ * earlier call created, unless that key was already first in the queue. If the client has retried the call,
+ * the key is left for the retry.
  */
 export async function contend(
   { name, lease, value, overwritesValue, keyLostFailure }: ContendRequest,
@@ -68,7 +75,10 @@ export async function contend(
   }
 }
 
-/** Returns an id for the lock or election queue entry that a request waits for, so that a retry of the request can be recognized. A request without a lease has no id, because every such request gets a new queue entry. */
+/**
+ * Returns an id for the lock or election queue entry that a request waits for, so that a retry of the request
+ * can be recognized. A request without a lease has no id, because every such request gets a new queue entry.
+ */
 export function queueEntryId({
   name,
   lease,

@@ -9,7 +9,11 @@ interface Waiter {
   readonly reject: (error: Error) => void;
 }
 
-/** Lets lock and election calls wait until a key is deleted. All calls share one watch stream, which is open only while a call is waiting. If the stream loses its fan-out, it resumes at the same revision, so no deletion is missed. */
+/**
+ * Lets lock and election calls wait until a key is deleted. All calls share one watch stream, which is open
+ * only while a call is waiting. If the stream loses its fan-out, it resumes at the same revision, so no
+ * deletion is missed.
+ */
 export class DeletionWatcher {
   readonly #waitersByWatchId = new Map<bigint, Waiter>();
   #stream: WatchStream | undefined;
@@ -17,7 +21,10 @@ export class DeletionWatcher {
 
   constructor(private readonly watch: WatchApi) {}
 
-  /** Resolves once one of the keys was deleted at or after `fromRevision`, or if that revision has been compacted. The caller must read the keys to find out which of the two happened. */
+  /**
+   * Resolves once one of the keys was deleted at or after `fromRevision`, or if that revision has been
+   * compacted. The caller must read the keys to find out which of the two happened.
+   */
   untilAny(keys: readonly Uint8Array[], fromRevision: number, signal: AbortSignal): Promise<void> {
     return abortablePromise(signal, (resolve, reject) => {
       const waiter = { resolve: () => resolve(undefined), reject };

@@ -28,7 +28,10 @@ const {
   ResignResponse,
 } = v3electionpb;
 
-/** Implements etcd's Election service. As with a lock, the elected client can lose its leadership without noticing. */
+/**
+ * Implements etcd's Election service. As with a lock, the elected client can lose its leadership without
+ * noticing.
+ */
 export class ElectionApi {
   readonly campaign: ApiMethod;
   readonly proclaim: ApiMethod;
@@ -44,7 +47,13 @@ export class ElectionApi {
       async (request, caller) => {
         const { name, value } = request;
         const lease = await ensureLease(signedId(request.lease) as LeaseId, store, caller);
-        const contendRequest = { name, lease, value, overwritesValue: true, keyLostFailure: "not-elected" } as const;
+        const contendRequest = {
+          name,
+          lease,
+          value,
+          overwritesValue: true,
+          keyLostFailure: "not-elected",
+        } as const;
         const { contender, joinHeader } = await contend(contendRequest, dependencies, caller);
         const { key, createRevision } = contender;
         const leader = { name, key, rev: createRevision, lease: wireId(lease) };
@@ -54,7 +63,8 @@ export class ElectionApi {
     );
     this.proclaim = calls.method("ProclaimRequest", ProclaimRequest, async ({ leader, value }, caller) => {
       const contender = toContender(leader);
-      // As in etcd, a leader key without a lease gets a new lease. Otherwise the proclaimed value would never expire.
+      // As in etcd, a leader key without a lease gets a new lease. Otherwise the proclaimed value would never
+      // expire.
       const lease = await ensureLease(contender.lease as LeaseId, store, caller);
       const { header, succeeded } = await store.write(proclaimPlan({ ...contender, lease }, value), caller);
       if (!succeeded) throw RecipeError.of("not-elected");

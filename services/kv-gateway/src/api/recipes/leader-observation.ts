@@ -15,7 +15,10 @@ import { toRequestFailure, TIMER_MS_MAX } from "./recipe-calls";
 import type { RecipeStore } from "./recipe-store";
 import { wireHeader, wireKeyValue } from "./wire-messages";
 
-/** Serves one `Observe` call of etcd's Election service. It sends the elected leader's key and value, and again whenever the value or the leader changes. */
+/**
+ * Serves one `Observe` call of etcd's Election service. It sends the elected leader's key and value, and
+ * again whenever the value or the leader changes.
+ */
 export class LeaderObservation implements StreamCall {
   readonly #abortController = new AbortController();
   readonly #deadline: Timer | undefined;
@@ -33,7 +36,10 @@ export class LeaderObservation implements StreamCall {
     this.#deadline = clock.setTimer(context.timeoutMs, () => this.#end(definiteFailure("deadline-exceeded")));
   }
 
-  /** Starts observing the election that the stream's first request names. Later requests are ignored, as in etcd. */
+  /**
+   * Starts observing the election that the stream's first request names. Later requests are ignored, as in
+   * etcd.
+   */
   receive(request: Uint8Array): void {
     if (this.#leaderWatch !== undefined) return;
     try {
@@ -45,7 +51,10 @@ export class LeaderObservation implements StreamCall {
     }
   }
 
-  /** If the requests end before any has arrived, as with an empty HTTP body, observes the election with the empty name. */
+  /**
+   * If the requests end before any has arrived, as with an empty HTTP body, observes the election with the
+   * empty name.
+   */
   endOfRequests(): void {
     if (this.#leaderWatch === undefined) this.#startObserving(new Uint8Array(0));
   }
@@ -102,7 +111,10 @@ export class LeaderObservation implements StreamCall {
   }
 }
 
-/** Returns a context whose caller is not tied to an auth revision. Any change of users invalidates a JSON Web Token, but must not end an `Observe` stream that was opened with that token. */
+/**
+ * Returns a context whose caller is not tied to an auth revision. Any change of users invalidates a JSON Web
+ * Token, but must not end an `Observe` stream that was opened with that token.
+ */
 function withoutAuthRevision(context: CallContext): CallContext {
   const { caller } = context;
   return caller === undefined ? context : { ...context, caller: { ...caller, revision: undefined } };

@@ -21,7 +21,10 @@ export interface ObservedEvent extends LeaderEvent {
   readonly header: ResponseHeader;
 }
 
-/** Reads the events for one `Observe` call from a dedicated watch stream, with one watcher at a time. The stream is paused while unread events are queued here, so a slow client delays only itself. */
+/**
+ * Reads the events for one `Observe` call from a dedicated watch stream, with one watcher at a time. The
+ * stream is paused while unread events are queued here, so a slow client delays only itself.
+ */
 export class LeaderWatch {
   readonly #stream: WatchStream | undefined;
   readonly #events = new Deque<ObservedEvent>();
@@ -37,7 +40,8 @@ export class LeaderWatch {
     { requireLeader, watchable }: Pick<CallContext, "requireLeader" | "watchable">,
     private readonly failed: (failure: RequestFailure) => void,
   ) {
-    // The client sees the successive watchers as one watch, which may outlive its token. So each new watcher gets the permission check for an already open watch.
+    // The client sees the successive watchers as one watch, which may outlive its token. So each new watcher
+    // gets the permission check for an already open watch.
     const checkRange: WatchableRanges["checkOpenWatch"] = (range) =>
       (this.#permissionRefusal ??= watchable?.checkOpenWatch(range));
     this.#stream = watch.open(
@@ -89,7 +93,10 @@ export class LeaderWatch {
     this.#wakeReader();
   }
 
-  /** Queues the events of a watch response. Returns false if the watch stream must pause until the queued events have been read. */
+  /**
+   * Queues the events of a watch response. Returns false if the watch stream must pause until the queued
+   * events have been read.
+   */
   #receive(bytes: Uint8Array): boolean {
     const response = decodeMessage("WatchResponse", etcdserverpb.WatchResponse, new Uint8Array(bytes));
     if (this.#permissionRefusal !== undefined) {
@@ -104,7 +111,8 @@ export class LeaderWatch {
       });
       return false;
     }
-    if (signedId(response.watchId) !== this.#watchId) return true; // the response is for an earlier, cancelled watcher
+    // The response is for an earlier, cancelled watcher.
+    if (signedId(response.watchId) !== this.#watchId) return true;
     if (response.canceled) this.#compactRevision = saturatingNumber(response.compactRevision);
     for (const { type, kv } of response.events) {
       if (kv == null) continue;

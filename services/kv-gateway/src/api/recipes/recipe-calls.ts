@@ -15,7 +15,10 @@ import { RecipeError, REPLACED_BY_RETRY, type Caller, type RecipeStore } from ".
 /** The maximum delay of a Node.js timer, about 24 days. A longer timeout is treated as no timeout. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** The maximum number of callers (a request and its retries) that wait for the same entry in a lock's or election's queue. Each waiting caller keeps its request in memory. */
+/**
+ * The maximum number of callers (a request and its retries) that wait for the same entry in a lock's or
+ * election's queue. Each waiting caller keeps its request in memory.
+ */
 const CALLERS_PER_ENTRY_MAX = 16;
 
 /** A running lock or election call, with the callbacks that wait for its response, oldest first. */
@@ -29,9 +32,12 @@ interface MessageType<Request> {
 }
 
 /**
- * Runs the calls of the Lock and Election services. It limits their number, and aborts a call when its caller disconnects, its deadline passes or the gateway stops. An aborted call counts towards the limit until its key has been deleted.
+ * Runs the calls of the Lock and Election services. It limits their number, and aborts a call when its caller
+ * disconnects, its deadline passes or the gateway stops. An aborted call counts towards the limit until its
+ * key has been deleted.
  *
- * NATS doesn't report when a caller without a deadline gives up and retries. So a retry replaces the earlier call, and both callers get the retry's response.
+ * NATS doesn't report when a caller without a deadline gives up and retries. So a retry replaces the earlier
+ * call, and both callers get the retry's response.
  */
 export class RecipeCalls {
   readonly #runningCalls = new Set<AbortController>();
@@ -42,7 +48,10 @@ export class RecipeCalls {
   readonly #cleanupAbortController = new AbortController();
 
   constructor(
-    /** The maximum number of concurrent calls. Most calls are waiting for a lock or an election. Further calls fail with "too many requests". */
+    /**
+     * The maximum number of concurrent calls. Most calls are waiting for a lock or an election. Further calls
+     * fail with "too many requests".
+     */
     private readonly callsMax: number,
     private readonly calls: ApiCalls,
     private readonly store: RecipeStore,
@@ -70,11 +79,13 @@ export class RecipeCalls {
       this.calls.runChecked(context, done, () => {
         const request = decodeMessage(name, type, bytes);
         if (this.#isStopping) return "stopped";
-        const mayDisconnectUnnoticed = context.client?.protocol === "nats" && context.timeoutMs > TIMER_MS_MAX;
+        const mayDisconnectUnnoticed =
+          context.client?.protocol === "nats" && context.timeoutMs > TIMER_MS_MAX;
         const entryId = mayDisconnectUnnoticed ? queueEntryId?.(request) : undefined;
         const retryKey = entryId && JSON.stringify([name, context.caller?.user, entryId]);
         const earlierCall = retryKey === undefined ? undefined : this.#replaceableCalls.get(retryKey);
-        if (earlierCall === undefined && this.#callAndCleanupCount >= this.callsMax) return "too-many-requests";
+        if (earlierCall === undefined && this.#callAndCleanupCount >= this.callsMax)
+          return "too-many-requests";
         const running = {
           call: new AbortController(),
           callers: [...(earlierCall?.callers.splice(0) ?? []), done],
@@ -86,11 +97,15 @@ export class RecipeCalls {
       });
   }
 
-  /** Runs a cleanup, such as deleting a contender's key, in the background. `attempt` is retried until the cluster responds. */
+  /**
+   * Runs a cleanup, such as deleting a contender's key, in the background. `attempt` is retried until the
+   * cluster responds.
+   */
   readonly cleanUpInBackground = (attempt: () => Promise<unknown>): void => {
     this.#runningCleanupCount += 1;
     const onFinished = (): void => void (this.#runningCleanupCount -= 1);
-    // A permanent failure also ends the cleanup. For example, the caller may have lost the permission to delete the key.
+    // A permanent failure also ends the cleanup. For example, the caller may have lost the permission to
+    // delete the key.
     this.store.retryWhileTemporary(attempt, this.#cleanupAbortController.signal).then(onFinished, onFinished);
   };
 
@@ -126,7 +141,8 @@ export class RecipeCalls {
         : this.clock.setTimer(timeoutMs, () => call.abort(RecipeError.of("deadline-exceeded")));
     const settle = (createOutcome: () => CallOutcome): void => {
       this.#runningCalls.delete(call);
-      if (retryKey !== undefined && this.#replaceableCalls.get(retryKey) === running) this.#replaceableCalls.delete(retryKey);
+      if (retryKey !== undefined && this.#replaceableCalls.get(retryKey) === running)
+        this.#replaceableCalls.delete(retryKey);
       deadline?.cancel();
       for (const done of callers.splice(0)) done(createOutcome());
     };

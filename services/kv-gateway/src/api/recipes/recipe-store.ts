@@ -65,17 +65,27 @@ export interface RecipeStoreDependencies {
   readonly clock: Clock;
 }
 
-/** The TTL of the lease that the gateway grants when a lock or election request has no lease, as in etcd. The gateway doesn't renew that lease. */
+/**
+ * The TTL of the lease that the gateway grants when a lock or election request has no lease, as in etcd. The
+ * gateway doesn't renew that lease.
+ */
 const SESSION_TTL_SECONDS = 60;
 const RETRY_MS = 250;
 
 type ResponseType<T> = { decode(bytes: Uint8Array): T };
 
-/** Wraps the gateway's KV and Lease services for the Lock and Election services. The methods return promises, and throw failures as {@link RecipeError}. */
+/**
+ * Wraps the gateway's KV and Lease services for the Lock and Election services. The methods return promises,
+ * and throw failures as {@link RecipeError}.
+ */
 export class RecipeStore {
   constructor(private readonly dependencies: RecipeStoreDependencies) {}
 
-  /** Runs a transaction that writes. It is not aborted when the caller disconnects, because its result is needed to undo its effect. It is never retried: an unknown outcome is reported to the caller, and any key that was created expires with its lease. */
+  /**
+   * Runs a transaction that writes. It is not aborted when the caller disconnects, because its result is
+   * needed to undo its effect. It is never retried: an unknown outcome is reported to the caller, and any key
+   * that was created expires with its lease.
+   */
   write(plan: TransactionPlan, caller: Caller): Promise<TransactionResult> {
     return this.#txn(plan, { ...caller, signal: undefined });
   }
@@ -104,7 +114,10 @@ export class RecipeStore {
     return callMethod(this.dependencies.lease.grant, bytes, LeaseGrantResponse, toLeaseId, caller);
   }
 
-  /** Retries `attempt` while it fails with a temporary error, such as a leader change. `attempt` must be safe to repeat. */
+  /**
+   * Retries `attempt` while it fails with a temporary error, such as a leader change. `attempt` must be safe
+   * to repeat.
+   */
   async retryWhileTemporary<T>(attempt: () => Promise<T>, signal: AbortSignal): Promise<T> {
     for (;;) {
       try {
@@ -175,7 +188,8 @@ function callMethod<Response, Result>(
   { context, signal }: { readonly context: CallContext; readonly signal: AbortSignal | undefined },
 ): Promise<Result> {
   return abortablePromise(signal, (resolve, reject) => {
-    // A lock or election call may wait for hours, but each of its inner KV requests gets the default timeout (`Infinity` means that none is given). `requireLeader` was already checked when the outer call began.
+    // A lock or election call may wait for hours, but each of its inner KV requests gets the default timeout
+    // (`Infinity` means that none is given). `requireLeader` was already checked when the outer call began.
     const innerContext: CallContext = {
       ...context,
       timeoutMs: Infinity,
@@ -185,7 +199,8 @@ function callMethod<Response, Result>(
     const call = method(bytes, innerContext, (outcome) => {
       if (outcome.kind === "failed") return reject(new RecipeError(asIndirectFailure(outcome.failure)));
       try {
-        // Copy the bytes: they are valid only during this callback, and the decoded message keeps views into them.
+        // Copy the bytes: they are valid only during this callback, and the decoded message keeps views into
+        // them.
         resolve(convert(decodeMessage("response", type, new Uint8Array(outcome.bytes))));
       } catch (error) {
         reject(error as Error);
@@ -195,7 +210,10 @@ function callMethod<Response, Result>(
   });
 }
 
-/** Marks a KV failure as passed on by the Lock or Election service. As in etcd, the client then sees the status code UNKNOWN. The failure "stopped" is not marked, and keeps its code. */
+/**
+ * Marks a KV failure as passed on by the Lock or Election service. As in etcd, the client then sees the
+ * status code UNKNOWN. The failure "stopped" is not marked, and keeps its code.
+ */
 function asIndirectFailure(failure: RequestFailure): RequestFailure {
   return failure.code === "stopped" ? failure : { ...failure, indirect: true };
 }

@@ -14,9 +14,12 @@ export interface LargeRevisionOptions {
 }
 
 /**
- * Collects one watcher's events of a revision that is so large that the fan-out sends it in parts. The client gets the events only when all have arrived, because a revision must be sent as one response, or as consecutive fragments.
+ * Collects one watcher's events of a revision that is so large that the fan-out sends it in parts. The client
+ * gets the events only when all have arrived, because a revision must be sent as one response, or as
+ * consecutive fragments.
  *
- * The memory comes from a shared budget. If the budget has too little, the events are only counted and dropped, and a `RevisionRelay` reads them again.
+ * The memory comes from a shared budget. If the budget has too little, the events are only counted and
+ * dropped, and a `RevisionRelay` reads them again.
  */
 export class LargeRevision {
   /** The number of events that have arrived, and their size in a response. */
@@ -59,7 +62,8 @@ export class LargeRevision {
   /**
    * Buffers the events of one part of the revision.
    *
-   * @param onAdded Called once, possibly synchronously. It gets `undefined` when the next part may be added, or the reason why memory was refused.
+   * @param onAdded Called once, possibly synchronously. It gets `undefined` when the next part may be added,
+   *   or the reason why memory was refused.
    */
   add(
     events: readonly Uint8Array[],

@@ -28,7 +28,10 @@ interface Step {
   cancel?: () => void;
 }
 
-/** A queue of callbacks that run strictly in the order in which they were added. A callback may have an asynchronous wait, which also holds back all later callbacks. */
+/**
+ * A queue of callbacks that run strictly in the order in which they were added. A callback may have an
+ * asynchronous wait, which also holds back all later callbacks.
+ */
 export class OrderedSteps {
   readonly #steps = new Deque<Step>();
 

@@ -1,11 +1,21 @@
 import { BackOff, type Clock, type Timer } from "@quorate/base";
 
-/** The backoff for repeating a watch progress request. The fan-out usually lags by only one message, but a fan-out that has lost contact with the leader may lag for a long time. */
+/**
+ * The backoff for repeating a watch progress request. The fan-out usually lags by only one message, but a
+ * fan-out that has lost contact with the leader may lag for a long time.
+ */
 const BACK_OFF = { firstMs: 2, maxMs: 500 };
-/** The maximum number of waiting progress requests. At the limit, a new request replaces the newest waiting request. */
+/**
+ * The maximum number of waiting progress requests. At the limit, a new request replaces the newest waiting
+ * request.
+ */
 const WAITING_REQUESTS_MAX = 64;
 
-/** Makes sure that the response to a watch progress request never has an older revision than the client has already seen. The fan-out responds with the last revision that it has received from a raft-node. So the request is repeated until the fan-out has caught up. */
+/**
+ * Makes sure that the response to a watch progress request never has an older revision than the client has
+ * already seen. The fan-out responds with the last revision that it has received from a raft-node. So the
+ * request is repeated until the fan-out has caught up.
+ */
 export class ProgressRequests {
   /** The revision that each waiting request needs, in rising order. */
   #requiredRevisions: number[] = [];
@@ -33,7 +43,9 @@ export class ProgressRequests {
    */
   onResponse(revision: number): boolean {
     const isNewEnough = (this.#requiredRevisions[0] ?? 0) <= revision;
-    this.#requiredRevisions = this.#requiredRevisions.filter((requiredRevision) => requiredRevision > revision);
+    this.#requiredRevisions = this.#requiredRevisions.filter(
+      (requiredRevision) => requiredRevision > revision,
+    );
     this.#retryTimer?.cancel();
     if (isNewEnough) this.#backOff.reset();
     if (this.#requiredRevisions.length > 0)

@@ -20,18 +20,27 @@ export interface RevisionRelayDependencies {
   readonly connect: (consumer: (items: readonly WatchItem[], delivery: number) => void) => WatchConnection;
   /** Called when events have arrived, so that `RevisionRelay.next` may return more parts. */
   readonly arrived: () => void;
-  /** Called if a compaction has removed events or previous values since the revision was first read. No callback is called afterwards. */
+  /**
+   * Called if a compaction has removed events or previous values since the revision was first read. No
+   * callback is called afterwards.
+   */
   readonly compacted: () => void;
 }
 
 /**
- * Reads a revision that didn't fit into memory a second time, and forwards its events as fast as the client reads them. The first read was needed to learn the total size, because gRPC sends a message's length before the message.
+ * Reads a revision that didn't fit into memory a second time, and forwards its events as fast as the client
+ * reads them. The first read was needed to learn the total size, because gRPC sends a message's length before
+ * the message.
  *
- * The relay opens its own stream from a fan-out. The flow-control window of the client's stream may be full of later events, which are waiting for this revision.
+ * The relay opens its own stream from a fan-out. The flow-control window of the client's stream may be full
+ * of later events, which are waiting for this revision.
  */
 export class RevisionRelay {
   readonly #connection: WatchConnection;
-  /** The response parts that wait to be written. After the parts of each delivery from the fan-out comes that delivery's number, which is acknowledged when it is reached. */
+  /**
+   * The response parts that wait to be written. After the parts of each delivery from the fan-out comes that
+   * delivery's number, which is acknowledged when it is reached.
+   */
   readonly #outputQueue = new Deque<WatchResponsePart | number>();
   #remainingEventCount: number;
 
@@ -90,7 +99,8 @@ export class RevisionRelay {
     const events = receivedEvents.slice(0, this.#remainingEventCount);
     this.#remainingEventCount -= events.length;
     const parts = builder.buildParts(encodeEvents(events, builder.form));
-    if (this.#remainingEventCount === 0 ? builder.missingBytes !== 0 : builder.missingBytes <= 0) return false;
+    if (this.#remainingEventCount === 0 ? builder.missingBytes !== 0 : builder.missingBytes <= 0)
+      return false;
     for (const part of parts) this.#outputQueue.push(part);
     return true;
   }

@@ -1,8 +1,14 @@
 import { encodeWatchEvents } from "@quorate/wire";
 
-/** An encoded watch response, or one part of it. For a part, `followingBytes` says how many bytes of the response are still to come. */
+/**
+ * An encoded watch response, or one part of it. For a part, `followingBytes` says how many bytes of the
+ * response are still to come.
+ */
 export interface WatchResponsePart {
-  /** The bytes that precede `response`. The two are concatenated only when they are written, so that the whole revision is never in memory twice. */
+  /**
+   * The bytes that precede `response`. The two are concatenated only when they are written, so that the whole
+   * revision is never in memory twice.
+   */
   readonly head?: Uint8Array;
   readonly response: Uint8Array;
   readonly followingBytes?: number;
@@ -56,7 +62,8 @@ export class RevisionResponseBuilder {
     return encoded.flatMap((events): WatchResponsePart[] => {
       const isFirst = this.#remainingBytes === this.bytes;
       this.#remainingBytes -= events.length;
-      if (form.kind === "fragments") return [{ head: encodeHead(this.#remainingBytes > 0), response: events }];
+      if (form.kind === "fragments")
+        return [{ head: encodeHead(this.#remainingBytes > 0), response: events }];
       const part = { response: events, followingBytes: this.#remainingBytes };
       return isFirst ? [{ response: encodeHead(false), followingBytes: this.bytes }, part] : [part];
     });
@@ -68,7 +75,10 @@ export const RESPONSE_HEAD_BYTES_MAX = 128;
 /** The maximum size of the protobuf tag and length that precede an event, in bytes. */
 const EVENT_HEAD_BYTES = 6;
 
-/** Splits the events of a watch response into fragments that are smaller than `bytesMax`. An event that is larger than that gets a fragment of its own. */
+/**
+ * Splits the events of a watch response into fragments that are smaller than `bytesMax`. An event that is
+ * larger than that gets a fragment of its own.
+ */
 export function splitIntoFragments(
   events: readonly Uint8Array[],
   bytesMax: number,

@@ -1,7 +1,10 @@
 import type { WatchOrigin } from "@quorate/protocol";
 import { encodeWatchResponse } from "@quorate/wire";
 
-/** The placeholder watch id for a response body that several watchers share. Protobuf omits a field whose value is 0, so each watcher's real id can be added separately. */
+/**
+ * The placeholder watch id for a response body that several watchers share. Protobuf omits a field whose
+ * value is 0, so each watcher's real id can be added separately.
+ */
 const OMITTED_WATCH_ID = 0n;
 
 interface CachedResponse {
@@ -10,7 +13,11 @@ interface CachedResponse {
   readonly bytes: Uint8Array;
 }
 
-/** Caches encoded watch responses, keyed by their array of events. A fan-out in this process passes the same array object to all streams, so they share one encoding. A cache entry is collected together with its array. */
+/**
+ * Caches encoded watch responses, keyed by their array of events. A fan-out in this process passes the same
+ * array object to all streams, so they share one encoding. A cache entry is collected together with its
+ * array.
+ */
 const RESPONSE_CACHE = new WeakMap<readonly Uint8Array[], CachedResponse>();
 
 /** Encodes a response without its watch id, once for all streams that get the same events. */

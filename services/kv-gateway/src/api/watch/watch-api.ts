@@ -17,7 +17,10 @@ import { createWatchSchedulers, type WatchSchedulers } from "./watch-schedulers"
 import { LeaderProbe } from "./leader-probe";
 
 export interface WatchApiOptions {
-  /** The gateway's id: 64 random bits that are new at each start. The id is part of the NATS subjects on which this gateway receives events. */
+  /**
+   * The gateway's id: 64 random bits that are new at each start. The id is part of the NATS subjects on which
+   * this gateway receives events.
+   */
   readonly gateway: bigint;
   /** The id of the fan-out in the same process, if there is one. It is tried first. */
   readonly localFanout?: bigint | undefined;
@@ -30,13 +33,22 @@ export interface WatchApiOptions {
   readonly electionTimeoutMs: number;
   /** Responses above this size are split if the client accepts fragments. */
   readonly fragmentBytes: number;
-  /** The flow-control window of one watch stream: the maximum bytes of events that are in flight from the fan-out or waiting for the client. */
+  /**
+   * The flow-control window of one watch stream: the maximum bytes of events that are in flight from the
+   * fan-out or waiting for the client.
+   */
   readonly watchStreamWindowBytes: number;
-  /** The total budget for the flow-control windows of all streams, in bytes. A new stream's window is at most this value divided by the number of streams. Default: no limit. */
+  /**
+   * The total budget for the flow-control windows of all streams, in bytes. A new stream's window is at most
+   * this value divided by the number of streams. Default: no limit.
+   */
   readonly watchWindowsBytes?: number | undefined;
   /** The maximum number of watchers in one stream. */
   readonly watchStreamWatchersMax: number;
-  /** The memory budget, shared by all streams, for buffering revisions that are so large that they arrive in parts. */
+  /**
+   * The memory budget, shared by all streams, for buffering revisions that are so large that they arrive in
+   * parts.
+   */
   readonly largeAnswerBytesMax: number;
 }
 
@@ -57,17 +69,30 @@ export interface WatchApiDependencies {
 }
 
 const HEARTBEAT_MS = 1000;
-/** The first `streamsMax` watch streams send their heartbeats at multiples of `gridMs`, when the process wakes up anyway. Further streams are not aligned, because too many simultaneous heartbeats would delay other work. */
+/**
+ * The first `streamsMax` watch streams send their heartbeats at multiples of `gridMs`, when the process wakes
+ * up anyway. Further streams are not aligned, because too many simultaneous heartbeats would delay other
+ * work.
+ */
 const ALIGNED_HEARTBEATS = { gridMs: 500, streamsMax: 200 };
 const FANOUT_TIMEOUT_MS = 1000;
-/** The default maximum size of a watch response. It is half of V8's maximum string length, because a response may be converted to JSON. */
+/**
+ * The default maximum size of a watch response. It is half of V8's maximum string length, because a response
+ * may be converted to JSON.
+ */
 const WATCH_RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 const STREAM_WINDOW_BYTES_MIN = 16 * 1024;
-/** After any fan-out has lost contact with the leader, new streams don't prefer the fan-out in this process for this long, because it may be the affected fan-out. */
+/**
+ * After any fan-out has lost contact with the leader, new streams don't prefer the fan-out in this process
+ * for this long, because it may be the affected fan-out.
+ */
 const AVOID_LOCAL_FANOUT_MS = 10_000;
 const GATEWAY_FLOW = flowOfSender({});
 
-/** Opens and tracks the clients' watch streams. Each client stream gets its events through its own stream from a fan-out. */
+/**
+ * Opens and tracks the clients' watch streams. Each client stream gets its events through its own stream from
+ * a fan-out.
+ */
 export class WatchApi {
   /** Checks whether watches work. */
   readonly probe: WatchProbe;
@@ -95,7 +120,8 @@ export class WatchApi {
     this.probe = new WatchProbe(
       (onDelivered) =>
         this.#connect(GATEWAY_FLOW, (_items, _delivery, { isCutOff }) => {
-          // A fan-out that can't reach the leader fails the probe only if the cluster has a leader. Without a leader there are no events to miss.
+          // A fan-out that can't reach the leader fails the probe only if the cluster has a leader. Without a
+          // leader there are no events to miss.
           if (isCutOff === true && tracker.leader !== undefined) this.#lastFanoutCutOffAt = clock.now();
           else onDelivered();
         }),
@@ -120,7 +146,8 @@ export class WatchApi {
           ),
         ),
     });
-    // A large revision is buffered only as fast as its client reads. So the other streams may use the whole budget meanwhile, instead of waiting for a slow client.
+    // A large revision is buffered only as fast as its client reads. So the other streams may use the whole
+    // budget meanwhile, instead of waiting for a slow client.
     this.#responseBudget = new ResponseBudget({ bytesMax: options.largeAnswerBytesMax, behindFraction: 1 });
     this.#leaderProbe = new LeaderProbe(options.electionTimeoutMs, { clock, tracker, queries });
     tracker.onLoss(() => {
@@ -255,7 +282,10 @@ export class WatchApi {
         openSubject: subjects.watchOpen,
         nearOpenSubject: localFanout === undefined ? undefined : subjects.watchOpenAt(localFanout),
         controlSubject: (source) => subjects.watchControl(source),
-        deliverSubject: subjects.watchDelivery(this.options.gateway, this.#openedConnectionCount.toString(36)),
+        deliverSubject: subjects.watchDelivery(
+          this.options.gateway,
+          this.#openedConnectionCount.toString(36),
+        ),
         windowBytes: this.#windowBytesForNewStream(),
         heartbeatMs: HEARTBEAT_MS,
         heartbeatGridMs: this.#streams.size < ALIGNED_HEARTBEATS.streamsMax ? ALIGNED_HEARTBEATS.gridMs : 1,

@@ -4,13 +4,24 @@ import type { HealthResultCallback } from "@quorate/http-server";
 
 export const NO_FANOUT_MESSAGE = "no fan-out serves watches";
 
-/** The watch health probe runs up to `rounds` rounds, `roundMs` apart. Each round opens one more stream, because the broker may route an attempt to a stuck fan-out while another fan-out works. */
+/**
+ * The watch health probe runs up to `rounds` rounds, `roundMs` apart. Each round opens one more stream,
+ * because the broker may route an attempt to a stuck fan-out while another fan-out works.
+ */
 const PROBE_SCHEDULE = { rounds: 10, roundMs: 250 };
-/** For this long after a failed probe, a health check fails immediately instead of waiting for the next probe. */
+/**
+ * For this long after a failed probe, a health check fails immediately instead of waiting for the next probe.
+ */
 const FAILURE_CACHE_MS = 1000;
-/** A watch stream without a fan-out is checked every `roundMs`, and is ended after `rounds` checks. That is longer than a fan-out needs to restart. */
+/**
+ * A watch stream without a fan-out is checked every `roundMs`, and is ended after `rounds` checks. That is
+ * longer than a fan-out needs to restart.
+ */
 const UNSERVED_STREAM_CHECKS = { rounds: 8, roundMs: 1000 };
-/** A watch stream is ended after this many checks (one per second) at a fan-out that can't reach the leader. This leaves a margin: the end of a cluster-wide outage usually reaches the gateway within 2 s. */
+/**
+ * A watch stream is ended after this many checks (one per second) at a fan-out that can't reach the leader.
+ * This leaves a margin: the end of a cluster-wide outage usually reaches the gateway within 2 s.
+ */
 const CUT_OFF_ROUNDS_MAX = 4;
 
 /**
@@ -71,9 +82,17 @@ export interface UnservedStream {
   readonly isCutOff: boolean;
 }
 
-/** Monitors the watch streams that get no events although the cluster works. A stream whose fan-out can't reach the leader is moved to another fan-out. A stream that no fan-out serves is ended, because its client would otherwise assume that no keys change. While the cluster has no leader, no keys change, so the streams just wait. */
+/**
+ * Monitors the watch streams that get no events although the cluster works. A stream whose fan-out can't
+ * reach the leader is moved to another fan-out. A stream that no fan-out serves is ended, because its client
+ * would otherwise assume that no keys change. While the cluster has no leader, no keys change, so the streams
+ * just wait.
+ */
 export class UnservedStreamMonitor<Stream extends UnservedStream> {
-  /** For each monitored stream, the number of consecutive checks in which it was not served although the cluster had a leader. */
+  /**
+   * For each monitored stream, the number of consecutive checks in which it was not served although the
+   * cluster had a leader.
+   */
   readonly #roundsByStream = new Map<Stream, number>();
   #timer: Timer | undefined;
 
@@ -82,7 +101,10 @@ export class UnservedStreamMonitor<Stream extends UnservedStream> {
       readonly clock: Clock;
       /** Checks whether a leader responds. */
       readonly checkLeader: (timeoutMs: number, done: (checkLeader: boolean) => void) => void;
-      /** Moves a stream to another fan-out. Called when the gateway reaches the leader but the stream's fan-out doesn't. */
+      /**
+       * Moves a stream to another fan-out. Called when the gateway reaches the leader but the stream's
+       * fan-out doesn't.
+       */
       readonly move: (stream: Stream) => void;
       readonly giveUp: (stream: Stream) => void;
     },
@@ -90,7 +112,9 @@ export class UnservedStreamMonitor<Stream extends UnservedStream> {
 
   lost(stream: Stream): void {
     this.#roundsByStream.set(stream, 0);
-    this.#timer ??= this.dependencies.clock.setTimer(UNSERVED_STREAM_CHECKS.roundMs, () => this.#checkStreams());
+    this.#timer ??= this.dependencies.clock.setTimer(UNSERVED_STREAM_CHECKS.roundMs, () =>
+      this.#checkStreams(),
+    );
   }
 
   forget(stream: Stream): void {
@@ -103,7 +127,8 @@ export class UnservedStreamMonitor<Stream extends UnservedStream> {
   #checkStreams(): void {
     const { clock, checkLeader, move, giveUp } = this.dependencies;
     this.#timer = clock.setTimer(UNSERVED_STREAM_CHECKS.roundMs, () => this.#checkStreams());
-    for (const stream of this.#roundsByStream.keys()) if (!stream.isUnserved && !stream.isCutOff) this.forget(stream);
+    for (const stream of this.#roundsByStream.keys())
+      if (!stream.isUnserved && !stream.isCutOff) this.forget(stream);
     if (this.#roundsByStream.size === 0) return;
     checkLeader(UNSERVED_STREAM_CHECKS.roundMs, (hasLeader) => {
       for (const [stream, rounds] of this.#roundsByStream) {

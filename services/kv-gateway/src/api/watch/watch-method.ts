@@ -12,7 +12,8 @@ export function watchMethod(api: WatchApi, traces: RequestTraces): StreamMethod 
     let isSinkFull = false;
     let hasRequestBacklog = false;
     const pauseOrResume = (): void => (isSinkFull || hasRequestBacklog ? sink.pause() : sink.resume());
-    // While the client doesn't read its responses, stop reading its requests. Otherwise the responses to those requests would pile up here.
+    // While the client doesn't read its responses, stop reading its requests. Otherwise the responses to
+    // those requests would pile up here.
     const pauseIfFull = (canSendMore: boolean): boolean => {
       if (canSendMore) return true;
       isSinkFull = true;
@@ -28,7 +29,8 @@ export function watchMethod(api: WatchApi, traces: RequestTraces): StreamMethod 
         fail: (failure) => sink.end(failure),
         busy: (busy) => {
           hasRequestBacklog = busy;
-          // Resume in a microtask. This callback runs inside the scheduled work of the last request, so resuming synchronously could run another stream's work and recurse without limit.
+          // Resume in a microtask. This callback runs inside the scheduled work of the last request, so
+          // resuming synchronously could run another stream's work and recurse without limit.
           if (hasRequestBacklog) pauseOrResume();
           else queueMicrotask(pauseOrResume);
         },

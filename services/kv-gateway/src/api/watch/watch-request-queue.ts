@@ -6,7 +6,10 @@ import { OrderedSteps, type CancelableWait } from "./ordered-steps";
 const GROUP_COST_MAX = 16 * 1024;
 
 export interface WatchRequestQueueDependencies {
-  /** Waits until the gateway knows the current users and roles. `undefined` if the stream has no permission checks. */
+  /**
+   * Waits until the gateway knows the current users and roles. `undefined` if the stream has no permission
+   * checks.
+   */
   readonly waitForAuthState: CancelableWait | undefined;
   readonly costOf: (request: WatchRequest) => number;
   readonly waitForScheduler: (cost: number) => CancelableWait;
@@ -16,12 +19,17 @@ export interface WatchRequestQueueDependencies {
 }
 
 /**
- * Queues the requests of one watch stream, and handles them in order. A request for a new watcher waits for the current users and roles, then for the fair scheduler, and then for its user's quota.
+ * Queues the requests of one watch stream, and handles them in order. A request for a new watcher waits for
+ * the current users and roles, then for the fair scheduler, and then for its user's quota.
  *
- * A client that reconnects sends thousands of requests at once. These requests share the first two waits, because a separate wait would cost more time and memory than the watcher itself.
+ * A client that reconnects sends thousands of requests at once. These requests share the first two waits,
+ * because a separate wait would cost more time and memory than the watcher itself.
  */
 export class WatchRequestQueue {
-  /** The requests that arrived while a wait for the current users and roles was already running. That wait may return an outdated state for them, so they need a new wait. */
+  /**
+   * The requests that arrived while a wait for the current users and roles was already running. That wait may
+   * return an outdated state for them, so they need a new wait.
+   */
   #requestsForNextAuthWait: WatchRequest[] = [];
   readonly #authStage = new OrderedSteps();
   readonly #schedulerStage = new OrderedSteps();

@@ -4,13 +4,25 @@ import type { FlowKey } from "@quorate/protocol";
 import type { WatchItem } from "@quorate/watch";
 import type { CancelableWait } from "./ordered-steps";
 
-/** The maximum work, in bytes, that each watch scheduler does in one turn of the event loop. A put takes several turns to complete, so long turns would add to its latency. */
+/**
+ * The maximum work, in bytes, that each watch scheduler does in one turn of the event loop. A put takes
+ * several turns to complete, so long turns would add to its latency.
+ */
 const COST_PER_TURN = { requests: 128 * 1024, deliveries: 256 * 1024 };
-/** The fixed scheduler cost, in bytes, of one delivery from a fan-out and of each response that is encoded for it. The size of the events is added to this. */
+/**
+ * The fixed scheduler cost, in bytes, of one delivery from a fan-out and of each response that is encoded for
+ * it. The size of the events is added to this.
+ */
 const ENCODING_COST = 1024;
-/** The fixed scheduler cost, in bytes, of copying an encoded response for one watcher. The size of the events is added to this. */
+/**
+ * The fixed scheduler cost, in bytes, of copying an encoded response for one watcher. The size of the events
+ * is added to this.
+ */
 const COPY_COST = 64;
-/** The memory limit for watch requests that wait in the scheduler. Event deliveries need no such limit, because each stream's flow-control window bounds them. */
+/**
+ * The memory limit for watch requests that wait in the scheduler. Event deliveries need no such limit,
+ * because each stream's flow-control window bounds them.
+ */
 const WAITING_REQUEST_BYTES_MAX = 4 * 1024 * 1024;
 
 /**

@@ -63,13 +63,19 @@ export interface WatchSink {
   writeShared(shared: SharedMessages): boolean;
   /** Ends the stream. Nothing is written afterwards. */
   fail(failure: RequestFailure): void;
-  /** Called with true when too many requests are queued, so that the sink stops reading requests. Called with false when the queue is empty again. */
+  /**
+   * Called with true when too many requests are queued, so that the sink stops reading requests. Called with
+   * false when the queue is empty again.
+   */
   busy?(isBusy: boolean): void;
 }
 
 export interface WatchStreamOptions {
   readonly flow: FlowKey;
-  /** True if the gateway opened this stream itself, for a lock or an election call. That call has already passed the gateway's limits, so the stream's watchers skip the memory check. */
+  /**
+   * True if the gateway opened this stream itself, for a lock or an election call. That call has already
+   * passed the gateway's limits, so the stream's watchers skip the memory check.
+   */
   readonly isInternal: boolean;
   readonly progressNotifyMs: number;
   /** True if the client wants the stream to end when the cluster has no leader. */
@@ -77,7 +83,10 @@ export interface WatchStreamOptions {
   readonly fragmentBytes: number;
   /** The largest response that the client accepts, in bytes. */
   readonly responseBytesMax: number;
-  /** The maximum number of watchers in the stream. Further create requests are refused, but the stream stays open. */
+  /**
+   * The maximum number of watchers in the stream. Further create requests are refused, but the stream stays
+   * open.
+   */
   readonly watchersMax: number;
 }
 
@@ -101,14 +110,20 @@ export interface WatchStreamDependencies {
   /** Called when the fan-out starts to report that it reaches no leader. */
   readonly cutOff: () => void;
   readonly ended: () => void;
-  /** The permission checks for the ranges that the client watches. `undefined` for the gateway's internal streams, whose events reach no client. */
+  /**
+   * The permission checks for the ranges that the client watches. `undefined` for the gateway's internal
+   * streams, whose events reach no client.
+   */
   readonly watchable?: WatchableRanges | undefined;
   readonly quotas?: Pick<WatcherQuotas, "isActive" | "reserve"> | undefined;
 }
 
 type CreateRequest = Extract<WatchRequest, { kind: "create" }>;
 
-/** The state of one watcher in a client's stream. There may be hundreds of thousands of watchers, so the state is kept small. */
+/**
+ * The state of one watcher in a client's stream. There may be hundreds of thousands of watchers, so the state
+ * is kept small.
+ */
 interface ClientWatcher {
   readonly watchId: bigint;
   /** The protobuf encoding of `watchId`, cached on first use. */
@@ -118,11 +133,16 @@ interface ClientWatcher {
   readonly progressNotify: boolean;
   readonly fragment: boolean;
   readonly number: WatcherNumber;
-  /** The store's revision when the watcher was created. `undefined` until the fan-out confirms the creation. */
+  /**
+   * The store's revision when the watcher was created. `undefined` until the fan-out confirms the creation.
+   */
   createdAtRevision: Revision | undefined;
   /** The client has been sent all its events up to this revision. */
   sentRevision: Revision;
-  /** True if the watcher was cancelled before its creation was confirmed. The client then gets the "created" response first and the "canceled" response after it. */
+  /**
+   * True if the watcher was cancelled before its creation was confirmed. The client then gets the "created"
+   * response first and the "canceled" response after it.
+   */
   isCanceled: boolean;
   /** The reason to send to the client, if the gateway cancelled the watcher. */
   cancelReason: string | undefined;
@@ -139,14 +159,20 @@ type PendingCreate =
   | { readonly kind: "watcher"; readonly watcher: ClientWatcher }
   | { readonly kind: "refused"; readonly refusal: CreateRefusal };
 
-/** An item of the output queue: a response to write, or an action to run once all earlier items have been written. */
+/**
+ * An item of the output queue: a response to write, or an action to run once all earlier items have been
+ * written.
+ */
 type OutputQueueItem =
   | WatchResponsePart
   | { readonly shared: SharedMessages }
   | { readonly consumed: number }
   | RevisionPart
   | { readonly relay: RevisionRelay }
-  /** A marker after the responses of a large revision. When it is reached, the revision has been written and its memory is released. */
+  /**
+   * A marker after the responses of a large revision. When it is reached, the revision has been written and
+   * its memory is released.
+   */
   | { readonly sent: LargeRevision; readonly timer: Timer };
 
 interface RevisionPart {
@@ -157,7 +183,10 @@ interface RevisionPart {
 
 type EventsItem = Extract<WatchItem, { kind: "events" }>;
 
-/** The watch id in responses that belong to no single watcher: refusals of create requests, and progress responses for the whole stream. */
+/**
+ * The watch id in responses that belong to no single watcher: refusals of create requests, and progress
+ * responses for the whole stream.
+ */
 const NO_WATCH_ID = -1n;
 /**
  * The memory limits for queued requests, for one stream and for all. At either limit, a stream stops reading.
@@ -165,7 +194,10 @@ const NO_WATCH_ID = -1n;
 const QUEUED_REQUEST_BYTES_MAX = { perStream: 1024 * 1024, all: 16 * 1024 * 1024 };
 /** The estimated memory of a watch stream without watchers. */
 const EMPTY_STREAM_BYTES = 6 * 1024;
-/** If a client doesn't read a buffered large revision within this time, the revision stops counting against the memory budget. Otherwise other streams would wait for that memory for ever. */
+/**
+ * If a client doesn't read a buffered large revision within this time, the revision stops counting against
+ * the memory budget. Otherwise other streams would wait for that memory for ever.
+ */
 const UNREAD_REVISION_TIMEOUT_MS = 30_000;
 
 const NEGATIVE_REVISION_REFUSAL = etcdRefusal(definiteFailure("compacted"));
@@ -187,17 +219,24 @@ function etcdRefusal(failure: RequestFailure): CreateRefusal {
   return { failure, fields: { cancelReason: toClientStatus(failure).message } };
 }
 
-/** Builds a refusal for a reason that doesn't exist in etcd. Only such refusals include the extra `failure` field, so that all other responses are identical to etcd's. */
+/**
+ * Builds a refusal for a reason that doesn't exist in etcd. Only such refusals include the extra `failure`
+ * field, so that all other responses are identical to etcd's.
+ */
 function quorateRefusal(failure: RequestFailure): CreateRefusal {
   return { failure, fields: { ...etcdRefusal(failure).fields, failure: toFailureIdentity(failure) } };
 }
 
 /**
- * A client's Watch stream, with etcd's rules for ids, the order of responses, cancels, progress and fragments. Events come through a `WatchConnection`, which survives the loss of a fan-out.
+ * A client's Watch stream, with etcd's rules for ids, the order of responses, cancels, progress and
+ * fragments. Events come through a `WatchConnection`, which survives the loss of a fan-out.
  *
- * Nothing is written while the client doesn't read. Events are acknowledged to the fan-out only after they are written, and the fan-out stops sending when its flow-control window is full. So a client that never reads uses at most two windows of memory.
+ * Nothing is written while the client doesn't read. Events are acknowledged to the fan-out only after they
+ * are written, and the fan-out stops sending when its flow-control window is full. So a client that never
+ * reads uses at most two windows of memory.
  *
- * A new watcher waits until the gateway knows the current users and roles. Events wait until the gateway knows the users and roles that applied when the events were written.
+ * A new watcher waits until the gateway knows the current users and roles. Events wait until the gateway
+ * knows the users and roles that applied when the events were written.
  */
 export class WatchStream {
   readonly #connection: WatchConnection;
@@ -218,14 +257,23 @@ export class WatchStream {
   /** The memory that the fan-out will need for the watchers that it has not confirmed yet. */
   #unconfirmedWatcherBytes = 0;
   readonly #outputQueue = new Deque<OutputQueueItem>();
-  /** One revision for each fan-out delivery in `#outputQueue`. Once that delivery is written, the client has all events up to this revision. */
+  /**
+   * One revision for each fan-out delivery in `#outputQueue`. Once that delivery is written, the client has
+   * all events up to this revision.
+   */
   readonly #unwrittenRevisions = new Deque<number>();
   #origin: WatchOrigin = { clusterId: 0n, memberId: 0n, term: 0, authVersion: 0 };
   #nextWatchId = 0n;
-  /** The newest revision and compact revision that the gateway had seen at the last create request. Watchers that were created at the same revisions share this object, which saves memory. */
+  /**
+   * The newest revision and compact revision that the gateway had seen at the last create request. Watchers
+   * that were created at the same revisions share this object, which saves memory.
+   */
   #seenRevision: SeenRevision | undefined;
   #isSinkFull = false;
-  /** The large revision whose next part is waiting for memory. Nothing is written from the output queue meanwhile. */
+  /**
+   * The large revision whose next part is waiting for memory. Nothing is written from the output queue
+   * meanwhile.
+   */
   #revisionAwaitingMemory: LargeRevision | undefined;
   #progressTimer: Timer | undefined;
   #isEnded = false;
@@ -246,7 +294,9 @@ export class WatchStream {
       handle: (request, quotaRefusal) => this.#handleQueuedRequest(request, quotaRefusal),
     });
     this.#trackMemory(EMPTY_STREAM_BYTES);
-    this.#unsubscribeFromPermissions = dependencies.watchable?.onChange(() => this.#cancelForbiddenWatchers());
+    this.#unsubscribeFromPermissions = dependencies.watchable?.onChange(() =>
+      this.#cancelForbiddenWatchers(),
+    );
   }
 
   get watcherCount(): number {
@@ -260,7 +310,10 @@ export class WatchStream {
   /** True while the stream has no fan-out to get its events from. */
   get isUnserved(): boolean {
     const nextOutput = this.#outputQueue.peek();
-    return this.#connection.isUnserved || (nextOutput !== undefined && "relay" in nextOutput && nextOutput.relay.isUnserved);
+    return (
+      this.#connection.isUnserved ||
+      (nextOutput !== undefined && "relay" in nextOutput && nextOutput.relay.isUnserved)
+    );
   }
 
   get isCutOff(): boolean {
@@ -272,7 +325,10 @@ export class WatchStream {
     this.#connection.move();
   }
 
-  /** Called when the stream has lost its fan-out. Forgets that this fan-out reported having no contact with the leader. */
+  /**
+   * Called when the stream has lost its fan-out. Forgets that this fan-out reported having no contact with
+   * the leader.
+   */
   fanoutLost(): void {
     this.#isFanoutCutOff = false;
   }
@@ -281,7 +337,10 @@ export class WatchStream {
     return this.dependencies.watchable?.user();
   }
 
-  /** The number of revisions by which the client lags because it reads too slowly. 0 if no events wait to be written. */
+  /**
+   * The number of revisions by which the client lags because it reads too slowly. 0 if no events wait to be
+   * written.
+   */
   get lagRevisions(): number {
     const newest = this.#newestRevision;
     return Math.max(0, newest - (this.#unwrittenRevisions.peek() ?? newest));
@@ -296,8 +355,10 @@ export class WatchStream {
     this.#addQueuedRequestBytes(queuedRequestBytes(request));
     this.#requestQueue.add(request);
     const { perStream, all } = QUEUED_REQUEST_BYTES_MAX;
-    const isOverLimit = this.#queuedRequestBytes >= perStream || this.dependencies.queuedRequestMemory.bytes >= all;
-    // Pause only if this stream has queued requests. A stream resumes when its last queued request is done, so a stream without any would never resume.
+    const isOverLimit =
+      this.#queuedRequestBytes >= perStream || this.dependencies.queuedRequestMemory.bytes >= all;
+    // Pause only if this stream has queued requests. A stream resumes when its last queued request is done,
+    // so a stream without any would never resume.
     if (isOverLimit && this.#queuedRequestBytes > 0) this.#setBusy(true);
   }
 
@@ -342,7 +403,9 @@ export class WatchStream {
         return this.#cancel(request.watchId);
       case "progress":
         if (this.#watchersByNumber.size === 0) return;
-        this.#progressRequests ??= new ProgressRequests(this.dependencies.clock, () => this.#connection.progress([]));
+        this.#progressRequests ??= new ProgressRequests(this.dependencies.clock, () =>
+          this.#connection.progress([]),
+        );
         return this.#progressRequests.request(this.dependencies.newestSeen.revision);
       case "none":
         return;
@@ -445,7 +508,10 @@ export class WatchStream {
   ): CreateRefusal | undefined {
     if (startRevision < 0) return NEGATIVE_REVISION_REFUSAL;
     if (permissionError !== undefined)
-      return { failure: definiteFailure(permissionError), fields: { cancelReason: formatCancelReason(permissionError) } };
+      return {
+        failure: definiteFailure(permissionError),
+        fields: { cancelReason: formatCancelReason(permissionError) },
+      };
     if (isEmptyRange(range)) return EMPTY_RANGE_REFUSAL;
     if (watchId !== 0n && this.#watchersById.has(watchId)) return DUPLICATE_ID_REFUSAL;
     return this.#watchersById.size >= this.options.watchersMax ? TOO_MANY_WATCHERS_REFUSAL : undefined;
@@ -453,8 +519,12 @@ export class WatchStream {
 
   #checkMemory(range: PackedRange): CreateRefusal | undefined {
     const { isInternal, flow } = this.options;
-    const refusalText = isInternal ? undefined : this.dependencies.memory?.findRefusal(flow, watcherMemory(range));
-    return refusalText === undefined ? undefined : quorateRefusal(definiteFailure("too-many-streams", refusalText));
+    const refusalText = isInternal
+      ? undefined
+      : this.dependencies.memory?.findRefusal(flow, watcherMemory(range));
+    return refusalText === undefined
+      ? undefined
+      : quorateRefusal(definiteFailure("too-many-streams", refusalText));
   }
 
   #trackMemory(bytes: number): void {
@@ -501,9 +571,12 @@ export class WatchStream {
 
   #finishCancel(watcher: ClientWatcher): void {
     const { cancelReason } = watcher;
-    // A client may resume watching after the revision in the response header. So if this watcher may still lack events, the header must have the last revision that was sent to it.
+    // A client may resume watching after the revision in the response header. So if this watcher may still
+    // lack events, the header must have the last revision that was sent to it.
     const mayLackEvents =
-      cancelReason !== undefined || this.#pendingDeliveries.size > 0 || this.#connection.isBehind(watcher.number);
+      cancelReason !== undefined ||
+      this.#pendingDeliveries.size > 0 ||
+      this.#connection.isBehind(watcher.number);
     if (this.#watchersById.delete(watcher.watchId)) this.#trackMemory(-watcherMemory(watcher.spec.range));
     if (this.#watchersByNumber.has(watcher.number)) this.#connection.cancel(watcher.number);
     this.#removeWatcher(watcher);
@@ -522,12 +595,16 @@ export class WatchStream {
     if (this.#revisionAwaitingMemory === largeRevision) this.#revisionAwaitingMemory = undefined;
   }
 
-  /** Queues a delivery (a batch of watch items) from the fan-out. The delivery waits until this gateway knows the users and roles that applied when its events were written. */
+  /**
+   * Queues a delivery (a batch of watch items) from the fan-out. The delivery waits until this gateway knows
+   * the users and roles that applied when its events were written.
+   */
   #enqueueDelivery(items: readonly WatchItem[], deliveryNumber: number, origin: WatchOrigin): void {
     const wasCutOff = this.#isFanoutCutOff;
     this.#isFanoutCutOff = origin.isCutOff === true;
     if (this.#isFanoutCutOff && !wasCutOff) this.dependencies.cutOff();
-    // A heartbeat delivery only reports the fan-out's position, and repeats the previous delivery number. Drop it while other deliveries are queued: the next heartbeat follows within a second.
+    // A heartbeat delivery only reports the fan-out's position, and repeats the previous delivery number.
+    // Drop it while other deliveries are queued: the next heartbeat follows within a second.
     if (deliveryNumber === this.#lastDeliveryNumber && this.#pendingDeliveries.size > 0) return;
     this.#lastDeliveryNumber = deliveryNumber;
     const { authVersion } = origin;
@@ -565,7 +642,8 @@ export class WatchStream {
         watcher.span = undefined;
         return this.#respondToCreates();
       case "compacted":
-        this.#removeWatcher(watcher); // as in etcd, the watch id stays in use until the client cancels the watcher
+        // As in etcd, the watch id stays in use until the client cancels the watcher.
+        this.#removeWatcher(watcher);
         return this.#queueResponse({
           watchId: watcher.watchId,
           revision: 0,
@@ -581,7 +659,11 @@ export class WatchStream {
   #respondToCreates(): void {
     const { revision } = this.#connection;
     if (revision === 0) return;
-    for (let pendingCreate = this.#pendingCreates.peek(); pendingCreate !== undefined; pendingCreate = this.#pendingCreates.peek()) {
+    for (
+      let pendingCreate = this.#pendingCreates.peek();
+      pendingCreate !== undefined;
+      pendingCreate = this.#pendingCreates.peek()
+    ) {
       if (pendingCreate.kind === "watcher" && pendingCreate.watcher.createdAtRevision === undefined) break;
       this.#pendingCreates.shift();
       if (pendingCreate.kind === "refused") {
@@ -594,7 +676,8 @@ export class WatchStream {
         });
         continue;
       }
-      // Respond with the revision at which the watcher was created, not the current revision. A client may resume from this revision, and later events haven't been sent yet.
+      // Respond with the revision at which the watcher was created, not the current revision. A client may
+      // resume from this revision, and later events haven't been sent yet.
       const { watchId, createdAtRevision = revision } = pendingCreate.watcher;
       this.#queueResponse({ watchId, revision: createdAtRevision, created: true });
       if (pendingCreate.watcher.isCanceled) this.#finishCancel(pendingCreate.watcher);
@@ -660,7 +743,10 @@ export class WatchStream {
     return { kind: this.dependencies.sink.takesParts === true ? "parts" : "whole" };
   }
 
-  /** Buffers the part of a large revision that is at the head of the output queue, as soon as the budget has memory for it. */
+  /**
+   * Buffers the part of a large revision that is at the head of the output queue, as soon as the budget has
+   * memory for it.
+   */
   #bufferPart(revisionPart: RevisionPart): void {
     const { part, large } = revisionPart;
     let isAsync = false;
@@ -669,7 +755,8 @@ export class WatchStream {
       part.events,
       (refusal) => {
         this.#revisionAwaitingMemory = undefined;
-        // Memory was refused because all streams that hold memory are waiting for more. End this stream to break the deadlock. Its client reconnects and continues at the same revision.
+        // Memory was refused because all streams that hold memory are waiting for more. End this stream to
+        // break the deadlock. Its client reconnects and continues at the same revision.
         if (refusal !== undefined) return this.fail(definiteFailure("stopped"));
         this.#outputQueue.shift();
         if (part.nextSub === undefined) this.#queueCompleteRevision(revisionPart);
@@ -705,7 +792,8 @@ export class WatchStream {
       {
         connect: this.dependencies.connect,
         arrived: () => this.#flush(),
-        // A compaction removed events of a response that is already partly sent, and that response can't be withdrawn. So end the stream. The client reconnects and then gets the compaction error.
+        // A compaction removed events of a response that is already partly sent, and that response can't be
+        // withdrawn. So end the stream. The client reconnects and then gets the compaction error.
         compacted: () => this.fail(definiteFailure("stopped")),
       },
     );
@@ -744,8 +832,12 @@ export class WatchStream {
     if (this.#progressTimer !== undefined) return;
     this.#progressTimer = this.dependencies.clock.setTimer(this.options.progressNotifyMs, () => {
       this.#progressTimer = undefined;
-      const progressWatchers = [...this.#watchersByNumber.values()].filter(({ progressNotify }) => progressNotify);
-      const idleWatchers = progressWatchers.filter((watcher) => watcher.createdAtRevision !== undefined && !watcher.isActive);
+      const progressWatchers = [...this.#watchersByNumber.values()].filter(
+        ({ progressNotify }) => progressNotify,
+      );
+      const idleWatchers = progressWatchers.filter(
+        (watcher) => watcher.createdAtRevision !== undefined && !watcher.isActive,
+      );
       for (const watcher of progressWatchers) watcher.isActive = false;
       if (idleWatchers.length > 0) this.#connection.progress(idleWatchers.map(({ number }) => number));
       if (progressWatchers.length > 0) this.#startProgressTimer();
@@ -800,12 +892,18 @@ export class WatchStream {
   }
 }
 
-/** Encodes a watch id and copies it out of the encoder's buffer pool. Without the copy, the cached id would keep the whole pool buffer in memory. */
+/**
+ * Encodes a watch id and copies it out of the encoder's buffer pool. Without the copy, the cached id would
+ * keep the whole pool buffer in memory.
+ */
 function copyEncodedId(watchId: bigint): Uint8Array {
   return new Uint8Array(encodeWatchId(watchId));
 }
 
-/** Estimates the memory of a watcher, in bytes. The keys count several times, because they are copied on their way to the fan-out. */
+/**
+ * Estimates the memory of a watcher, in bytes. The keys count several times, because they are copied on their
+ * way to the fan-out.
+ */
 function watcherMemory({ keyBytes }: PackedRange): number {
   return 512 + 3 * keyBytes;
 }
@@ -816,7 +914,10 @@ function queuedRequestBytes(request: WatchRequest): number {
   return 1024 + 3 * ((key?.length ?? 0) + (rangeEnd?.length ?? 0));
 }
 
-/** Formats a cancel reason in the way that Go prints a gRPC error. etcd's Go client matches this exact text to decide whether to log in again. */
+/**
+ * Formats a cancel reason in the way that Go prints a gRPC error. etcd's Go client matches this exact text to
+ * decide whether to log in again.
+ */
 function formatCancelReason(refusal: FailureCode): string {
   return goErrorText(toClientStatus(definiteFailure(refusal)));
 }

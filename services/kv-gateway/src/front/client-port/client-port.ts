@@ -9,7 +9,10 @@ import type { ConnectionLimits } from "../../middleware/limits/connection-limits
 export interface ClientPortOptions {
   /** The address to listen on, as `listenUrl` allows. Port 0 chooses a free one. */
   readonly url: string;
-  /** A client that has not sent its first bytes after this many milliseconds is disconnected. Default: {@link FIRST_BYTES_TIMEOUT_MS}. */
+  /**
+   * A client that has not sent its first bytes after this many milliseconds is disconnected. Default:
+   * {@link FIRST_BYTES_TIMEOUT_MS}.
+   */
   readonly sniffMs?: number;
   /** If set, TLS connections are accepted. */
   readonly tls?: TlsOptions | undefined;
@@ -19,7 +22,10 @@ export interface ClientPortOptions {
   readonly limits?: ConnectionLimits;
 }
 
-/** Serves a connection. The handler gets a paused socket from which no bytes have been consumed, and must handle the socket's errors. */
+/**
+ * Serves a connection. The handler gets a paused socket from which no bytes have been consumed, and must
+ * handle the socket's errors.
+ */
 export type SocketHandler = (socket: Socket, isEncrypted: boolean) => void;
 
 /** The servers for each protocol. */
@@ -40,7 +46,11 @@ const FIRST_BYTES_TIMEOUT_MS = 10_000;
 const PLAINTEXT_ON_TLS_RESPONSE =
   "HTTP/1.0 400 Bad Request\r\nConnection: close\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
 
-/** The port that etcd's clients connect to, shared by gRPC and HTTP/1. The protocol is detected from a connection's first bytes. This is also done inside TLS, because not all clients negotiate the protocol with ALPN. */
+/**
+ * The port that etcd's clients connect to, shared by gRPC and HTTP/1. The protocol is detected from a
+ * connection's first bytes. This is also done inside TLS, because not all clients negotiate the protocol with
+ * ALPN.
+ */
 export class ClientPort implements AsyncDisposable {
   readonly #socketsBeingSniffed = new Set<Socket>();
   readonly #firstBytesTimeoutMs: number;
@@ -136,14 +146,22 @@ export class ClientPort implements AsyncDisposable {
       const protocol = sniffProtocol(receivedBytes);
       if (protocol === undefined) return;
       stopSniffing();
-      socket.off("data", detectProtocol).off("end", destroySocket).off("error", destroySocket).off("close", stopSniffing);
+      socket
+        .off("data", detectProtocol)
+        .off("end", destroySocket)
+        .off("error", destroySocket)
+        .off("close", stopSniffing);
       // Put the sniffed bytes back, so that the protocol's server reads the connection from its start.
       socket.pause();
       socket.unshift(receivedBytes);
       if (isRefused) return refuseAtLimit(socket, protocol);
       this.#dispatch(socket, protocol, isEncrypted);
     };
-    socket.on("data", detectProtocol).on("end", destroySocket).on("error", destroySocket).on("close", stopSniffing);
+    socket
+      .on("data", detectProtocol)
+      .on("end", destroySocket)
+      .on("error", destroySocket)
+      .on("close", stopSniffing);
   }
 }
 
@@ -175,13 +193,17 @@ const HTTP1_REFUSAL = `HTTP/1.1 429 Too Many Requests\r\nConnection: close\r\nRe
 /** How long a refused connection stays open, so that the client can read the reason. */
 const REFUSAL_LINGER_MS = 1000;
 
-/** Tells a client that the gateway has too many connections, and closes the connection. A TLS connection is closed without a message, because the handshake would cost too much. */
+/**
+ * Tells a client that the gateway has too many connections, and closes the connection. A TLS connection is
+ * closed without a message, because the handshake would cost too much.
+ */
 function refuseAtLimit(socket: Socket, protocol: SniffedProtocol): void {
   socket.on("error", () => socket.destroy());
   if (protocol === "tls") return void socket.destroy();
   const closeTimer = startTimer(REFUSAL_LINGER_MS, () => socket.destroy());
   socket.once("close", () => closeTimer.cancel());
-  // Keep reading. If the socket were closed with unread data, the operating system would reset the connection and drop the response.
+  // Keep reading. If the socket were closed with unread data, the operating system would reset the connection
+  // and drop the response.
   socket.on("end", () => socket.destroy()).resume();
   if (protocol === "http2") refuseConnection(socket, REFUSAL_REASON);
   else socket.end(HTTP1_REFUSAL);

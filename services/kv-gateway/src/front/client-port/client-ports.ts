@@ -62,7 +62,10 @@ export interface ClientPortUrls {
   readonly metrics: readonly string[];
 }
 
-/** The empty method table for an address that serves no gRPC. A gRPC call to such an address fails with UNIMPLEMENTED and the name of the service. */
+/**
+ * The empty method table for an address that serves no gRPC. A gRPC call to such an address fails with
+ * UNIMPLEMENTED and the name of the service.
+ */
 const NO_METHODS: ClientPortsDependencies["methods"] = { unary: {}, streams: {} };
 
 const METRICS_CONNECTIONS_MAX = 1000;
@@ -79,7 +82,10 @@ export class ClientPorts {
   readonly #ports: ClientPort[] = [];
   readonly #servers: ClientPortServer[] = [];
   #urls: ClientPortUrls = { client: [], http: [], webUi: [], metrics: [] };
-  /** The TLS options. They are built once and shared by all addresses, because with `--auto-tls` each build may generate a new certificate. */
+  /**
+   * The TLS options. They are built once and shared by all addresses, because with `--auto-tls` each build
+   * may generate a new certificate.
+   */
   #tls: TlsOptions | undefined;
   readonly #limits: ConnectionLimits;
   /**
@@ -123,7 +129,8 @@ export class ClientPorts {
       ...[listenClientUrls, listenClientHttpUrls, listenPageUrls, listenMetricsUrls].flat(),
     ];
     const clientAccess = new HttpAccess({ ...options, ownUrls });
-    // As in etcd, the host whitelist doesn't apply to the metrics addresses. Its hosts only count as the gateway's own URLs there, so that browsers may use them.
+    // As in etcd, the host whitelist doesn't apply to the metrics addresses. Its hosts only count as the
+    // gateway's own URLs there, so that browsers may use them.
     const whitelistedUrls = options.hostWhitelist?.map((host) => `http://${host}`) ?? [];
     const metricsAccess = new HttpAccess({
       corsOrigins: options.corsOrigins,
@@ -244,7 +251,10 @@ export interface ClientPortServerDependencies extends Omit<GrpcServerDependencie
   readonly http: ConnectionHandler;
 }
 
-/** Serves all connections of a client port. Each request is routed to gRPC or to the HTTP API by its headers, so HTTP/2 can carry both. */
+/**
+ * Serves all connections of a client port. Each request is routed to gRPC or to the HTTP API by its headers,
+ * so HTTP/2 can carry both.
+ */
 export class ClientPortServer implements ProtocolServers, AsyncDisposable {
   readonly #http1: Http1Server;
   readonly #http2: GrpcServer;

@@ -51,13 +51,19 @@ export interface GrpcCallDependencies {
   readonly incompleteRequests?: IncompleteRequests | undefined;
   /** The queue in which large request messages wait for memory. Unset if they needn't wait. */
   readonly largeRequests?: LargeRequests | undefined;
-  /** Identifies the client for fair queuing of large messages. It has no user from a token, because the token is checked only after the message has arrived. */
+  /**
+   * Identifies the client for fair queuing of large messages. It has no user from a token, because the token
+   * is checked only after the message has arrived.
+   */
   readonly sender?: Sender;
 }
 
 /** Receives the messages of a caller. */
 export interface GrpcCallHandler {
-  /** True if the handler keeps its request message until the client ends the stream, as for a unary call. Until then the message counts against the limits for incomplete requests. */
+  /**
+   * True if the handler keeps its request message until the client ends the stream, as for a unary call.
+   * Until then the message counts against the limits for incomplete requests.
+   */
   readonly buffersMessage?: boolean;
   receive(message: Uint8Array): void;
   endOfRequests(): void;
@@ -65,7 +71,10 @@ export interface GrpcCallHandler {
   cancel(): void;
 }
 
-/** The minimum size at which a buffered message counts against the limits for incomplete requests. A smaller message takes less memory than its HTTP/2 stream, and tracking it would slow down all calls. */
+/**
+ * The minimum size at which a buffered message counts against the limits for incomplete requests. A smaller
+ * message takes less memory than its HTTP/2 stream, and tracking it would slow down all calls.
+ */
 const TRACKED_MESSAGE_BYTES_MIN = 1024;
 
 /** One gRPC call on an HTTP/2 stream: reads its messages, watches its deadline, and ends it exactly once. */
@@ -106,16 +115,24 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     const { stream, headers } = this.dependencies;
     const encoding = String(headers["grpc-encoding"] ?? "");
     const encodingError = encodingFault(encoding);
-    if (encodingError !== undefined) return this.#abort(definiteFailure(encodingError.code, encodingError.detail));
+    if (encodingError !== undefined)
+      return this.#abort(definiteFailure(encodingError.code, encodingError.detail));
     const reader = new MessageReader(encoding, this.options.messageBytesMax);
     let bufferedBytes = 0;
     stream.on("data", (chunk: Buffer) => {
       reader.push(chunk);
-      for (let messageOrError = this.#isOpen && reader.next(); messageOrError; messageOrError = this.#isOpen && reader.next()) {
-        if (!(messageOrError instanceof Uint8Array)) return this.#abort(definiteFailure(messageOrError.code, messageOrError.detail));
-        if (handler.buffersMessage === true && messageOrError.length >= TRACKED_MESSAGE_BYTES_MIN) bufferedBytes = messageOrError.length;
+      for (
+        let messageOrError = this.#isOpen && reader.next();
+        messageOrError;
+        messageOrError = this.#isOpen && reader.next()
+      ) {
+        if (!(messageOrError instanceof Uint8Array))
+          return this.#abort(definiteFailure(messageOrError.code, messageOrError.detail));
+        if (handler.buffersMessage === true && messageOrError.length >= TRACKED_MESSAGE_BYTES_MIN)
+          bufferedBytes = messageOrError.length;
         handler.receive(messageOrError);
-        // One HTTP/2 frame may hold thousands of small messages. If the handler has paused the stream, the remaining messages stay in the reader until the stream resumes.
+        // One HTTP/2 frame may hold thousands of small messages. If the handler has paused the stream, the
+        // remaining messages stay in the reader until the stream resumes.
         if (this.#isOpen && stream.isPaused && reader.isPartial) {
           if (this.#hasIncompleteMessage) this.#trackIncomplete(0);
           return stream.emitEmptyDataOnResume();
@@ -123,8 +140,10 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
       }
       if (reader.isPartial) reader.compact();
       const incompleteBytes = reader.partialBytes + (stream.clientHasEnded ? 0 : bufferedBytes);
-      if (this.#isOpen && (incompleteBytes > 0 || this.#hasIncompleteMessage)) this.#trackIncomplete(incompleteBytes);
-      if (this.#hasIncompleteMessage && !this.#isInLargeRequestQueue) this.#queueIfLarge(reader.announcedBytes);
+      if (this.#isOpen && (incompleteBytes > 0 || this.#hasIncompleteMessage))
+        this.#trackIncomplete(incompleteBytes);
+      if (this.#hasIncompleteMessage && !this.#isInLargeRequestQueue)
+        this.#queueIfLarge(reader.announcedBytes);
     });
     stream.on("end", () => {
       if (!this.#isOpen) return;
@@ -252,7 +271,8 @@ export function parseGrpcContext(headers: IncomingHttpHeaders): CallContext | st
   const requireLeader = headers["hasleader"] === "true";
   const traceparent = firstValue(headers["traceparent"]);
 
-  // Some clients send the `token` header twice, and Node joins the values with a comma. Use the first value, as etcd does.
+  // Some clients send the `token` header twice, and Node joins the values with a comma. Use the first value,
+  // as etcd does.
   const token = parseAuthorization(firstValue(headers["token"])?.split(",")[0] ?? headers.authorization);
   return { timeoutMs, requireLeader, responseBytesMax: SEND_BYTES_MAX, traceparent, token };
 }

@@ -55,7 +55,9 @@ function sendInParts(call: GrpcCall, stream: Http2Stream, header: Uint8Array, pa
   const sendNextPart = (): void =>
     parts.next((part) => {
       if (!call.isOpen) return parts.close();
-      // If a read's response is lost midway, close the whole connection. grpc-go reports a stream that ends within a message as INTERNAL, which clients don't retry. They do retry a read after a lost connection.
+      // If a read's response is lost midway, close the whole connection. grpc-go reports a stream that ends
+      // within a message as INTERNAL, which clients don't retry. They do retry a read after a lost
+      // connection.
       if (part.kind === "lost")
         return hasSentHeader && !parts.isOfWrite ? stream.closeConnection() : call.end(part.failure);
       if (!hasSentHeader) {
@@ -63,7 +65,8 @@ function sendInParts(call: GrpcCall, stream: Http2Stream, header: Uint8Array, pa
         if (length > SEND_BYTES_MAX) {
           parts.close();
           if (!parts.isOfWrite) return call.end(definiteFailure("answer-too-large"));
-          // The error text is the same as in grpc-go. Only old cluster versions allow a write whose response is this large.
+          // The error text is the same as in grpc-go. Only old cluster versions allow a write whose response
+          // is this large.
           const text = `grpc: trying to send message larger than max (${length} vs. ${SEND_BYTES_MAX})`;
           return call.end(definiteFailure("message-too-large", text));
         }

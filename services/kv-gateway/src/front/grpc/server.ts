@@ -40,7 +40,9 @@ export interface GrpcServerOptions {
   readonly messageBytesMax: number;
   /** The HTTP/2 keepalive settings. Default {@link KEEPALIVE}. */
   readonly keepalive?: KeepaliveOptions;
-  /** The maximum number of concurrent calls on one connection, or 0 for no limit. Default {@link STREAMS_MAX}. */
+  /**
+   * The maximum number of concurrent calls on one connection, or 0 for no limit. Default {@link STREAMS_MAX}.
+   */
   readonly streamsMax?: number;
   /** True: the common name in a client's certificate is its user. Default: false. */
   readonly clientCertAuth?: boolean;
@@ -72,7 +74,9 @@ export interface GrpcServerDependencies {
   readonly isOriginAllowed?: (headers: IncomingHttpHeaders, isEncrypted: boolean) => boolean;
   /** Called when a client reaches a limit. */
   readonly limitReached?: LimitListener;
-  /** Called with an unexpected exception, after which the affected connection is closed. See `FirstChecks`. */
+  /**
+   * Called with an unexpected exception, after which the affected connection is closed. See `FirstChecks`.
+   */
   readonly onBug?: (error: unknown) => void;
   readonly incompleteRequests?: IncompleteRequests;
   readonly slowReaders?: SlowReaders;
@@ -88,12 +92,18 @@ interface RegisteredMethod {
 /** The flow-control windows: bytes that a client may send before the server reads them. */
 const STREAM_WINDOW_BYTES = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES = 4 * 1024 * 1024;
-/** The rate limit for stream resets by a client. Attackers flood HTTP/2 servers with resets. The limit is high because clients with short deadlines also reset many calls when the leader is lost. */
+/**
+ * The rate limit for stream resets by a client. Attackers flood HTTP/2 servers with resets. The limit is high
+ * because clients with short deadlines also reset many calls when the leader is lost.
+ */
 const RESET_RATE_LIMIT = { burst: 10_000, perSecond: 2000 };
 const STREAMS_MAX = 20_000;
 /** The highest stream limit that HTTP/2 can announce. */
 const STREAMS_UNLIMITED = 2 ** 32 - 1;
-/** This margin is added to the timeout that an API method gets. So the gRPC server's own deadline timer fires first, and the client gets gRPC's standard error. */
+/**
+ * This margin is added to the timeout that an API method gets. So the gRPC server's own deadline timer fires
+ * first, and the client gets gRPC's standard error.
+ */
 const DEADLINE_MARGIN_MS = 1000;
 
 /**
@@ -110,7 +120,8 @@ export class GrpcServer implements AsyncDisposable {
     private readonly dependencies: GrpcServerDependencies,
   ) {
     const { methods } = dependencies;
-    for (const [name, method] of Object.entries(methods.unary)) this.#registerMethod(name, unaryGrpcMethod(method));
+    for (const [name, method] of Object.entries(methods.unary))
+      this.#registerMethod(name, unaryGrpcMethod(method));
     for (const [name, method] of Object.entries(methods.streams)) {
       this.#registerMethod(name, streamGrpcMethod(method, this.#chunkPool));
     }
@@ -170,7 +181,8 @@ export class GrpcServer implements AsyncDisposable {
     if (onBug !== undefined) session.on("bug", onBug);
     session.on("stream", (stream: Http2Stream, headers: IncomingHttpHeaders) => {
       if (stream.closed) return; // the client has already reset the stream
-      const isOriginRefused = headers.origin !== undefined && isOriginAllowed?.(headers, isEncrypted) === false;
+      const isOriginRefused =
+        headers.origin !== undefined && isOriginAllowed?.(headers, isEncrypted) === false;
       if (isGrpc(headers) && !isOriginRefused) this.#serveCall(stream, headers, client, certifiedName);
       else nonGrpcHandler(stream, headers, isEncrypted, address);
     });
@@ -218,15 +230,20 @@ export class GrpcServer implements AsyncDisposable {
   /** Returns the failure for an unknown service or method, with grpc-go's texts. */
   #unimplementedFailure(path: string): RequestFailure {
     const [, service = "", method = ""] = path.split("/");
-    const isKnownService = [...this.#methods.keys()].some((methodPath) => methodPath.startsWith(`/${service}/`));
-    const text = isKnownService ? `unknown method ${method} for service ${service}` : `unknown service ${service}`;
+    const isKnownService = [...this.#methods.keys()].some((methodPath) =>
+      methodPath.startsWith(`/${service}/`),
+    );
+    const text = isKnownService
+      ? `unknown method ${method} for service ${service}`
+      : `unknown service ${service}`;
     return definiteFailure("unimplemented", text);
   }
 }
 
 /** Returns the common name in a client's certificate, if a CA that the gateway trusts has signed it. */
 function certifiedNameOf(socket: Duplex): string | undefined {
-  // Avoid `instanceof TLSSocket`: importing that class would load the TLS module and all trusted certificates, even in a gateway without TLS.
+  // Avoid `instanceof TLSSocket`: importing that class would load the TLS module and all trusted
+  // certificates, even in a gateway without TLS.
   const tlsSocket = socket as Partial<TLSSocket>;
   const certificate = tlsSocket.authorized === true ? tlsSocket.getPeerX509Certificate?.() : undefined;
   return (certificate && commonNameOf(certificate)) || undefined;

@@ -53,11 +53,17 @@ export interface HttpApiDependencies {
   readonly largeRequests?: LargeRequests;
 }
 
-/** A JSON body may exceed the maximum gRPC message size by this factor. Base64 accounts for a factor of 1.33, and the remainder is for field names. In a stream, the limit applies to each JSON object. */
+/**
+ * A JSON body may exceed the maximum gRPC message size by this factor. Base64 accounts for a factor of 1.33,
+ * and the remainder is for field names. In a stream, the limit applies to each JSON object.
+ */
 const BODY_BYTES_PER_MESSAGE_BYTE = 2;
 
 const WITNESS_UNUSABLE_WARNING = "NO RESERVE: the witness can't be used";
-/** The warning that `/health` adds for each state of the witness (the external tie-breaker) in which the cluster is healthy but has no fault tolerance left. */
+/**
+ * The warning that `/health` adds for each state of the witness (the external tie-breaker) in which the
+ * cluster is healthy but has no fault tolerance left.
+ */
 const WITNESS_WARNINGS: Readonly<Record<string, string | undefined>> = {
   claimed: "NO RESERVE: half of the voters serve alone, and new writes may be only on their disks",
   missing: WITNESS_UNUSABLE_WARNING,
@@ -71,7 +77,10 @@ export interface HttpApi {
   readonly fullHandler: HttpHandler;
   /** Serves only the metrics, health and version endpoints, for `--listen-metrics-urls`. */
   readonly monitoringHandler: HttpHandler;
-  /** All metrics, including those with names of prefixes and users, for the metrics collector that the operator has configured. */
+  /**
+   * All metrics, including those with names of prefixes and users, for the metrics collector that the
+   * operator has configured.
+   */
   readonly metrics: MetricSource;
   /** The checks of `/livez`. */
   readonly liveChecks: readonly HealthCheck[];
@@ -110,7 +119,8 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     dependencies.namedMetrics,
   );
   const namedMetrics = (): string => dependencies.namedMetrics?.text() ?? "";
-  // /metrics needs no login. So while authentication is on, it must not reveal the names of prefixes and users.
+  // /metrics needs no login. So while authentication is on, it must not reveal the names of prefixes and
+  // users.
   const namedMetricsIfAuthOff = (): string =>
     gateway.users.access?.state.isEnabled === false ? namedMetrics() : "";
   const monitoringRoutes = new Map([
@@ -125,7 +135,10 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     ...probeRoutes("livez", checks.livez, registry),
     ...probeRoutes("readyz", [...checks.readyz, ...(dependencies.memberChecks ?? [])], registry),
   ]);
-  const clientPortGetRoutes = new Map([...monitoringRoutes, ["/metrics", metricsPage(metrics, namedMetricsIfAuthOff)]]);
+  const clientPortGetRoutes = new Map([
+    ...monitoringRoutes,
+    ["/metrics", metricsPage(metrics, namedMetricsIfAuthOff)],
+  ]);
   const jsonRpcRoutes = rpcRoutes(methods, {
     failed,
     meters,
@@ -137,7 +150,9 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
   });
   return {
     fullHandler:
-      options.servesJson === false ? createGetRouter(clientPortGetRoutes) : apiHandler(jsonRpcRoutes.handlers, clientPortGetRoutes),
+      options.servesJson === false
+        ? createGetRouter(clientPortGetRoutes)
+        : apiHandler(jsonRpcRoutes.handlers, clientPortGetRoutes),
     monitoringHandler: createGetRouter(monitoringRoutes),
     metrics: (done) => metrics.collect((text) => done(text + namedMetrics())),
     liveChecks: checks.livez,
@@ -166,5 +181,8 @@ const VERSION_RESPONSE_BODY = utf8(
   }),
 );
 
-/** Serves `/version` with the etcd versions that clients may assume. Each dot-separated part of a version must be a plain integer, because Patroni parses the parts as numbers. */
+/**
+ * Serves `/version` with the etcd versions that clients may assume. Each dot-separated part of a version must
+ * be a plain integer, because Patroni parses the parts as numbers.
+ */
 const versionHandler: HttpHandler = (_request, response) => sendJson(response, 200, VERSION_RESPONSE_BODY);

@@ -75,9 +75,7 @@ describe.each([
       status: 200,
       text: expect.stringContaining('"revision":"2"') as unknown,
     });
-    expect(
-      (await client.send("POST", "/v3beta/kv/put", put, { expect: "100-continue" })).status,
-    ).toBe(200);
+    expect((await client.send("POST", "/v3beta/kv/put", put, { expect: "100-continue" })).status).toBe(200);
     const large = JSON.stringify({ key: "aw==", value: "A".repeat(2_000_000) });
     expect((await client.send("POST", "/v3/kv/put", large)).status).toBe(200);
     expect(

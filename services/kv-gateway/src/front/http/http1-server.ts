@@ -11,7 +11,10 @@ export interface Http1ServerOptions {
   readonly headersMs?: number;
 }
 
-/** Maps Node's socket error codes to the client limit that was exceeded. When such an error occurs, Node has already responded with 431 or 408. */
+/**
+ * Maps Node's socket error codes to the client limit that was exceeded. When such an error occurs, Node has
+ * already responded with 431 or 408.
+ */
 const LIMIT_BY_ERROR_CODE: ReadonlyMap<unknown, ClientLimit> = new Map([
   ["HPE_HEADER_OVERFLOW", "header-bytes"],
   ["ERR_HTTP_REQUEST_TIMEOUT", "header-time"],
@@ -22,7 +25,10 @@ const LIMIT_BY_ERROR_CODE: ReadonlyMap<unknown, ClientLimit> = new Map([
  * first. If the server closed first, a request could already be on its way and would fail.
  */
 const KEEP_ALIVE_MS = 5 * 60_000;
-/** How long a half-closed connection stays open while nothing is sent on it. The server can't tell whether the client is still waiting for the response or has disconnected. */
+/**
+ * How long a half-closed connection stays open while nothing is sent on it. The server can't tell whether the
+ * client is still waiting for the response or has disconnected.
+ */
 const HALF_CLOSED_IDLE_MS = 1000;
 
 /** Serves HTTP/1. It does not listen: `ClientPort` hands it connections. */
@@ -36,10 +42,12 @@ export class Http1Server implements AsyncDisposable {
     private readonly handler: ConnectionHandler,
     private readonly limitReached: LimitListener = () => undefined,
   ) {
-    // Node's request timeout is turned off (`requestMs: 0`). `IncompleteRequests` limits the time for a unary request's body instead, and a streaming request's body has no time limit.
+    // Node's request timeout is turned off (`requestMs: 0`). `IncompleteRequests` limits the time for a unary
+    // request's body instead, and a streaming request's body has no time limit.
     const limits = { headersMs, requestMs: 0, keepAliveMs: KEEP_ALIVE_MS };
     this.#server = createHttp1Server(limits, (request, response) => this.#respond(request, response));
-    // Node starts to enforce the header timeout only after the event "listening". This server never listens itself, so emit the event by hand.
+    // Node starts to enforce the header timeout only after the event "listening". This server never listens
+    // itself, so emit the event by hand.
     this.#server.emit("listening");
   }
 

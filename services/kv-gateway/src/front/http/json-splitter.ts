@@ -18,7 +18,11 @@ const OPENING_BRACKETS = [0x7b, 0x5b]; // { [
 const CLOSING_BRACKETS = [0x7d, 0x5d]; // } ]
 const WHITESPACE = [0x20, 0x0a, 0x0d, 0x09];
 
-/** Splits a byte stream into JSON objects, which may be separated by whitespace. The splitter looks only at brackets, quotes and backslashes, and leaves other syntax errors to the JSON parser. These bytes never occur inside a multi-byte UTF-8 character, so a chunk may end anywhere. */
+/**
+ * Splits a byte stream into JSON objects, which may be separated by whitespace. The splitter looks only at
+ * brackets, quotes and backslashes, and leaves other syntax errors to the JSON parser. These bytes never
+ * occur inside a multi-byte UTF-8 character, so a chunk may end anywhere.
+ */
 export class JsonSplitter {
   #bufferedChunks: Uint8Array[] = [];
   #bufferedBytes = 0;
@@ -91,7 +95,9 @@ export class JsonSplitter {
 
   #finishObject(lastPart: Uint8Array): string {
     this.#buffer(lastPart);
-    const text = decodeUtf8(this.#bufferedChunks.length === 1 ? lastPart : Buffer.concat(this.#bufferedChunks));
+    const text = decodeUtf8(
+      this.#bufferedChunks.length === 1 ? lastPart : Buffer.concat(this.#bufferedChunks),
+    );
     this.#bufferedChunks = [];
     this.#bufferedBytes = 0;
     return text;

@@ -80,17 +80,25 @@ export function clientAddressOf({ clientAddress, socket }: RequestHead): string 
  */
 export type BodyResult = Uint8Array | "too-large" | "too-late" | "too-many" | "gone";
 
-/** A body that is too large is still read and discarded, up to this multiple of the size limit. So even a client that reads only after sending its whole body gets the error response. If a client sends more than that, its connection is closed. */
+/**
+ * A body that is too large is still read and discarded, up to this multiple of the size limit. So even a
+ * client that reads only after sending its whole body gets the error response. If a client sends more than
+ * that, its connection is closed.
+ */
 const DISCARD_FACTOR = 4;
 
-/** Makes a request with a large body wait, unread in its socket, until the queue for large requests grants it memory. The request keeps that memory until its response is sent. */
+/**
+ * Makes a request with a large body wait, unread in its socket, until the queue for large requests grants it
+ * memory. The request keeps that memory until its response is sent.
+ */
 export function awaitAdmission(
   request: HttpRequest,
   response: HttpResponse,
   { largeRequests, bodyBytesMax }: RouteDependencies,
   onSettled: (isAdmitted: boolean) => void,
 ): void {
-  // An HTTP/2 request (which has no `socket`) never waits, because pausing its stream would block the whole connection.
+  // An HTTP/2 request (which has no `socket`) never waits, because pausing its stream would block the whole
+  // connection.
   const bytes = request.socket === undefined ? 0 : Number(request.headers["content-length"]);
   if (largeRequests === undefined || !(bytes > INITIAL_WINDOW_BYTES && bytes <= bodyBytesMax))
     return onSettled(true);
@@ -132,7 +140,8 @@ export function readBody(
     chunks.length = 0;
   };
   const incompleteRequest: IncompleteRequest = { host: hostOf(clientAddressOf(request)), giveUp: finish };
-  // Over HTTP/1, a body is complete when it reaches its Content-Length. Over HTTP/2 (no `socket`), the body stays open until the client ends the stream, so the header is ignored.
+  // Over HTTP/1, a body is complete when it reaches its Content-Length. Over HTTP/2 (no `socket`), the body
+  // stays open until the client ends the stream, so the header is ignored.
   const contentLength = request.socket === undefined ? NaN : Number(request.headers["content-length"]);
   request.on("data", (chunk: Buffer) => {
     receivedBytes += chunk.length;
@@ -146,7 +155,8 @@ export function readBody(
   });
   request.on("end", () => finish(receivedBytes > bytesMax ? "too-large" : joinChunks(chunks)));
   request.on("close", () => finish("gone"));
-  // The body's timeout starts when the headers end. Wait one tick first: most bodies arrive together with their headers, and then need no timer.
+  // The body's timeout starts when the headers end. Wait one tick first: most bodies arrive together with
+  // their headers, and then need no timer.
   process.nextTick(() => {
     if (isReading && receivedBytes !== contentLength)
       incompleteRequests.track(incompleteRequest, receivedBytes > bytesMax ? 0 : receivedBytes);

@@ -15,7 +15,10 @@ export interface RpcRoutes {
   stop(): void;
 }
 
-/** Creates a handler for every HTTP path that the proto files declare. A spec checks that every declared operation has an implementation. */
+/**
+ * Creates a handler for every HTTP path that the proto files declare. A spec checks that every declared
+ * operation has an implementation.
+ */
 export function rpcRoutes({ unary, streams }: ApiMethods, dependencies: RouteDependencies): RpcRoutes {
   const openStreams: OpenStreams = new Set();
   const createHandler = ({ name }: DeclaredRpc): HttpHandler => {
@@ -78,7 +81,10 @@ function normalizePath(path: string): string {
   return path.startsWith("/v3beta/") ? `/v3/${path.slice("/v3beta/".length)}` : path;
 }
 
-/** Responds with the status 405, as etcd 3.5 and earlier do. The body is the one that later etcd versions send with their status 501. */
+/**
+ * Responds with the status 405, as etcd 3.5 and earlier do. The body is the one that later etcd versions send
+ * with their status 501.
+ */
 function sendMethodNotAllowed(response: HttpResponse): void {
   const status = { code: GrpcCode.UNIMPLEMENTED, message: "Method Not Allowed" };
   sendError(response, status, { Allow: "POST" }, 405);

@@ -74,7 +74,10 @@ class HttpStream implements StreamSink, IncompleteRequest {
   readonly host: string;
   readonly #splitter: JsonSplitter;
   readonly #startedAt: Instant;
-  /** The JSON requests, and the end marker, that were received but not yet passed to the call. One chunk may hold thousands of small objects, and the call may pause the stream between two of them. */
+  /**
+   * The JSON requests, and the end marker, that were received but not yet passed to the call. One chunk may
+   * hold thousands of small objects, and the call may pause the stream between two of them.
+   */
   readonly #pendingRequests = new Deque<string | typeof END_OF_REQUESTS>();
   #call: StreamCall | undefined;
   #isOpen = true;
@@ -162,7 +165,8 @@ class HttpStream implements StreamSink, IncompleteRequest {
     if (!this.#isOpen) return;
     const { request: requestType } = this.dependencies.schema;
     try {
-      if (chunk !== undefined) for (const text of this.#splitter.push(chunk)) this.#pendingRequests.push(text);
+      if (chunk !== undefined)
+        for (const text of this.#splitter.push(chunk)) this.#pendingRequests.push(text);
       while (this.#call !== undefined && !this.#isPaused) {
         const nextRequest = this.#pendingRequests.shift();
         if (nextRequest === undefined) break;
@@ -201,7 +205,10 @@ class HttpStream implements StreamSink, IncompleteRequest {
     this.dependencies.ended(status);
   }
 
-  /** Discards whatever the client still sends after the stream has ended. After `LINGER_MS` the request is destroyed. */
+  /**
+   * Discards whatever the client still sends after the stream has ended. After `LINGER_MS` the request is
+   * destroyed.
+   */
   #discardRest(): void {
     const { request } = this;
     if (request.complete) return;
@@ -217,11 +224,15 @@ function toParseFailure(type: string, error: unknown): RequestFailure {
   return definiteFailure("malformed", `Cannot read JSON of ${type}: ${messageOf(error)}`);
 }
 
-/** Encodes a stream's error line with the fields of all etcd versions. etcd 3.5 and earlier send `grpc_code`, `http_code`, `message` and `http_status`. Later versions send `code`, `message` and `details`. */
+/**
+ * Encodes a stream's error line with the fields of all etcd versions. etcd 3.5 and earlier send `grpc_code`,
+ * `http_code`, `message` and `http_status`. Later versions send `code`, `message` and `details`.
+ */
 function errorLine(status: GrpcStatus): Uint8Array {
   const { code, message } = status;
   const httpCode = httpStatusOf(status);
-  // `http_status` must always be set, because APISIX concatenates it into a string and crashes if it is missing. The status 499 has no standard name, so it needs the fallback.
+  // `http_status` must always be set, because APISIX concatenates it into a string and crashes if it is
+  // missing. The status 499 has no standard name, so it needs the fallback.
   const httpFields = {
     http_code: httpCode,
     message,

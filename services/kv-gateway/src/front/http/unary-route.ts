@@ -24,14 +24,18 @@ import {
 } from "./request";
 
 /**
- * Serves one unary method as a `POST` route with a JSON body. The `Content-Type` header is ignored, because command-line tools send various values.
+ * Serves one unary method as a `POST` route with a JSON body. The `Content-Type` header is ignored, because
+ * command-line tools send various values.
  *
  * @param name The full name of the method, such as `etcdserverpb.KV/Range`
  */
 export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteDependencies): HttpHandler {
   const { failed, meters, bodyBytesMax, messageBytesMax, entriesMax, incompleteRequests } = dependencies;
   const messages = { ...rpcSchemaOf(name), entriesMax, acceptsChunks: true };
-  const meteredMethod = metered(jsonMethod(withSizeLimit(method, messageBytesMax), messages), meters.forRpc(name));
+  const meteredMethod = metered(
+    jsonMethod(withSizeLimit(method, messageBytesMax), messages),
+    meters.forRpc(name),
+  );
   const tooLargeMessage = `http: request body larger than max (${bodyBytesMax} bytes)`;
   const rejectTooLarge = metered(
     (_request, _context, done) => fail(done, "message-too-large", tooLargeMessage),
@@ -96,7 +100,10 @@ function sendChunkedJson(response: HttpResponse, json: ChunkedJson): void {
   sendNextChunk();
 }
 
-/** Responds with 408 and closes the connection. The rest of the body may still arrive, so the connection can't be reused for another request. */
+/**
+ * Responds with 408 and closes the connection. The rest of the body may still arrive, so the connection can't
+ * be reused for another request.
+ */
 function sendRequestTimeout(response: HttpResponse): void {
   const status = toClientStatus(
     definiteFailure("malformed", "http: the request body did not arrive in time"),

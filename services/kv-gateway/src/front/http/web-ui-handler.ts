@@ -6,9 +6,11 @@ import type { WebUiCode } from "./web-ui-code";
 const DECODER_PATH = "/web-ui-decoder.js";
 
 /**
- * Serves the web UI to browsers at `/`, and the UI's decoder script. All other requests go to `fallback`, so a non-browser client gets a 404 at `/`, as in etcd.
+ * Serves the web UI to browsers at `/`, and the UI's decoder script. All other requests go to `fallback`, so
+ * a non-browser client gets a 404 at `/`, as in etcd.
  *
- * @param loadWebUi Loads the UI's code. It is called at the first browser request, because most members never get such a request.
+ * @param loadWebUi Loads the UI's code. It is called at the first browser request, because most members never
+ *   get such a request.
  */
 export function serveWebUi(loadWebUi: () => WebUiCode | undefined, fallback: HttpHandler): HttpHandler {
   let webUiHandler: HttpHandler | undefined;
@@ -36,7 +38,8 @@ function createWebUiHandler({ script, style, decoder }: WebUiCode): HttpHandler 
 <body><noscript>This page needs JavaScript.</noscript><script>${script}</script></body>
 </html>
 `);
-  // The Content Security Policy allows only the UI's two scripts, and forbids turning strings into HTML. So a value from the store can't be executed as code.
+  // The Content Security Policy allows only the UI's two scripts, and forbids turning strings into HTML. So a
+  // value from the store can't be executed as code.
   const contentSecurityPolicy = [
     "default-src 'none'",
     `script-src ${cspHash(script)} ${cspHash(decoder)}`,

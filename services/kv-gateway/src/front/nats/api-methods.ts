@@ -28,7 +28,10 @@ export interface NatsMethod {
   readonly service: ApiService;
   readonly method: string;
   readonly call: ApiMethod;
-  /** The names of the request and response messages, for converting from and to JSON. `undefined` if the method accepts only protobuf, because JSON would merely wrap encoded bytes. */
+  /**
+   * The names of the request and response messages, for converting from and to JSON. `undefined` if the
+   * method accepts only protobuf, because JSON would merely wrap encoded bytes.
+   */
   readonly json: JsonMessages | undefined;
   /** The name in gRPC, if there is one. */
   readonly rpc?: string;
@@ -63,7 +66,10 @@ export function natsMethods(
       audit,
     );
     const jsonMessages = { ...rpcSchemaOf(name), entriesMax };
-    const limitedMethod = withSizeLimit(withFirstChecks(permissionCheckedMethod, jsonMessages.request, gateway), messageBytesMax);
+    const limitedMethod = withSizeLimit(
+      withFirstChecks(permissionCheckedMethod, jsonMessages.request, gateway),
+      messageBytesMax,
+    );
     return [{ service, method, call: traces.method(name, limitedMethod), json: jsonMessages, rpc: name }];
   });
   const createBatchedMethod = (kind: BatchCall["kind"]): ApiMethod => {
@@ -94,7 +100,11 @@ export function natsMethods(
   return [...methods, { service: "kv", method: "batch", call, json: undefined }];
 }
 
-/** Wraps one call of a batch with the check for its own permission. The batch as a whole is checked only for the permission "keys", against the gateway's cached users. If authentication was just turned on, the batch passes that check without a caller, so its calls are then checked for "keys" again. */
+/**
+ * Wraps one call of a batch with the check for its own permission. The batch as a whole is checked only for
+ * the permission "keys", against the gateway's cached users. If authentication was just turned on, the batch
+ * passes that check without a caller, so its calls are then checked for "keys" again.
+ */
 function guardedInBatch(permission: Permission, method: ApiMethod, authenticator: Authenticator): ApiMethod {
   const guarded = guardedMethod(permission, method, authenticator);
   if (permission !== "keys") return guarded;
@@ -102,7 +112,11 @@ function guardedInBatch(permission: Permission, method: ApiMethod, authenticator
     (context.caller === undefined ? guarded : method)(request, context, done);
 }
 
-/** Returns the metadata that NATS service discovery shows for a service: the field names of each request message and of its nested messages, by message name. A newer client sends a new field only if all gateways list it here. */
+/**
+ * Returns the metadata that NATS service discovery shows for a service: the field names of each request
+ * message and of its nested messages, by message name. A newer client sends a new field only if all gateways
+ * list it here.
+ */
 export function requestFieldsOf(methods: readonly NatsMethod[]): Readonly<Record<string, string>> {
   const requestTypes = methods.flatMap(({ json }) => (json === undefined ? [] : [json.request]));
   const fields = Object.entries(fieldsByMessage(requestTypes));

@@ -38,7 +38,8 @@ export function batchMethod(
       });
     }
     const collector = new BatchResponseCollector(calls.length, context, memory, done);
-    // A physical compaction waits until earlier multi-part responses have been fetched. So in a batch with such a compaction, responses must not be left at their members until the batch completes.
+    // A physical compaction waits until earlier multi-part responses have been fetched. So in a batch with
+    // such a compaction, responses must not be left at their members until the batch completes.
     const batchContext = calls.some(isPhysicalCompaction) ? context : { ...context, batch: memory };
     calls.forEach((call, index) => {
       methodForKind(call.kind)(call.bytes, withCallTrace(call, batchContext), (outcome) =>

@@ -33,12 +33,18 @@ import {
 import type { ResponseMemoryHandle, CallOutcome } from "../../call/routed-call";
 import { flowOfCall } from "../../call/flows";
 
-/** A batch starts to fetch no further response while it is fetching this many bytes. The limit exists because a member holds several copies of a response while it is fetched. */
+/**
+ * A batch starts to fetch no further response while it is fetching this many bytes. The limit exists because
+ * a member holds several copies of a response while it is fetched.
+ */
 const FETCHING_BYTES_MAX = 1024 * 1024;
 
 /** The memory accounting that all batches of a gateway share. */
 export class BatchMemory {
-  /** The total size of the responses that batches buffer in the gateway. Responses that are still at their members don't count. */
+  /**
+   * The total size of the responses that batches buffer in the gateway. Responses that are still at their
+   * members don't count.
+   */
   bufferedBytes = 0;
 
   /**
@@ -57,7 +63,10 @@ export class BatchMemory {
 
 /** Collects the responses to the calls of one batch. */
 export class BatchResponseCollector {
-  /** The responses in the order of their calls. For a response that is still at its member, only the header is stored here. */
+  /**
+   * The responses in the order of their calls. For a response that is still at its member, only the header is
+   * stored here.
+   */
   readonly #responses: BatchCallResult[];
   /** The responses that are still at their members, by the index of their calls. */
   #unfetchedResponses: Map<number, PartFetcher> | undefined;
@@ -78,10 +87,13 @@ export class BatchResponseCollector {
 
   add(index: number, isRange: boolean, outcome: CallOutcome): void {
     this.#responses[index] =
-      outcome.kind === "ok" ? this.#bufferResponse(index, isRange, outcome) : toFailedResponse(outcome.failure);
+      outcome.kind === "ok"
+        ? this.#bufferResponse(index, isRange, outcome)
+        : toFailedResponse(outcome.failure);
     this.#pendingCallCount -= 1;
     if (this.#pendingCallCount > 0) return;
-    if (this.#unfetchedResponses !== undefined || this.#bufferedBytes >= PACED_BYTES_MIN) return this.#respondLarge();
+    if (this.#unfetchedResponses !== undefined || this.#bufferedBytes >= PACED_BYTES_MIN)
+      return this.#respondLarge();
     this.memory.bufferedBytes -= this.#bufferedBytes;
     this.done({ kind: "ok", bytes: encodeBatchResponse(this.#responses) });
   }
@@ -100,7 +112,8 @@ export class BatchResponseCollector {
       return toFailedResponse(definiteFailure("too-many-requests"));
     this.#bufferedBytes += bytes.length;
     this.memory.bufferedBytes += bytes.length;
-    // Copy the bytes in two cases. Without a memory handle they are valid only during this callback. And a small response may be a view that would keep a much larger buffer alive.
+    // Copy the bytes in two cases. Without a memory handle they are valid only during this callback. And a
+    // small response may be a view that would keep a much larger buffer alive.
     if (memoryHandle === undefined || bytes.length < PACED_BYTES_MIN)
       return { ok: true, bytes: new Uint8Array(bytes) };
     if (this.#responses.length === 1) {
@@ -118,7 +131,8 @@ export class BatchResponseCollector {
     const flow = flowOfCall(this.context);
     const isOfWrite = unfetchedResponses.some((parts) => parts.isOfWrite);
     if (length > MESSAGE_BYTES_MAX) {
-      const acquireSlot: AcquireSlot = (onAcquired) => delivery.acquireStreamingSlot(flow, isOfWrite, onAcquired);
+      const acquireSlot: AcquireSlot = (onAcquired) =>
+        delivery.acquireStreamingSlot(flow, isOfWrite, onAcquired);
       const stream = new BatchResponseStream(chunks, length, acquireSlot, () => this.#release());
       return this.done({ kind: "ok", bytes: EMPTY_BYTES, stream });
     }
@@ -138,14 +152,21 @@ export class BatchResponseCollector {
     });
   }
 
-  /** Fetches the responses that are still at their members, a few at a time. If a response is lost, only its own call fails. */
+  /**
+   * Fetches the responses that are still at their members, a few at a time. If a response is lost, only its
+   * own call fails.
+   */
   #fetchRemainingResponses(done: () => void): void {
     const queuedFetches = [...this.#unfetchedResponses!];
     this.#unfetchedResponses = undefined;
     let runningFetchCount = 0;
     let fetchingBytes = 0;
     const startFetches = (): void => {
-      while (queuedFetches.length > 0 && runningFetchCount < CONCURRENT_JOINS_MAX && fetchingBytes < FETCHING_BYTES_MAX) {
+      while (
+        queuedFetches.length > 0 &&
+        runningFetchCount < CONCURRENT_JOINS_MAX &&
+        fetchingBytes < FETCHING_BYTES_MAX
+      ) {
         const [index, parts] = queuedFetches.shift()!;
         const { bytes: header } = this.#responses[index] as BatchCallResult & { ok: true };
         runningFetchCount += 1;
@@ -183,7 +204,10 @@ export class BatchResponseCollector {
 type Chunk = Uint8Array | PartFetcher;
 type AcquireSlot = (onAcquired: (slot: Pick<MemoryReservation, "release">) => void) => void;
 
-/** Provides a batch's response chunk by chunk. The streaming slot is acquired only when the client requests the first chunk, so a client that has given up never takes a slot. */
+/**
+ * Provides a batch's response chunk by chunk. The streaming slot is acquired only when the client requests
+ * the first chunk, so a client that has given up never takes a slot.
+ */
 class BatchResponseStream implements AnswerStream {
   #nextChunkIndex = 0;
   #slot: Pick<MemoryReservation, "release"> | undefined;

@@ -44,7 +44,10 @@ import { rangeTooLargeFailure, responseTooLargeFailure } from "./response-too-la
 /** What the gateway must know about the sender of a NATS request in order to respond. */
 export interface NatsCaller {
   readonly reply: string;
-  /** True if the client accepts a response in several messages. False for a plain NATS client, which needs a single message. */
+  /**
+   * True if the client accepts a response in several messages. False for a plain NATS client, which needs a
+   * single message.
+   */
   readonly takesParts: boolean;
   /** Counts the request as failed in the NATS service statistics. `reason` is visible to all NATS clients. */
   readonly countError: (reason: string) => void;
@@ -58,13 +61,19 @@ const QUEUE_GROUP = SERVICE_QUEUE.gateway;
 /** The API services that gateways serve. The service `watch` is served by the watch fan-out instead. */
 const SERVICES: readonly ApiService[] = ["kv", "cluster", "maintenance", "lease", "auth", "lock", "election"];
 
-/** The services for which a client may send all its calls to one gateway. Calls of the other services are always load-balanced, because each gateway has its own limits for locks, elections and logins. */
+/**
+ * The services for which a client may send all its calls to one gateway. Calls of the other services are
+ * always load-balanced, because each gateway has its own limits for locks, elections and logins.
+ */
 const STICKY_SERVICES: readonly ApiService[] = ["kv", "lease"];
 
 /** The services with methods that a member can serve without a quorum. */
 const SERVICES_WITH_LOCAL_READS: readonly ApiService[] = ["kv", "cluster", "maintenance"];
 
-/** The parser options and response headers for each JSON encoding. Parsing is strict: it refuses mistakes that etcd would ignore. */
+/**
+ * The parser options and response headers for each JSON encoding. Parsing is strict: it refuses mistakes that
+ * etcd would ignore.
+ */
 const JSON_ENCODINGS = {
   json: { options: { strict: true }, headers: { "Content-Type": "application/json" } },
   "text-json": { options: { strict: true, text: true }, headers: { "Content-Type": "text/json" } },
@@ -75,16 +84,22 @@ type JsonEncoding = (typeof JSON_ENCODINGS)[keyof typeof JSON_ENCODINGS];
 /** Decides which clients come to this gateway. See `ServiceEndpoint` and `InstanceOptions`. */
 export type ClientAffinity = Pick<ServiceEndpoint, "takesOwnClients" | "takesOwnReads"> &
   Partial<Pick<InstanceOptions, "state" | "sawRequestOfGroup">> & {
-    /** Returns the current write epoch, if it is known. The client library must send this epoch with its writes. */
+    /**
+     * Returns the current write epoch, if it is known. The client library must send this epoch with its
+     * writes.
+     */
     readonly epoch?: () => string | undefined;
   };
 
 type NatsRequestHandler = (message: InboundMessage, caller: NatsCaller) => void;
 
 /**
- * Serves the API on NATS subjects, in protobuf or JSON, as a NATS micro-service that appears in service discovery.
+ * Serves the API on NATS subjects, in protobuf or JSON, as a NATS micro-service that appears in service
+ * discovery.
  *
- * Each service has a single subscription to `<service>.*`. A subscription per method plus a wildcard for unknown methods would not work: the broker picks any matching subscription of the queue group, so the wildcard would get half of all calls.
+ * Each service has a single subscription to `<service>.*`. A subscription per method plus a wildcard for
+ * unknown methods would not work: the broker picks any matching subscription of the queue group, so the
+ * wildcard would get half of all calls.
  */
 export class NatsApi {
   #serviceHandle: ServiceHandle | undefined;
@@ -100,7 +115,10 @@ export class NatsApi {
     private readonly affinity: ClientAffinity = {},
   ) {}
 
-  /** Subscribes to the API's subjects. Resolves when the broker has confirmed the subscriptions, or when the connection is lost. In that case the transport subscribes again after it reconnects. */
+  /**
+   * Subscribes to the API's subjects. Resolves when the broker has confirmed the subscriptions, or when the
+   * connection is lost. In that case the transport subscribes again after it reconnects.
+   */
   async start(): Promise<void> {
     this.#serviceHandle = await this.transport.serve({
       name: SERVICE_NAME.gateway,
@@ -150,7 +168,8 @@ export class NatsApi {
     }
     return (message, countError) => {
       const { reply } = message;
-      // A request without a reply subject is not executed, because its caller could not tell a failed call from a lost call.
+      // A request without a reply subject is not executed, because its caller could not tell a failed call
+      // from a lost call.
       if (reply === undefined) return;
       const caller = { reply, takesParts: takesParts(message), countError };
       const method = message.subject.slice(message.subject.lastIndexOf(".") + 1);
@@ -193,14 +212,16 @@ export class NatsApi {
       return this.#fail(name, caller, definiteFailure("malformed", invalidTimeoutText(timeout)));
     }
     const writeSequenceHeader = headerOf(message.headers, "quorate-write");
-    const writeSequence = writeSequenceHeader === undefined ? undefined : parseWriteSequence(writeSequenceHeader);
+    const writeSequence =
+      writeSequenceHeader === undefined ? undefined : parseWriteSequence(writeSequenceHeader);
     if (writeSequenceHeader !== undefined && writeSequence === undefined)
       return this.#fail(
         name,
         caller,
         definiteFailure("malformed", `the header ${WRITE_SEQUENCE_HEADER} is invalid`),
       );
-    // Refuse a write with an outdated epoch, and tell the client the current epoch. Every client's first write is refused like this, so the refusal is not counted, audited or rate-limited.
+    // Refuse a write with an outdated epoch, and tell the client the current epoch. Every client's first
+    // write is refused like this, so the refusal is not counted, audited or rate-limited.
     const epoch = writeSequence && this.affinity.epoch?.();
     if (epoch !== undefined && epoch !== writeSequence!.epoch) return this.#refuse(caller, staleWrite(epoch));
     const token = parseAuthorization(headerOf(message.headers, "authorization"));
@@ -216,7 +237,8 @@ export class NatsApi {
       traceparent,
       responseBytesMax: caller.takesParts ? undefined : wholeBytesMax,
     };
-    // Copy the payload: it is valid only in this handler, but the call keeps its bytes until they are sent to a member. `slice` would not copy if the payload is a Buffer.
+    // Copy the payload: it is valid only in this handler, but the call keeps its bytes until they are sent to
+    // a member. `slice` would not copy if the payload is a Buffer.
     call(new Uint8Array(message.payload), context, (outcome) =>
       this.#respond(name, caller, jsonEncoding?.headers, outcome),
     );
@@ -282,12 +304,18 @@ export class NatsApi {
   }
 }
 
-/** Removes line breaks from a text so that it is valid in a NATS header. The text may quote a client's request, and so contain any character. */
+/**
+ * Removes line breaks from a text so that it is valid in a NATS header. The text may quote a client's
+ * request, and so contain any character.
+ */
 function toHeaderValue(text: string): string {
   return text.replace(/[\r\n]+/g, " ").toWellFormed();
 }
 
-/** The encoding of a request and its response. In "text-json", bytes fields are plain text. In "json" they are base64, as in etcd. */
+/**
+ * The encoding of a request and its response. In "text-json", bytes fields are plain text. In "json" they are
+ * base64, as in etcd.
+ */
 export type ContentType = "protobuf" | "json" | "text-json";
 
 const CONTENT_TYPES: ReadonlyMap<string, ContentType> = new Map([
@@ -300,7 +328,10 @@ const CONTENT_TYPES: ReadonlyMap<string, ContentType> = new Map([
 /** The supported types, for error texts. */
 const CONTENT_TYPE_NAMES = [...CONTENT_TYPES.keys()].join(", ");
 
-/** Returns the content type that the headers name, protobuf if they name none, or `undefined` if the type is not supported. */
+/**
+ * Returns the content type that the headers name, protobuf if they name none, or `undefined` if the type is
+ * not supported.
+ */
 function contentTypeOf(headers: Headers | undefined): ContentType | undefined {
   const value = headerOf(headers, "content-type");
   if (value === undefined) return "protobuf";

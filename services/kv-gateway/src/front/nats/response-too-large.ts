@@ -24,7 +24,8 @@ export function responseTooLargeFailure(
 ): RequestFailure {
   const sizeExplanation = `its answer has ${bytes} bytes, and the broker carries ${bytesMax ?? "fewer"} in one message (max_payload)`;
   if (isReadOnlyMethod(name)) return readTooLargeFailure(name, sizeExplanation);
-  // The write has taken effect. It is reported as an unknown outcome, because plain NATS clients know that as the sign of a write that may have happened. The detail text gives the exact result.
+  // The write has taken effect. It is reported as an unknown outcome, because plain NATS clients know that as
+  // the sign of a write that may have happened. The detail text gives the exact result.
   return {
     code: "message-too-large",
     unknownOutcome: true,

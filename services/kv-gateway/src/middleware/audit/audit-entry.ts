@@ -7,7 +7,10 @@ export interface AuditedKey {
   readonly key: string;
   /** The end of a range, as in etcd: `%00` means all keys from `key` on. Absent: only `key`. */
   readonly end?: string;
-  /** The length and hash of a key that is longer than `KEY_BYTES_MAX`. The field `key` then has only the key's beginning. */
+  /**
+   * The length and hash of a key that is longer than `KEY_BYTES_MAX`. The field `key` then has only the key's
+   * beginning.
+   */
   readonly keyBytes?: number;
   readonly keySha256?: string;
   /** The length and hash of a range end that is longer than `KEY_BYTES_MAX`. */
@@ -28,7 +31,10 @@ export interface AuditedKey {
  */
 export type AuditOutcome = "ok" | "denied" | "failed" | "unknown";
 
-/** The keys, lease and other parameters of a request, as the audit log records them. Values, passwords and tokens are never included. */
+/**
+ * The keys, lease and other parameters of a request, as the audit log records them. Values, passwords and
+ * tokens are never included.
+ */
 export interface AuditedRequest {
   readonly keys?: readonly AuditedKey[];
   /** The id of the request's lease, in hexadecimal. */
@@ -56,14 +62,20 @@ export interface AuditEntry extends AuditedRequest {
   readonly operation: string;
   /** The outer operation, such as `Unlock`, on whose behalf the gateway made this request. */
   readonly within?: string;
-  /** A request with many keys is split over several entries. This is 2 for the second entry, 3 for the third, and so on. */
+  /**
+   * A request with many keys is split over several entries. This is 2 for the second entry, 3 for the third,
+   * and so on.
+   */
   readonly part?: number;
   /** The revision of the store after the request. */
   readonly revision?: number;
   readonly outcome: AuditOutcome;
   /** Why the request failed: the code of `FailureCode`. */
   readonly error?: string;
-  /** True if the gateway could not describe the request because of a bug. The entry then has no keys, details or revision. */
+  /**
+   * True if the gateway could not describe the request because of a bug. The entry then has no keys, details
+   * or revision.
+   */
   readonly incomplete?: true;
   /** The id of the W3C trace. */
   readonly trace?: string;

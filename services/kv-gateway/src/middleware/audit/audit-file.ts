@@ -5,7 +5,9 @@ import type { Clock, Timer } from "@quorate/base";
 import type { Logger } from "@quorate/telemetry";
 
 export interface AuditFileOptions {
-  /** The path of the current audit file. Rotated files are named `path.1` (the newest), `path.2` and so on. */
+  /**
+   * The path of the current audit file. Rotated files are named `path.1` (the newest), `path.2` and so on.
+   */
   readonly path: string;
   /** The file is rotated before it would grow beyond this size, in bytes. */
   readonly fileBytesMax: number;
@@ -17,17 +19,24 @@ export interface AuditFileOptions {
 export const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
 /** How long the file waits after a failed write before it tries again. */
 const RETRY_MS = 1000;
-/** The minimum interval between two checks of whether the audit file was deleted, renamed or truncated. A write runs the check when it is due. */
+/**
+ * The minimum interval between two checks of whether the audit file was deleted, renamed or truncated. A
+ * write runs the check when it is due.
+ */
 const FILE_CHECK_INTERVAL_MS = 1000;
 const LINE_FEED = 0x0a;
 
-// The callback API is used instead of `FileHandle`, because the last lines are written synchronously at process exit, which needs a plain file descriptor.
+// The callback API is used instead of `FileHandle`, because the last lines are written synchronously at
+// process exit, which needs a plain file descriptor.
 const openAsync = promisify(open);
 const closeAsync = promisify(close);
 const fstatAsync = promisify(fstat);
 const writeAsync = promisify(write);
 
-/** An append-only file of lines that is rotated when it is full. All lines of one turn of the event loop are written together, without an fsync. If a write fails, the lines stay in memory and the write is retried. */
+/**
+ * An append-only file of lines that is rotated when it is full. All lines of one turn of the event loop are
+ * written together, without an fsync. If a write fails, the lines stay in memory and the write is retried.
+ */
 export class AuditFile {
   #descriptor: number;
   #fileBytes: number;
@@ -92,7 +101,10 @@ export class AuditFile {
    */
   async close(): Promise<number> {
     await this.#currentWrite; // the running write may be a retry after a failure
-    if (this.#lastWriteError === undefined && (this.#currentChunk !== undefined || this.#pendingLines.length > 0)) {
+    if (
+      this.#lastWriteError === undefined &&
+      (this.#currentChunk !== undefined || this.#pendingLines.length > 0)
+    ) {
       const idle = new Promise<void>((resolve) => (this.#onIdle = resolve));
       this.#scheduleWrite();
       await idle;
@@ -105,9 +117,13 @@ export class AuditFile {
     return unwrittenLines + this.#pendingLines.length;
   }
 
-  /** Writes the pending lines synchronously when the process exits. An unexpected error ends the process at once, and the entries just before such an error matter most. */
+  /**
+   * Writes the pending lines synchronously when the process exits. An unexpected error ends the process at
+   * once, and the entries just before such an error matter most.
+   */
   readonly #onExit = (): void => {
-    // If a chunk is partly written, the file may end in the middle of a line. Appending more lines would then corrupt them.
+    // If a chunk is partly written, the file may end in the middle of a line. Appending more lines would then
+    // corrupt them.
     if (this.#currentChunk !== undefined && this.#writtenChunkBytes > 0) return;
     try {
       // eslint-disable-next-line quorate/no-blocking-calls -- the process ends
@@ -177,7 +193,11 @@ export class AuditFile {
   }
 
   #needsRotation(chunk: Buffer): boolean {
-    return this.#writtenChunkBytes === 0 && this.#fileBytes > 0 && this.#fileBytes + chunk.length > this.options.fileBytesMax;
+    return (
+      this.#writtenChunkBytes === 0 &&
+      this.#fileBytes > 0 &&
+      this.#fileBytes + chunk.length > this.options.fileBytesMax
+    );
   }
 
   #onWriteSucceeded(chunk: Buffer): void {
@@ -222,7 +242,8 @@ export class AuditFile {
       this.#fileBytes = size;
       this.logger.warn("the audit log was truncated: earlier entries are missing from it", { path });
     } else return;
-    if (this.#writtenChunkBytes > 0) this.#writtenChunkBytes = chunk.lastIndexOf(LINE_FEED, this.#writtenChunkBytes - 1) + 1;
+    if (this.#writtenChunkBytes > 0)
+      this.#writtenChunkBytes = chunk.lastIndexOf(LINE_FEED, this.#writtenChunkBytes - 1) + 1;
   }
 
   /** Rotates the files: deletes the oldest, shifts the numbers of the others, and opens a new one. */

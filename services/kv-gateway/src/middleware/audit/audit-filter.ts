@@ -4,11 +4,17 @@ import type { AuditedKey, AuditOutcome } from "./audit-entry";
 import { isSelected, selectPrefix, type KeySelection } from "./key-selection";
 
 export interface AuditFilterOptions {
-  /** The requests to record. Each item is a kind of request, the name of an operation, or `denied` for all refused requests. */
+  /**
+   * The requests to record. Each item is a kind of request, the name of an operation, or `denied` for all
+   * refused requests.
+   */
   readonly requests: readonly string[];
   /** Users whose requests are left out. */
   readonly exceptUsers: readonly string[];
-  /** If not empty, a request with keys is recorded only if it touches one of these prefixes (formatted by `keyText`). Requests without keys are not affected. */
+  /**
+   * If not empty, a request with keys is recorded only if it touches one of these prefixes (formatted by
+   * `keyText`). Requests without keys are not affected.
+   */
   readonly prefixes: readonly string[];
 }
 

@@ -8,7 +8,8 @@ import { ListenError, listenOn } from "@quorate/http-server";
 const SOCKET_PATH_BYTES_MAX = 100;
 
 /**
- * Keeps other processes from writing the same audit log. The lock is a unix socket on which this process listens, so the lock is released whenever the process ends, even in a crash.
+ * Keeps other processes from writing the same audit log. The lock is a unix socket on which this process
+ * listens, so the lock is released whenever the process ends, even in a crash.
  *
  * @param path The absolute path of the audit log.
  * @throws {AuditLogError} Another process is writing the audit log.

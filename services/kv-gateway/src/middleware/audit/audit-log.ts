@@ -14,7 +14,10 @@ export type NewEntry = Omit<AuditEntry, "time" | "gateway" | "n" | "part">;
 
 /** The approximate number of bytes that one key adds to an audit entry besides the key's own text. */
 const KEY_OVERHEAD_BYTES = 80;
-/** The maximum total size of the keys in one audit entry. A request with more keys is split over several entries, so that no key is left out and no entry exceeds 64 KiB. */
+/**
+ * The maximum total size of the keys in one audit entry. A request with more keys is split over several
+ * entries, so that no key is left out and no entry exceeds 64 KiB.
+ */
 const ENTRY_KEY_BYTES_MAX = 32 * 1024 + KEY_OVERHEAD_BYTES;
 /** A request with fewer keys than this always fits into one audit entry, however long its keys are. */
 const SPLIT_KEY_COUNT_MIN = 5;
@@ -89,7 +92,12 @@ export class AuditLog {
     this.#lastSequenceNumber += 1;
     this.counters.entries += 1;
     const time = new Date(this.wallClock()).toISOString();
-    const line = JSON.stringify({ time, gateway: this.options.gateway, n: this.#lastSequenceNumber, ...entry });
+    const line = JSON.stringify({
+      time,
+      gateway: this.options.gateway,
+      n: this.#lastSequenceNumber,
+      ...entry,
+    });
     guardTelemetry("auditing", () => this.publish?.(line));
     if (this.#file.append(line)) return;
     if (this.#unreportedLostCount === 0)

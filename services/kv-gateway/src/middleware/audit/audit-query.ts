@@ -9,7 +9,10 @@ export interface AuditQuery {
   /** A key prefix, in the same format. */
   readonly prefix?: string;
   readonly user?: string;
-  /** The name of an operation, such as `DeleteRange`, or an action on a key, such as `delete`. The match is case-insensitive. */
+  /**
+   * The name of an operation, such as `DeleteRange`, or an action on a key, such as `delete`. The match is
+   * case-insensitive.
+   */
   readonly operation?: string;
   /** True: only refused requests. */
   readonly denied?: boolean;
@@ -50,17 +53,27 @@ export function entryMatcher(query: AuditQuery): (entry: AuditEntry) => boolean 
   };
 }
 
-/** Returns a fast test on the raw lines of the audit log, so that most lines need not be parsed. The test may accept a line that doesn't match the query, but never rejects a line that does. */
+/**
+ * Returns a fast test on the raw lines of the audit log, so that most lines need not be parsed. The test may
+ * accept a line that doesn't match the query, but never rejects a line that does.
+ */
 export function linePrefilter({ key, prefix, since, leases }: AuditQuery): (line: string) => boolean {
   const keyAsJson = key === undefined || prefix !== undefined ? undefined : JSON.stringify(key);
   const leaseIds = leases && new Set(leases);
   return (line) => {
-    if (since !== undefined && line.startsWith(TIME_FIELD_PREFIX) && line.slice(TIME_FIELD_PREFIX.length) < since)
+    if (
+      since !== undefined &&
+      line.startsWith(TIME_FIELD_PREFIX) &&
+      line.slice(TIME_FIELD_PREFIX.length) < since
+    )
       return false;
     if (leaseIds !== undefined)
       return line.match(LEASE_ID_PATTERN)?.some((lease) => leaseIds.has(lease)) === true;
     return (
-      keyAsJson === undefined || line.includes(keyAsJson) || line.includes('"end":') || line.includes('"keySha256":')
+      keyAsJson === undefined ||
+      line.includes(keyAsJson) ||
+      line.includes('"end":') ||
+      line.includes('"keySha256":')
     );
   };
 }

@@ -19,7 +19,8 @@ export interface AuditSearchResult {
 }
 
 /**
- * Searches an audit log, including its rotated files. The files are read synchronously, which can take seconds.
+ * Searches an audit log, including its rotated files. The files are read synchronously, which can take
+ * seconds.
  *
  * @param path The current file.
  * @throws {NodeJS.ErrnoException} There is no such file, or it can't be read.
@@ -58,7 +59,10 @@ export function parseAuditEntry(line: string): AuditEntry | undefined {
   }
 }
 
-/** Opens the audit log and its rotated files, newest first. All are opened before any is read, because the gateway may rotate them during the search. */
+/**
+ * Opens the audit log and its rotated files, newest first. All are opened before any is read, because the
+ * gateway may rotate them during the search.
+ */
 function openAllFiles(path: string): number[] {
   const files = [openSync(path, "r")];
   const seenInodes = new Set([fstatSync(files[0]!).ino]);
@@ -82,7 +86,11 @@ function forEachLine(file: number, visit: (line: string) => void): void {
   let partialLine: Buffer[] = [];
   for (let bytesRead = readSync(file, chunk); bytesRead > 0; bytesRead = readSync(file, chunk)) {
     let lineStart = 0;
-    for (let lineEnd = chunk.indexOf(LINE_FEED); lineEnd !== -1 && lineEnd < bytesRead; lineEnd = chunk.indexOf(LINE_FEED, lineStart)) {
+    for (
+      let lineEnd = chunk.indexOf(LINE_FEED);
+      lineEnd !== -1 && lineEnd < bytesRead;
+      lineEnd = chunk.indexOf(LINE_FEED, lineStart)
+    ) {
       const lineText = chunk.toString("utf8", lineStart, lineEnd);
       visit(
         partialLine.length === 0

@@ -32,7 +32,8 @@ export class AuditSearches {
       this.#worker ??= this.#startWorker();
       this.#worker.postMessage({ path: this.path, query } satisfies AuditSearchTask);
     } catch (error) {
-      // Starting the thread can fail at a system limit, and `postMessage` throws if the query is nested too deeply to be cloned.
+      // Starting the thread can fail at a system limit, and `postMessage` throws if the query is nested too
+      // deeply to be cloned.
       return done(messageOf(error));
     }
     this.#waitingCallbacks.push(done);

@@ -6,9 +6,15 @@ import type { AuditQuery } from "./audit-query";
 import type { AuditSearches } from "./audit-searches";
 import { slicesBySize } from "./slices";
 
-/** A message that a gateway sends in reply to a search of the audit logs. `from` is the random id of the sending gateway. */
+/**
+ * A message that a gateway sends in reply to a search of the audit logs. `from` is the random id of the
+ * sending gateway.
+ */
 export type AuditMessage =
-  /** Sent as soon as the search starts. `member` is the hexadecimal id of the gateway's home member (the member whose id it reports). `members` lists all members that the gateway knows. */
+  /**
+   * Sent as soon as the search starts. `member` is the hexadecimal id of the gateway's home member (the
+   * member whose id it reports). `members` lists all members that the gateway knows.
+   */
   | {
       readonly kind: "searching";
       readonly from: string;
@@ -17,7 +23,10 @@ export type AuditMessage =
       readonly members: readonly string[];
     }
   | { readonly kind: "lines"; readonly from: string; readonly lines: readonly string[] }
-  /** Sent last. `sent` is the total number of lines that were sent, so that the receiver can detect a lost message. */
+  /**
+   * Sent last. `sent` is the total number of lines that were sent, so that the receiver can detect a lost
+   * message.
+   */
   | { readonly kind: "done"; readonly from: string; readonly sent: number; readonly isCut: boolean }
   | { readonly kind: "failed"; readonly from: string; readonly reason: string };
 
@@ -25,14 +34,20 @@ export interface AuditServerOptions {
   /** A random id of this gateway. */
   readonly id: string;
   readonly gateway: string;
-  /** Returns the hexadecimal id of the gateway's home member (the member whose id and status the gateway reports). */
+  /**
+   * Returns the hexadecimal id of the gateway's home member (the member whose id and status the gateway
+   * reports).
+   */
   readonly homeMember: () => string | undefined;
 }
 
 /** The maximum total length of the audit lines in one message, in characters. A longer line is sent alone. */
 const MESSAGE_CHARACTERS_MAX = 128 * 1024;
 
-/** Serves requests to search the audit log. The NATS broker's permissions allow only administrators to send such requests. */
+/**
+ * Serves requests to search the audit log. The NATS broker's permissions allow only administrators to send
+ * such requests.
+ */
 export class AuditServer {
   readonly #subscription: Subscription;
 

@@ -47,7 +47,10 @@ import {
 import type { AuditedKey, AuditedRequest, KeyAction } from "./audit-entry";
 import { formatAuditedKey } from "./key-text";
 
-/** Defines how an operation is recorded in the audit log. An audit entry contains only the request fields that `describe` extracts. */
+/**
+ * Defines how an operation is recorded in the audit log. An audit entry contains only the request fields that
+ * `describe` extracts.
+ */
 export interface DescribedOperation {
   readonly kind: AuditKind | ((request: Uint8Array) => AuditKind);
   /**
@@ -59,13 +62,17 @@ export interface DescribedOperation {
   readonly describe?: (request: Uint8Array, response: Uint8Array | undefined) => AuditedRequest;
   /** True if the response begins with etcd's header, which has the revision. */
   readonly hasHeader?: boolean;
-  /** True if each part of the request, such as each call of a batch, gets its own audit entry. The request as a whole then gets an entry only if it fails before any part is recorded. */
+  /**
+   * True if each part of the request, such as each call of a batch, gets its own audit entry. The request as
+   * a whole then gets an entry only if it fails before any part is recorded.
+   */
   readonly hasPartEntries?: true;
   /**
    * How a stream is recorded. By default it gets one audit entry when it ends.
    *
    * - `requests`: each request of the stream gets its own entry, as with {@link hasPartEntries}
-   * - `endlessly`: the stream runs until its caller disconnects, so it is recorded as successful at its first response
+   * - `endlessly`: the stream runs until its caller disconnects, so it is recorded as successful at its first
+   *   response
    */
   readonly streams?: "requests" | "endlessly";
 }
@@ -97,10 +104,16 @@ function truncateValues(details: Readonly<Record<string, string>>): Record<strin
 }
 
 const formatId = (id: WireInt64): string => hexId(unsignedId(id));
-/** Formats the name of a lock or an election in the same way as a key, because the name is the prefix of its keys. */
+/**
+ * Formats the name of a lock or an election in the same way as a key, because the name is the prefix of its
+ * keys.
+ */
 const formatName = (name: Uint8Array): string => keyText(name.subarray(0, NAME_CHARACTERS_MAX));
 
-/** The audit rules that the `OPERATIONS` table can't express: extracting keys, reading details from the response, and choosing the audit kind from the request. */
+/**
+ * The audit rules that the `OPERATIONS` table can't express: extracting keys, reading details from the
+ * response, and choosing the audit kind from the request.
+ */
 const AUDIT_OVERRIDES: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
   "etcdserverpb.KV/Range": {
     describe: (bytes) => ({ keys: [auditedKey("read", decodeRangeRequest(bytes))] }),
@@ -221,7 +234,8 @@ const AUDIT_OVERRIDES: Partial<Record<OperationName, Partial<DescribedOperation>
     },
   },
 
-  // No keys are recorded for locks and elections here. Their keys appear in the audit entries of the transactions that the gateway runs for them.
+  // No keys are recorded for locks and elections here. Their keys appear in the audit entries of the
+  // transactions that the gateway runs for them.
   "v3electionpb.Election/Proclaim": describeByDetails(v3electionpb.ProclaimRequest, leaderDetails),
   "v3electionpb.Election/Observe": { streams: "endlessly" },
   "v3electionpb.Election/Resign": describeByDetails(v3electionpb.ResignRequest, leaderDetails),
@@ -317,7 +331,10 @@ function quotaDetails(request: quorate.api.v1.QuotaSetRequest.$Properties): Reco
   };
 }
 
-/** Returns the keys that a transaction compares, and the keys of the branch that ran. If the result is unknown, the keys of both branches are returned. */
+/**
+ * Returns the keys that a transaction compares, and the keys of the branch that ran. If the result is
+ * unknown, the keys of both branches are returned.
+ */
 function txnKeys({ compare, success, failure }: TxnRequest, result: TxnResult | undefined): AuditedKey[] {
   const keys = compare.map((comparison) => auditedKey("compare", comparison));
   const branch =

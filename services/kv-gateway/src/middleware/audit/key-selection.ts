@@ -8,7 +8,10 @@ export interface KeySelection {
   readonly start: string;
   /** The exclusive end of the selection, or `undefined` if it has no upper bound. */
   readonly end: string | undefined;
-  /** The key's SHA-256 hash, set if a single key is selected. It matches a long key, of which an audit entry stores only the beginning and the hash. */
+  /**
+   * The key's SHA-256 hash, set if a single key is selected. It matches a long key, of which an audit entry
+   * stores only the beginning and the hash.
+   */
   readonly sha256?: string;
 }
 
@@ -34,7 +37,10 @@ export function isSelected(audited: AuditedKey, { start, end, sha256 }: KeySelec
   return (end === undefined || auditedStart < end) && (auditedEnd === undefined || start < auditedEnd);
 }
 
-/** Returns the exclusive end of the key range in an audit entry. A truncated key or range end is treated as a prefix. So a search may match an entry by mistake, but never misses an entry. */
+/**
+ * Returns the exclusive end of the key range in an audit entry. A truncated key or range end is treated as a
+ * prefix. So a search may match an entry by mistake, but never misses an entry.
+ */
 function auditedRangeEnd({ end, keySha256, endSha256 }: AuditedKey, rangeStart: string): string | undefined {
   if (end === undefined) return keySha256 === undefined ? `${rangeStart}\0` : prefixEnd(rangeStart);
   const rangeEnd = binaryString(parseKeyText(end));
@@ -42,7 +48,10 @@ function auditedRangeEnd({ end, keySha256, endSha256 }: AuditedKey, rangeStart: 
   return endSha256 === undefined ? rangeEnd : prefixEnd(rangeEnd);
 }
 
-/** Returns the smallest binary string that is greater than all strings with this prefix, or `undefined` if there is none. */
+/**
+ * Returns the smallest binary string that is greater than all strings with this prefix, or `undefined` if
+ * there is none.
+ */
 function prefixEnd(prefix: string): string | undefined {
   const endBytes = afterPrefix(binaryStringToBytes(prefix));
   return endBytes && binaryString(endBytes);

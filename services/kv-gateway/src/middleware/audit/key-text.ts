@@ -1,7 +1,10 @@
 import { createHash } from "node:crypto";
 import { keyText } from "@quorate/inspection";
 
-/** The maximum number of bytes of a key in an audit entry. A longer key is truncated, and its length and hash are added. */
+/**
+ * The maximum number of bytes of a key in an audit entry. A longer key is truncated, and its length and hash
+ * are added.
+ */
 export const KEY_BYTES_MAX = 1024;
 
 /** A key or a range end, as it is written in an audit entry. */

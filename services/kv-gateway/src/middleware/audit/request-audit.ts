@@ -88,7 +88,8 @@ export class RequestAudit {
           firstRequest ??= request;
           if (!this.#mustRefuse(operation, request) || !addsWatcher(operation, request))
             return stream.receive(request);
-          // End the whole stream instead of refusing only this watcher. Clients don't retry a refused watcher, but they reopen a stream that ends with UNAVAILABLE.
+          // End the whole stream instead of refusing only this watcher. Clients don't retry a refused
+          // watcher, but they reopen a stream that ends with UNAVAILABLE.
           stream.cancel();
           sink.end(definiteFailure("audit-log-behind"));
         },
@@ -188,7 +189,10 @@ class AuditedCall implements CallObserver {
     this.#recordOutcome(request, { outcome: "ok" }, bytes, parts === undefined);
   }
 
-  /** Called when a stream that runs until its caller disconnects sends a response. The first response records the stream as successful. After that, the stream gets another entry only if its permission is revoked. */
+  /**
+   * Called when a stream that runs until its caller disconnects sends a response. The first response records
+   * the stream as successful. After that, the stream gets another entry only if its permission is revoked.
+   */
   onStreamResponse(request: Uint8Array): void {
     if (this.#isFinished || this.#hasSentResponse) return;
     this.#recordOutcome(request, { outcome: "ok" });
@@ -250,7 +254,8 @@ class AuditedCall implements CallObserver {
       // A request that can't be decoded can't be described, and it had no effect.
       if (error instanceof DecodeError && result.outcome !== "ok") return;
       telemetryFailed("auditing", error);
-      // After an unexpected error it may be unknown whether the filter selects this request. Record it anyway, because an extra entry does less harm than a missing entry.
+      // After an unexpected error it may be unknown whether the filter selects this request. Record it
+      // anyway, because an extra entry does less harm than a missing entry.
       guardTelemetry("auditing", () => this.#write({ incomplete: true }, 0, result));
     }
   }

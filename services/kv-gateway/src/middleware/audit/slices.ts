@@ -1,4 +1,7 @@
-/** Splits a list into consecutive slices, each with a total size of at most `sizeMax`. An item that is larger than that gets a slice of its own. */
+/**
+ * Splits a list into consecutive slices, each with a total size of at most `sizeMax`. An item that is larger
+ * than that gets a slice of its own.
+ */
 export function* slicesBySize<T>(
   items: readonly T[],
   sizeOf: (item: T) => number,

@@ -19,16 +19,28 @@ export type AccessCallback = (result: Pick<AuthSnapshot, "access"> | RequestFail
 
 /** A caller that waits for newer users and roles. */
 interface AuthStateWaiter {
-  /** The auth version that is new enough for this waiter. If `undefined`, only a linearizable read ends the wait. */
+  /**
+   * The auth version that is new enough for this waiter. If `undefined`, only a linearizable read ends the
+   * wait.
+   */
   readonly version: number | undefined;
   readonly done: () => void;
 }
 
-/** How long a request that must also work without a quorum waits for a linearizable read of the users and roles. The timeout is short so that the web UI can show a lost member within two seconds. */
+/**
+ * How long a request that must also work without a quorum waits for a linearizable read of the users and
+ * roles. The timeout is short so that the web UI can show a lost member within two seconds.
+ */
 const OPTIONAL_QUORUM_TIMEOUT_MS = 250;
-/** If the cluster has no users, a new watch waits only this long for a linearizable read of the auth state, and then starts without it. */
+/**
+ * If the cluster has no users, a new watch waits only this long for a linearizable read of the auth state,
+ * and then starts without it.
+ */
 const NO_USERS_TIMEOUT_MS = 1000;
-/** How long a login waits for a quorum before it falls back to the cached users. The fallback can only issue a health token, which has few permissions. */
+/**
+ * How long a login waits for a quorum before it falls back to the cached users. The fallback can only issue a
+ * health token, which has few permissions.
+ */
 const LOGIN_TIMEOUT_MS = 1000;
 const RETRY_MS = 100;
 /**
@@ -36,7 +48,10 @@ const RETRY_MS = 100;
  */
 const REFRESH_MS = 2000;
 
-/** This gateway's cache of the users and roles. Each caller chooses how fresh the cached state must be. If the state is unknown, no method assumes that authentication is off. */
+/**
+ * This gateway's cache of the users and roles. Each caller chooses how fresh the cached state must be. If the
+ * state is unknown, no method assumes that authentication is off.
+ */
 export class AuthView {
   #encodedState: Uint8Array = EMPTY_BYTES;
   #access: AccessControl | undefined;
@@ -48,7 +63,10 @@ export class AuthView {
   #isClosed = false;
   /** The cluster's id; 0 until a member has responded. */
   clusterId = 0n;
-  /** Called with the digest of the quotas, which members include in each auth response once the cluster version supports quotas. So the gateway notices quota changes without polling separately. */
+  /**
+   * Called with the digest of the quotas, which members include in each auth response once the cluster
+   * version supports quotas. So the gateway notices quota changes without polling separately.
+   */
   onQuotaDigest: ((digest: number) => void) | undefined;
 
   constructor(
@@ -80,17 +98,26 @@ export class AuthView {
     return () => this.#changeListeners.delete(listener);
   }
 
-  /** Provides the cached users and roles, or reads them from any member if none are cached. A stale state is good enough for requests whose permissions the members check again. */
+  /**
+   * Provides the cached users and roles, or reads them from any member if none are cached. A stale state is
+   * good enough for requests whose permissions the members check again.
+   */
   known(done: AccessCallback): void {
     if (this.#access !== undefined) return done({ access: this.#access });
     this.#read("serializable", this.requestTimeoutMs, done, { isRevisionHidden: true });
   }
 
-  /** Provides the users and roles as the gateway's home member (the member whose id it reports) has applied them, or as the leader has if there is no home member. This needs no ReadIndex round. For checking a login it is as good as {@link recent}, because a change that affects logins is acknowledged only after {@link whenAllApplied}. */
+  /**
+   * Provides the users and roles as the gateway's home member (the member whose id it reports) has applied
+   * them, or as the leader has if there is no home member. This needs no ReadIndex round. For checking a
+   * login it is as good as {@link recent}, because a change that affects logins is acknowledged only after
+   * {@link whenAllApplied}.
+   */
   applied(done: AccessCallback): void {
     const member = this.directory.homeMember ?? this.tracker.leader?.member;
     if (member === undefined) return this.known(done);
-    // A learner can't serve a ReadIndex, so `whenAllApplied` doesn't wait for it, and its applied state may be stale.
+    // A learner can't serve a ReadIndex, so `whenAllApplied` doesn't wait for it, and its applied state may
+    // be stale.
     if (this.directory.isLearner(member)) return this.recent(done);
     this.queries.status(member, OPTIONAL_QUORUM_TIMEOUT_MS, (status) => {
       const access = this.#access;
@@ -114,7 +141,10 @@ export class AuthView {
       });
   }
 
-  /** Provides the users and roles from a linearizable read if a quorum responds quickly, and otherwise the cached state. */
+  /**
+   * Provides the users and roles from a linearizable read if a quorum responds quickly, and otherwise the
+   * cached state.
+   */
   recent(done: AccessCallback): void {
     if (this.tracker.leader === undefined) return this.known(done);
     this.#read(
@@ -127,12 +157,18 @@ export class AuthView {
     );
   }
 
-  /** Reads the users and roles linearizably, so that the result includes every change that was acknowledged before this call. */
+  /**
+   * Reads the users and roles linearizably, so that the result includes every change that was acknowledged
+   * before this call.
+   */
   current(done: AuthCallback): void {
     this.#read("linearizable", this.requestTimeoutMs, done);
   }
 
-  /** Provides the users and roles for a login. Like {@link recent}, it falls back to the cached state, but it waits longer and reports whether a quorum has responded. */
+  /**
+   * Provides the users and roles for a login. Like {@link recent}, it falls back to the cached state, but it
+   * waits longer and reports whether a quorum has responded.
+   */
   currentOrKnown(done: (result: AuthSnapshot | RequestFailure, isCurrent: boolean) => void): void {
     const fallBackToKnown = (): void =>
       this.known((result) => done("code" in result ? result : { ...result, header: {} }, false));
@@ -160,7 +196,9 @@ export class AuthView {
   }
 
   /**
-   * Calls `done` once the cached users and roles ({@link access}) include all acknowledged changes. There is no timeout, and all waiting callers share one linearizable read. As in etcd, a cluster without users needs no quorum for this.
+   * Calls `done` once the cached users and roles ({@link access}) include all acknowledged changes. There is
+   * no timeout, and all waiting callers share one linearizable read. As in etcd, a cluster without users
+   * needs no quorum for this.
    *
    * @param version If set, the wait also ends as soon as the cache has this auth version.
    * @returns A function that cancels the wait.
@@ -254,13 +292,18 @@ export class AuthView {
           this.clusterId = unsignedId(header?.clusterId ?? 0);
           if (quotaDigest != null) this.onQuotaDigest?.(toSafeCounter(quotaDigest, "quota_digest"));
           const cachedAccess = equalBytes(encodedState, this.#encodedState) ? this.#access : undefined;
-          received = { access: cachedAccess ?? new AccessControl(decodeAuth(encodedState)), row: encodedState, header: header ?? {} };
+          received = {
+            access: cachedAccess ?? new AccessControl(decodeAuth(encodedState)),
+            row: encodedState,
+            header: header ?? {},
+          };
         } catch (error) {
           return done(
             definiteFailure("internal", `cannot read the users of the cluster: ${messageOf(error)}`),
           );
         }
-        // An auth state that is older than the cached state comes from a lagging member or from a restored cluster. Only a linearizable read can tell which.
+        // An auth state that is older than the cached state comes from a lagging member or from a restored
+        // cluster. Only a linearizable read can tell which.
         const isOlder = this.knows(authVersionOf(received.access.state) + 1);
         if (!isOlder || (reader === "linearizable" && accessBeforeRead === this.#access))
           this.#update(received.access, received.row);
@@ -275,7 +318,8 @@ export class AuthView {
     if (access === this.#access) return;
     this.#encodedState = new Uint8Array(encodedState);
     this.#access = access;
-    // Notify the listeners before resuming the waiters, so that watches which are now forbidden are cancelled before their waiting events are delivered.
+    // Notify the listeners before resuming the waiters, so that watches which are now forbidden are cancelled
+    // before their waiting events are delivered.
     for (const listener of [...this.#changeListeners]) listener();
     const hasNoLeader = this.tracker.leader === undefined;
     this.#resumeWaiters(

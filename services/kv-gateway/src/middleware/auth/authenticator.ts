@@ -17,14 +17,20 @@ export class Authenticator {
     private readonly wallClock: () => number,
   ) {}
 
-  /** Whether the gateway must authenticate the caller. It can skip this for a caller without credentials if authentication seems to be off and the members check the permission anyway. */
+  /**
+   * Whether the gateway must authenticate the caller. It can skip this for a caller without credentials if
+   * authentication seems to be off and the members check the permission anyway.
+   */
   isNeeded(permission: Permission, { token, certifiedName }: CallContext): boolean {
     if (token !== undefined || certifiedName !== undefined || requiredFreshness(permission) !== "known")
       return true;
     return this.view.access?.state.isEnabled === true;
   }
 
-  /** True if the caller has a valid health token: a restricted token that a login can get while the cluster has no leader. */
+  /**
+   * True if the caller has a valid health token: a restricted token that a login can get while the cluster
+   * has no leader.
+   */
   hasHealthToken({ token, observer, trace }: CallContext): boolean {
     const state = this.view.access?.state;
     if (token === undefined || state === undefined) return false;
@@ -43,7 +49,11 @@ export class Authenticator {
     );
   }
 
-  /** Identifies the caller, using users and roles of the requested freshness. With the freshness "known" (the cached state) it completes synchronously, unless nothing is cached yet or the cached state rejects the credentials. */
+  /**
+   * Identifies the caller, using users and roles of the requested freshness. With the freshness "known" (the
+   * cached state) it completes synchronously, unless nothing is cached yet or the cached state rejects the
+   * credentials.
+   */
   identify(
     context: CallContext,
     freshness: Freshness,
@@ -63,7 +73,10 @@ export class Authenticator {
     });
   }
 
-  /** Returns the permission checks for the caller's watches. The checks always use the latest known users and roles. */
+  /**
+   * Returns the permission checks for the caller's watches. The checks always use the latest known users and
+   * roles.
+   */
   watchableRanges(context: CallContext): WatchableRanges {
     const { observer } = context;
     const rights = new WatchRights((access) => {

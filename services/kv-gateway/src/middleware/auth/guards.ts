@@ -22,7 +22,11 @@ const STALE_AUTH_ERROR_CODES: ReadonlySet<RequestFailure["code"]> = new Set([
  * Wraps a method so that it admits only callers with `permission`, and passes their identity on to the
  * members.
  */
-export function guardedMethod(permission: Permission, method: ApiMethod, authenticator: Authenticator): ApiMethod {
+export function guardedMethod(
+  permission: Permission,
+  method: ApiMethod,
+  authenticator: Authenticator,
+): ApiMethod {
   if (permission === "anyone") return method;
   return (request, context, done) => {
     if (!authenticator.isNeeded(permission, context)) return method(request, context, done);
@@ -39,11 +43,17 @@ interface GuardedRequest {
   readonly done: ResponseCallback;
 }
 
-/** A call that runs only after its caller's permission has been checked. The check may need to read the users and roles from a member. */
+/**
+ * A call that runs only after its caller's permission has been checked. The check may need to read the users
+ * and roles from a member.
+ */
 class GuardedCall implements Abandonable {
   #innerCall: Abandonable | undefined;
   #isAbandoned = false;
-  /** How fresh the users and roles were in the last permission check. With "current" they came from a linearizable read, so a refusal is final. */
+  /**
+   * How fresh the users and roles were in the last permission check. With "current" they came from a
+   * linearizable read, so a refusal is final.
+   */
   #freshness: Freshness = "known";
 
   constructor(
@@ -98,9 +108,11 @@ class GuardedCall implements Abandonable {
       refusal = definiteFailure("malformed", error.message);
     }
     if (refusal !== undefined) {
-      // The member whose applied state was used may not have applied a recent grant yet. So check again with a fresher state.
+      // The member whose applied state was used may not have applied a recent grant yet. So check again with
+      // a fresher state.
       if (this.#freshness === "applied") return this.#authenticate("recent");
-      // A call that must work without a leader has already tried a linearizable read. Its refusal is final, because another read would block while there is no quorum.
+      // A call that must work without a leader has already tried a linearizable read. Its refusal is final,
+      // because another read would block while there is no quorum.
       const isFinal = this.#freshness === "current" || this.#mustWorkWithoutLeader;
       return isFinal ? refuse(refusal) : this.#authenticate("current");
     }
@@ -111,7 +123,9 @@ class GuardedCall implements Abandonable {
 
   #onOutcome(outcome: CallOutcome): void {
     const mayAuthStateBeStale =
-      this.#freshness !== "current" && outcome.kind === "failed" && STALE_AUTH_ERROR_CODES.has(outcome.failure.code);
+      this.#freshness !== "current" &&
+      outcome.kind === "failed" &&
+      STALE_AUTH_ERROR_CODES.has(outcome.failure.code);
     if (mayAuthStateBeStale) this.#authenticate("current");
     else this.fields.done(outcome);
   }
@@ -139,7 +153,10 @@ export function guardedStream(
   };
 }
 
-/** A stream that starts only after its caller is authenticated and permitted. Requests that arrive earlier are buffered. */
+/**
+ * A stream that starts only after its caller is authenticated and permitted. Requests that arrive earlier are
+ * buffered.
+ */
 class GuardedStream implements StreamCall {
   #innerStream: StreamCall | undefined;
   #bufferedTasks: ((stream: StreamCall) => void)[] = [];
@@ -154,7 +171,8 @@ class GuardedStream implements StreamCall {
   ) {}
 
   start(): void {
-    // Use at least the freshness "recent". Unlike a unary call, a stream can't be retried if a member turns out to have newer users than this gateway.
+    // Use at least the freshness "recent". Unlike a unary call, a stream can't be retried if a member turns
+    // out to have newer users than this gateway.
     const isCurrent = requiredFreshness(this.permission) === "current";
     this.login.identify(this.context, isCurrent ? "current" : "recent", (result) =>
       this.#startIfPermitted(result, isCurrent),
@@ -192,7 +210,9 @@ class GuardedStream implements StreamCall {
     const refusal = checkPermission(this.permission, EMPTY_REQUEST, result);
     if (refusal !== undefined) {
       if (isCurrent) return this.#refuse(definiteFailure(refusal.code));
-      return this.login.identify(this.context, "current", (currentResult) => this.#startIfPermitted(currentResult, true));
+      return this.login.identify(this.context, "current", (currentResult) =>
+        this.#startIfPermitted(currentResult, true),
+      );
     }
     const { caller } = result;
     this.#startInnerStream(caller === undefined ? this.context : { ...this.context, caller });

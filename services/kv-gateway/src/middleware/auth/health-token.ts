@@ -1,7 +1,11 @@
 import { createHmac, timingSafeEqual } from "node:crypto";
 import type { AuthState, User } from "@quorate/auth";
 
-/** The lifetime of a health token. Without a leader, nobody can confirm that a password is still valid. A login can then request a health token, which is based on the last known users. That token only allows reading the members' health, and lets root start a failover. */
+/**
+ * The lifetime of a health token. Without a leader, nobody can confirm that a password is still valid. A
+ * login can then request a health token, which is based on the last known users. That token only allows
+ * reading the members' health, and lets root start a failover.
+ */
 
 const TOKEN_TTL_MS = 3_600_000;
 const TOKEN_PATTERN = /^health\.([\w-]*)\.(\d{1,16})\.[\w-]{43}$/;
@@ -27,7 +31,10 @@ export function userOfHealthToken(state: AuthState, token: string, now: number):
   return actual.length === expected.length && timingSafeEqual(actual, expected) ? user.name : undefined;
 }
 
-/** Builds and signs a health token. The signing secret also includes the user's password hash, because a restored cluster has no token key until its first login. */
+/**
+ * Builds and signs a health token. The signing secret also includes the user's password hash, because a
+ * restored cluster has no token key until its first login.
+ */
 function signToken({ tokenKey }: AuthState, { name, passwordHash }: User, expiresAt: number): string {
   const payload = `health.${Buffer.from(name).toString("base64url")}.${expiresAt}`;
   return `${payload}.${createHmac("sha256", `${tokenKey} ${passwordHash}`).update(payload).digest("base64url")}`;

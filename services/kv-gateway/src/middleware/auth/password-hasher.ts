@@ -16,11 +16,16 @@ export interface PasswordsOptions {
   readonly cost: number;
 }
 
-/** The capacity of the queue of password tasks. A task normally takes one slot, and runs for about 0.1 seconds. */
+/**
+ * The capacity of the queue of password tasks. A task normally takes one slot, and runs for about 0.1
+ * seconds.
+ */
 const QUEUE_SLOTS_MAX = 10_000;
 /** The maximum number of queue slots that one client may use. */
 const CLIENT_QUEUE_SLOTS_MAX = 2000;
-/** A queued request stays in memory, so a large request takes one additional queue slot per this many bytes. */
+/**
+ * A queued request stays in memory, so a large request takes one additional queue slot per this many bytes.
+ */
 const SLOT_BYTES = 8 * 1024;
 const THREADS_MAX = 4;
 /** bcrypt ignores all bytes after this length. */
@@ -33,7 +38,10 @@ export interface PasswordComparison {
   readonly password: string;
   readonly hash: string;
   readonly requestBytes: number;
-  /** Called just before the comparison starts. If it returns false, the comparison is dropped and its callback is never called. */
+  /**
+   * Called just before the comparison starts. If it returns false, the comparison is dropped and its callback
+   * is never called.
+   */
   readonly shouldProceed: () => boolean;
 }
 
@@ -79,7 +87,8 @@ export class PasswordHasher {
     { client, password, hash, requestBytes, shouldProceed }: PasswordComparison,
     done: (isMatch: boolean) => void,
   ): boolean {
-    // Truncate the password: bcrypt ignores everything after `PASSWORD_BYTES_MAX` bytes, and a longer text would only take more time.
+    // Truncate the password: bcrypt ignores everything after `PASSWORD_BYTES_MAX` bytes, and a longer text
+    // would only take more time.
     const task = { password: password.slice(0, PASSWORD_BYTES_MAX + 1), hash, cost: this.options.cost };
     const slots = 1 + Math.floor(requestBytes / SLOT_BYTES);
     return this.#enqueue(client, { task, shouldProceed, done: (result) => done(result === true) }, slots);
@@ -87,7 +96,11 @@ export class PasswordHasher {
 
   /** Fails all waiting and running tasks, and stops the threads. */
   close(): void {
-    for (let waitingTask = this.#taskQueue.shift(); waitingTask !== undefined; waitingTask = this.#taskQueue.shift())
+    for (
+      let waitingTask = this.#taskQueue.shift();
+      waitingTask !== undefined;
+      waitingTask = this.#taskQueue.shift()
+    )
       waitingTask.done(undefined);
     for (const worker of this.#idleWorkers.splice(0)) void worker.terminate();
     for (const worker of [...this.#runningTasks.keys()]) {
@@ -122,7 +135,8 @@ export class PasswordHasher {
       const task = this.#runningTasks.get(worker);
       this.#runningTasks.delete(worker);
       this.#idleWorkers.push(worker);
-      // Report the result first, so that a wrong password counts towards the login rate limit before the next comparison starts.
+      // Report the result first, so that a wrong password counts towards the login rate limit before the next
+      // comparison starts.
       task?.done(result);
       this.#runNext();
     });
@@ -146,11 +160,15 @@ const HASH_PREFIX_CHARACTERS = 7;
 /** A salt and a hash that match no password. */
 const DUMMY_HASH = "N9qo8uLOickgx2ZMRZoMyeIjZAgcfl7p92ldGxad68LJZdL17lhWy";
 
-/** Returns a dummy hash to compare an unknown user's password with, so that the response time doesn't reveal which users exist. The dummy has the bcrypt cost of a real user's hash. That user is picked by `name`, so the same name always takes the same time. */
+/**
+ * Returns a dummy hash to compare an unknown user's password with, so that the response time doesn't reveal
+ * which users exist. The dummy has the bcrypt cost of a real user's hash. That user is picked by `name`, so
+ * the same name always takes the same time.
+ */
 export function dummyHashFor(name: string, users: Iterable<User>): string {
-  const prefixes = Array.from(users, ({ passwordHash }) => passwordHash.slice(0, HASH_PREFIX_CHARACTERS)).filter(
-    Boolean,
-  );
+  const prefixes = Array.from(users, ({ passwordHash }) =>
+    passwordHash.slice(0, HASH_PREFIX_CHARACTERS),
+  ).filter(Boolean);
   const nameChecksum = Array.from(name).reduce((sum, character) => sum + character.codePointAt(0)!, 0);
   return `${prefixes[nameChecksum % prefixes.length] ?? "$2b$10$"}${DUMMY_HASH}`;
 }

@@ -9,12 +9,16 @@ export interface AuthenticatedCaller {
   readonly caller: Caller | undefined;
 }
 
-/** How fresh the users and roles must be for a permission check, from the cached state ("known") to a linearizable read ("current"). Each value is the name of an `AuthView` method. */
+/**
+ * How fresh the users and roles must be for a permission check, from the cached state ("known") to a
+ * linearizable read ("current"). Each value is the name of an `AuthView` method.
+ */
 export type Freshness = "known" | "applied" | "recent" | "current";
 
 const FRESHNESS_BY_PERMISSION: Readonly<Record<Permission, Freshness>> = {
   anyone: "known",
-  // The cached state is enough for these permissions, because the member that executes the request checks them again.
+  // The cached state is enough for these permissions, because the member that executes the request checks
+  // them again.
   "user-at-member": "known",
   keys: "known",
   recipe: "known",
@@ -36,12 +40,18 @@ export function requiredFreshness(permission: Permission): Freshness {
   return FRESHNESS_BY_PERMISSION[permission];
 }
 
-/** Adapts a failure to what etcd would send for an operation with this permission. Locks and elections (the permission "recipe") lose the failure's status code. */
+/**
+ * Adapts a failure to what etcd would send for an operation with this permission. Locks and elections (the
+ * permission "recipe") lose the failure's status code.
+ */
 export function failureFor(permission: Permission, failure: RequestFailure): RequestFailure {
   return permission === "recipe" ? { ...failure, indirect: true } : failure;
 }
 
-/** Returns why the caller may not call an operation, or `undefined` if it may. For the permission `keys`, only the user is checked here. The members check the access to each key. */
+/**
+ * Returns why the caller may not call an operation, or `undefined` if it may. For the permission `keys`, only
+ * the user is checked here. The members check the access to each key.
+ */
 export function checkPermission(
   permission: Permission,
   request: Uint8Array,

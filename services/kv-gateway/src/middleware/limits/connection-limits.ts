@@ -8,7 +8,10 @@ export interface ConnectionLimitsOptions {
   readonly connectionsMax: number;
   /** The maximum number of concurrent connections from one IP address. */
   readonly addressConnectionsMax: number;
-  /** True if these limits are for the metrics addresses. Monitoring connections are still accepted when too few file descriptors are left for clients. */
+  /**
+   * True if these limits are for the metrics addresses. Monitoring connections are still accepted when too
+   * few file descriptors are left for clients.
+   */
   readonly isForMonitoring?: boolean;
 }
 
@@ -16,7 +19,8 @@ export interface ConnectionLimitsOptions {
  * What happens with a new connection:
  * - "served": it is within the limits.
  * - "refused": it is over a limit, and its client gets an error response.
- * - "dropped": it is over a limit and is closed without a response, because too many clients are already being refused.
+ * - "dropped": it is over a limit and is closed without a response, because too many clients are already
+ *   being refused.
  */
 export type ConnectionAdmission = "served" | "refused" | "dropped";
 
@@ -25,7 +29,10 @@ const ADDRESS_FRACTION_MAX = 0.9;
 /** The fraction of all connections that may be pending: accepted, but without their first bytes yet. */
 const PENDING_FRACTION_MAX = 0.25;
 const PENDING_CONNECTIONS_MAX = 5000;
-/** The minimum time that a new connection gets to send its first bytes before it may be evicted. After a restart, thousands of legitimate clients may connect at the same moment. */
+/**
+ * The minimum time that a new connection gets to send its first bytes before it may be evicted. After a
+ * restart, thousands of legitimate clients may connect at the same moment.
+ */
 const FIRST_BYTES_GRACE_MS = 1000;
 /**
  * How many refused clients may be sent an error at the same time. Each keeps a file descriptor open for a
@@ -38,7 +45,10 @@ export class ConnectionLimits {
   readonly #connectionsPerAddressMax: number;
   readonly #pendingConnectionsMax: number;
   readonly #countByAddress = new Map<string, number>();
-  /** The connections that haven't sent enough bytes to detect their protocol, oldest first. Each maps to the time at which its wait began. */
+  /**
+   * The connections that haven't sent enough bytes to detect their protocol, oldest first. Each maps to the
+   * time at which its wait began.
+   */
   readonly #pendingConnections = new Map<Socket, Instant>();
   #servedCount = 0;
   #refusedCount = 0;
@@ -49,8 +59,14 @@ export class ConnectionLimits {
     private readonly clock: Pick<Clock, "now"> = systemClock,
   ) {
     const { connectionsMax, addressConnectionsMax } = options;
-    this.#connectionsPerAddressMax = Math.min(addressConnectionsMax, Math.ceil(connectionsMax * ADDRESS_FRACTION_MAX));
-    this.#pendingConnectionsMax = Math.min(PENDING_CONNECTIONS_MAX, Math.ceil(connectionsMax * PENDING_FRACTION_MAX));
+    this.#connectionsPerAddressMax = Math.min(
+      addressConnectionsMax,
+      Math.ceil(connectionsMax * ADDRESS_FRACTION_MAX),
+    );
+    this.#pendingConnectionsMax = Math.min(
+      PENDING_CONNECTIONS_MAX,
+      Math.ceil(connectionsMax * PENDING_FRACTION_MAX),
+    );
   }
 
   /** The number of connections that are served. */
@@ -85,7 +101,11 @@ export class ConnectionLimits {
     return "served";
   }
 
-  /** Marks a connection as pending until its first bytes arrive. If too many connections are pending, or the connection limit is reached, the oldest pending connection is closed. Legitimate clients send their first bytes immediately. */
+  /**
+   * Marks a connection as pending until its first bytes arrive. If too many connections are pending, or the
+   * connection limit is reached, the oldest pending connection is closed. Legitimate clients send their first
+   * bytes immediately.
+   */
   awaitFirstBytes(socket: Socket): void {
     this.#pendingConnections.set(socket, this.clock.now());
     if (this.#pendingConnections.size > this.#pendingConnectionsMax) this.#dropOldestPending();
@@ -119,7 +139,11 @@ export class ConnectionLimits {
     return false;
   }
 
-  /** Reserves a file descriptor for a new connection, and evicts a pending connection if none is free. The evicted connection's descriptor is freed only a moment later, so the new connection borrows from the reserve for monitoring. */
+  /**
+   * Reserves a file descriptor for a new connection, and evicts a pending connection if none is free. The
+   * evicted connection's descriptor is freed only a moment later, so the new connection borrows from the
+   * reserve for monitoring.
+   */
   #reserveDescriptor(socket: Socket): boolean {
     if (FILE_DESCRIPTORS.admit(socket, this.options.isForMonitoring === true ? "monitoring" : "client"))
       return true;
@@ -127,7 +151,8 @@ export class ConnectionLimits {
   }
 
   #refuse(socket: Socket): ConnectionAdmission {
-    if (this.#refusedCount >= CONCURRENT_REFUSALS_MAX || !FILE_DESCRIPTORS.admit(socket, "refusal")) return "dropped";
+    if (this.#refusedCount >= CONCURRENT_REFUSALS_MAX || !FILE_DESCRIPTORS.admit(socket, "refusal"))
+      return "dropped";
     this.#refusedCount += 1;
     socket.once("close", () => (this.#refusedCount -= 1));
     return "refused";
@@ -140,7 +165,10 @@ export class ConnectionLimits {
  */
 const CONNECTIONS_FRACTION = 0.75;
 
-/** Returns the maximum number of client connections: the configured maximum, capped by the process's limit on open files. */
+/**
+ * Returns the maximum number of client connections: the configured maximum, capped by the process's limit on
+ * open files.
+ */
 export function connectionsWithinOpenFiles(configuredMax: number): number {
   return Math.min(configuredMax, Math.floor((openFilesMax() ?? Infinity) * CONNECTIONS_FRACTION));
 }

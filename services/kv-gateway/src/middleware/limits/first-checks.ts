@@ -8,7 +8,10 @@ import { ENDED_STREAM_CALL, type StreamCall, type StreamMethod } from "../../cal
 export interface FirstChecks {
   /** The maximum total number of entries in all repeated fields of a request. */
   readonly entriesMax: number;
-  /** Called with an unexpected exception that occurs while a request is decoded. That request fails, and the gateway keeps serving. */
+  /**
+   * Called with an unexpected exception that occurs while a request is decoded. That request fails, and the
+   * gateway keeps serving.
+   */
   readonly onBug: (error: unknown) => void;
 }
 
@@ -22,7 +25,8 @@ export function tooManyEntries(type: string, entriesMax: number): RequestFailure
 }
 
 /**
- * Wraps a method with the checks that run before anything else. The wrapper limits the number of list entries in a request, and turns an unexpected exception into a failure of that request.
+ * Wraps a method with the checks that run before anything else. The wrapper limits the number of list entries
+ * in a request, and turns an unexpected exception into a failure of that request.
  *
  * @param type The full name of the request's message.
  */

@@ -1,7 +1,10 @@
 import type { Clock } from "@quorate/base";
 import { RateLimit, type RateLimitOptions } from "@quorate/fair";
 
-/** The rate limit for wrong passwords for one user from one IP address. When it is reached, the user can still log in from other addresses, and from this address one second after the last wrong password. */
+/**
+ * The rate limit for wrong passwords for one user from one IP address. When it is reached, the user can still
+ * log in from other addresses, and from this address one second after the last wrong password.
+ */
 const USER_FAILURE_RATE_LIMIT: RateLimitOptions = { burst: 10, perSecond: 1 };
 /** The rate limit for wrong passwords from one address, for all users. */
 const ADDRESS_FAILURE_RATE_LIMIT: RateLimitOptions = { burst: 100, perSecond: 5 };
@@ -19,7 +22,10 @@ export class LoginAttempts {
   /** Returns the milliseconds until this client may try again, or 0 if it may now. */
   waitMs(user: string, address: string): number {
     const now = this.clock.now();
-    return Math.max(this.#failuresByUser.waitMs(rateLimitKey(user, address), now), this.#failuresByAddress.waitMs(address, now));
+    return Math.max(
+      this.#failuresByUser.waitMs(rateLimitKey(user, address), now),
+      this.#failuresByAddress.waitMs(address, now),
+    );
   }
 
   /** Records a wrong password. */

@@ -6,7 +6,10 @@ import { ENDED_STREAM_CALL, type StreamMethod } from "../../call/stream-method";
 /** The estimated memory of one open streaming call, including its HTTP/2 stream and the method's state. */
 const STREAM_BYTES = 5 * 1024;
 
-/** Wraps a streaming method so that each open stream is charged to its client's memory. A new stream is refused if no memory is left for it. */
+/**
+ * Wraps a streaming method so that each open stream is charged to its client's memory. A new stream is
+ * refused if no memory is left for it.
+ */
 export function withinMemory(name: string, method: StreamMethod, memory: ClientMemory): StreamMethod {
   return (context, sink) => {
     // Each method is counted separately, so that a connection with many watchers can still renew its leases.

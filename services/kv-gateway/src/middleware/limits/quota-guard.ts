@@ -20,7 +20,10 @@ export interface QuotaGuardDependencies {
   readonly watchersByUser: () => ReadonlyMap<string, number>;
 }
 
-/** Enforces the rate quotas and the watcher quotas, together with the other gateways. The members can't enforce these, because rates and watchers are not part of the replicated state. */
+/**
+ * Enforces the rate quotas and the watcher quotas, together with the other gateways. The members can't
+ * enforce these, because rates and watchers are not part of the replicated state.
+ */
 export class QuotaGuard {
   readonly rates: RateQuotas;
   readonly watchers: WatcherQuotas;
@@ -62,7 +65,10 @@ export class QuotaGuard {
     this.watchers.close();
   }
 
-  /** Wraps QuotaSet or QuotaRemove so that the other gateways are notified of the change at once. A gateway that misses the notification learns of the change within seconds. */
+  /**
+   * Wraps QuotaSet or QuotaRemove so that the other gateways are notified of the change at once. A gateway
+   * that misses the notification learns of the change within seconds.
+   */
   withBroadcast(change: "set" | "remove", method: ApiMethod): ApiMethod {
     return (request, context, done) =>
       method(request, context, (outcome) => {

@@ -10,10 +10,17 @@ import {
 import { encodeQuotaQuery, quotaDefinitionFromWire } from "@quorate/wire";
 import { RoutedCall, type ReadCall } from "../../call/routed-call";
 
-/** After reloading the quotas, the gateway pauses this long for each page that it read. Without the pause, it would reload continuously while thousands of quotas are being set. */
+/**
+ * After reloading the quotas, the gateway pauses this long for each page that it read. Without the pause, it
+ * would reload continuously while thousands of quotas are being set.
+ */
 const PAUSE_MS_PER_PAGE = 150;
 
-/** This gateway's cache of the quotas that gateways enforce themselves: rate limits and watcher limits. Each periodic read of the users also returns a digest of these quotas, and the quotas are reloaded only if the digest differs. So a change that was made at another gateway is noticed as quickly as a change of users. */
+/**
+ * This gateway's cache of the quotas that gateways enforce themselves: rate limits and watcher limits. Each
+ * periodic read of the users also returns a digest of these quotas, and the quotas are reloaded only if the
+ * digest differs. So a change that was made at another gateway is noticed as quickly as a change of users.
+ */
 export class QuotaView {
   /** The quotas by key prefix. This table and `users` are replaced by new objects at each reload. */
   prefixes = new PrefixTable<QuotaDefinition>();
@@ -21,7 +28,10 @@ export class QuotaView {
   #digest = 0;
   #reloadPausedUntil = 0;
   readonly #listeners = new Set<() => void>();
-  /** While a reload runs, the quota changes that were applied since it began. The reloaded pages may not include them, so they are applied again afterwards. */
+  /**
+   * While a reload runs, the quota changes that were applied since it began. The reloaded pages may not
+   * include them, so they are applied again afterwards.
+   */
   #changesDuringReload: QuotaDefinition[] | undefined;
 
   constructor(
@@ -48,7 +58,10 @@ export class QuotaView {
     this.#readQuotaPage(EMPTY_BYTES, []);
   }
 
-  /** Applies one quota change to the cache without a reload. The cache keeps a reference to `quota`. A quota without limits means that the quota was removed. */
+  /**
+   * Applies one quota change to the cache without a reload. The cache keeps a reference to `quota`. A quota
+   * without limits means that the quota was removed.
+   */
   applyChange(quota: QuotaDefinition): void {
     this.#changesDuringReload?.push(quota);
     const previousDigest = this.#digest;
@@ -79,7 +92,8 @@ export class QuotaView {
 
   #replaceAllQuotas(quotas: readonly QuotaDefinition[]): void {
     const previousDigest = this.#digest;
-    this.#reloadPausedUntil = this.clock.now() + PAUSE_MS_PER_PAGE * Math.floor(quotas.length / PAGE_QUOTAS_MAX);
+    this.#reloadPausedUntil =
+      this.clock.now() + PAUSE_MS_PER_PAGE * Math.floor(quotas.length / PAGE_QUOTAS_MAX);
     this.prefixes = new PrefixTable();
     this.users = new Map();
     this.#digest = 0;

@@ -24,12 +24,20 @@ export interface RateQuotasDependencies {
 
 type CostByRate = Map<RateBucket, number>;
 
-/** A gateway collects its rate usage for this long, and then publishes it to the other gateways in one message. */
+/**
+ * A gateway collects its rate usage for this long, and then publishes it to the other gateways in one
+ * message.
+ */
 const PUBLISH_DELAY_MS = 20;
 /** A token bucket that has not been used for this long is deleted, once it has refilled completely. */
 const BUCKET_IDLE_MS = 10_000;
 
-/** Enforces the write rates of prefixes and users, and the request rates of users. Each gateway also deducts the other gateways' usage from its own token buckets, so a rate applies to the whole cluster. If several gateways together exceed a rate at the same moment, the buckets go negative, and all gateways wait until they have refilled. */
+/**
+ * Enforces the write rates of prefixes and users, and the request rates of users. Each gateway also deducts
+ * the other gateways' usage from its own token buckets, so a rate applies to the whole cluster. If several
+ * gateways together exceed a rate at the same moment, the buckets go negative, and all gateways wait until
+ * they have refilled.
+ */
 export class RateQuotas {
   /** The token buckets of the rate quotas that are in use, by `rateId`. */
   readonly #bucketsById = new Map<string, RateBucket>();
@@ -67,7 +75,10 @@ export class RateQuotas {
     return costs.size > 0;
   }
 
-  /** Charges the existing values that a completed write with `ignore_value` has stored again. This may overdraw the token buckets, which then delays later writes. */
+  /**
+   * Charges the existing values that a completed write with `ignore_value` has stored again. This may
+   * overdraw the token buckets, which then delays later writes.
+   */
   charge(rewrittenValues: readonly RewrittenValue[], caller: Caller | undefined): void {
     const costs: CostByRate = new Map();
     for (const { key, bytes } of rewrittenValues) this.#addPut(costs, key, bytes, caller);
@@ -81,7 +92,10 @@ export class RateQuotas {
     this.#getOrCreateRate(quota, isRequests ? "requestRate" : "writeRate")?.charge(amount, clock.now());
   }
 
-  /** Returns how many bytes or requests all gateways together let through under this quota in the last complete second. */
+  /**
+   * Returns how many bytes or requests all gateways together let through under this quota in the last
+   * complete second.
+   */
   lastSecondUsage(subject: QuotaSubject, name: RateName): number {
     return this.#bucketsById.get(rateId(subject, name))?.lastSecond(this.dependencies.clock.now()) ?? 0;
   }
@@ -124,7 +138,8 @@ export class RateQuotas {
     const failureCosts: CostByRate = new Map();
     for (const inner of operation.request.success) this.#addCosts(successCosts, inner, caller);
     for (const inner of operation.request.failure) this.#addCosts(failureCosts, inner, caller);
-    for (const [rate, cost] of successCosts) addCost(costs, rate, Math.max(cost, failureCosts.get(rate) ?? 0));
+    for (const [rate, cost] of successCosts)
+      addCost(costs, rate, Math.max(cost, failureCosts.get(rate) ?? 0));
     for (const [rate, cost] of failureCosts) if (!successCosts.has(rate)) addCost(costs, rate, cost);
   }
 
@@ -132,7 +147,8 @@ export class RateQuotas {
     const { view, access } = this.dependencies;
     addCost(costs, this.#getOrCreateRate(caller && view.users.get(caller.user), "writeRate"), bytes);
     let prefixNode = view.prefixes.size === 0 ? undefined : view.prefixes.longestMatch(key);
-    // A member will refuse a put without permission. So don't charge such a put to the prefix, or it would use up the rate of the users who may write there.
+    // A member will refuse a put without permission. So don't charge such a put to the prefix, or it would
+    // use up the rate of the users who may write there.
     if (prefixNode === undefined || access()?.checkWrite(caller, { key, rangeEnd: undefined })) return;
     for (; prefixNode !== undefined; prefixNode = prefixNode.parent)
       addCost(costs, this.#getOrCreateRate(prefixNode.value, "writeRate"), bytes);
@@ -141,7 +157,8 @@ export class RateQuotas {
   #tryCharge(costs: CostByRate): RequestFailure | undefined {
     const now = this.dependencies.clock.now();
     let rateWithLongestWait: RateBucket | undefined;
-    for (const rate of costs.keys()) if (rate.waitMs(now) > (rateWithLongestWait?.waitMs(now) ?? 0)) rateWithLongestWait = rate;
+    for (const rate of costs.keys())
+      if (rate.waitMs(now) > (rateWithLongestWait?.waitMs(now) ?? 0)) rateWithLongestWait = rate;
     if (rateWithLongestWait !== undefined) return rateWithLongestWait.refusal(now);
     this.#charge(costs, now);
     return undefined;
@@ -189,7 +206,10 @@ class RateBucket {
     this.#bucket = new RateLimit({ burst: limit, perSecond: limit });
   }
 
-  /** Returns the time until the bucket has at least one token. One token is enough for a write of any size, because otherwise small writes would starve a large write. */
+  /**
+   * Returns the time until the bucket has at least one token. One token is enough for a write of any size,
+   * because otherwise small writes would starve a large write.
+   */
   waitMs(now: number): number {
     return this.#bucket.waitMs("", now);
   }
@@ -210,7 +230,10 @@ class RateBucket {
     return this.#previousSecondUsage;
   }
 
-  /** Returns the failure for an exceeded rate. The usage in the failure is the number of tokens that are missing from the bucket: its capacity plus the overdraft. */
+  /**
+   * Returns the failure for an exceeded rate. The usage in the failure is the number of tokens that are
+   * missing from the bucket: its capacity plus the overdraft.
+   */
   refusal(now: number): RequestFailure {
     const { subject, name, limit } = this;
     const waitMs = this.waitMs(now);

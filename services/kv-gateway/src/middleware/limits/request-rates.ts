@@ -24,7 +24,10 @@ export interface RequestRatesDependencies {
 
 const TXN_METHOD_NAME = "etcdserverpb.KV/Txn";
 
-/** Rate-limits the requests of users and connections, according to command-line flags and quotas. The burst size is one second's worth of requests. */
+/**
+ * Rate-limits the requests of users and connections, according to command-line flags and quotas. The burst
+ * size is one second's worth of requests.
+ */
 export class RequestRates {
   readonly #userLimit: RateLimit | undefined;
   readonly #connectionLimit: RateLimit | undefined;
@@ -51,7 +54,9 @@ export class RequestRates {
     return (request, context, done) => {
       const failure =
         this.#checkFlagLimits(context) ??
-        (isSubjectToQuotas ? this.#checkQuota(context, name === TXN_METHOD_NAME ? request : undefined) : undefined);
+        (isSubjectToQuotas
+          ? this.#checkQuota(context, name === TXN_METHOD_NAME ? request : undefined)
+          : undefined);
       if (failure === undefined) return method(request, context, done);
       this.dependencies.activity.refused(context, failure);
       return void done({ kind: "failed", failure });
@@ -90,7 +95,8 @@ export class RequestRates {
   #checkFlagLimits({ caller, client }: CallContext): RequestFailure | undefined {
     if (!this.isOn) return undefined;
     const now = this.clock.now();
-    const connectionWaitMs = client === undefined ? 0 : (this.#connectionLimit?.take(client.address, now) ?? 0);
+    const connectionWaitMs =
+      client === undefined ? 0 : (this.#connectionLimit?.take(client.address, now) ?? 0);
     if (connectionWaitMs > 0) {
       this.limitReached("connection-requests");
       return tooManyRequests(connectionWaitMs);

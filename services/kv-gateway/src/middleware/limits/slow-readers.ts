@@ -24,23 +24,44 @@ export interface Backlog {
 interface ReaderState {
   readonly connection: ReaderConnection;
   readonly backlog: Backlog;
-  /** `bytes` and `sentBytes` are the connection's unsent and sent bytes at the last check. `stalledMs` is how long the client has read nothing. It is counted in check intervals, so a pause of this process doesn't add to it. */
+  /**
+   * `bytes` and `sentBytes` are the connection's unsent and sent bytes at the last check. `stalledMs` is how
+   * long the client has read nothing. It is counted in check intervals, so a pause of this process doesn't
+   * add to it.
+   */
   bytes: number;
   sentBytes: number;
   stalledMs: number;
 }
 
-/** The interval between checks for slow readers while memory is short or other responses wait for it. Otherwise the interval is `IDLE_CHECK_MS`. */
+/**
+ * The interval between checks for slow readers while memory is short or other responses wait for it.
+ * Otherwise the interval is `IDLE_CHECK_MS`.
+ */
 const CHECK_MS = 100;
 const IDLE_CHECK_MS = 500;
-/** The minimum number of unsent bytes for a client to count as stalled. It is low because a stream stops writing to the connection at about this many unsent bytes, and buffers the remainder itself. */
+/**
+ * The minimum number of unsent bytes for a client to count as stalled. It is low because a stream stops
+ * writing to the connection at about this many unsent bytes, and buffers the remainder itself.
+ */
 const STALLED_BYTES_MIN = 8 * 1024;
-/** A connection with fewer unsent bytes than this has a small backlog, which gets its own stall timeout. Small backlogs mostly belong to watchers. No memory budget covers them, and thousands can fill up within a second. */
+/**
+ * A connection with fewer unsent bytes than this has a small backlog, which gets its own stall timeout. Small
+ * backlogs mostly belong to watchers. No memory budget covers them, and thousands can fill up within a
+ * second.
+ */
 const SMALL_BACKLOG_BYTES = 512 * 1024;
-/** How long a client may read nothing before it is disconnected, for a small and for a large backlog. `full` applies while memory is critically low. `needed` applies while memory is short or other responses wait for it. */
+/**
+ * How long a client may read nothing before it is disconnected, for a small and for a large backlog. `full`
+ * applies while memory is critically low. `needed` applies while memory is short or other responses wait for
+ * it.
+ */
 const STALL_TIMEOUT_MS = { full: { small: 300, large: 1500 }, needed: { small: 5000, large: 3000 } };
 
-/** Disconnects clients that have stopped reading their responses, but only when the memory of those responses is needed. A disconnected watch client can resume without losing events. */
+/**
+ * Disconnects clients that have stopped reading their responses, but only when the memory of those responses
+ * is needed. A disconnected watch client can resume without losing events.
+ */
 export class SlowReaders {
   readonly #readers = new Set<ReaderState>();
   #timer: Timer | undefined;
@@ -61,7 +82,10 @@ export class SlowReaders {
     this.#timer ??= this.dependencies.clock.setTimer(CHECK_MS, this.#check);
   }
 
-  /** Checks for stalled clients immediately. Called when memory has become short, which can't wait for the next periodic check. */
+  /**
+   * Checks for stalled clients immediately. Called when memory has become short, which can't wait for the
+   * next periodic check.
+   */
   checkNow(): void {
     if (this.#timer === undefined || this.#wasMemoryNeeded) return;
     this.#timer.cancel();
@@ -76,16 +100,22 @@ export class SlowReaders {
       ? clock.setTimer(CHECK_MS, this.#check)
       : setAlignedTimer(clock, IDLE_CHECK_MS, this.#check);
     if (!this.#wasMemoryNeeded) return;
-    const { small: smallBacklogTimeoutMs, large: largeBacklogTimeoutMs } = memory.isCritical ? STALL_TIMEOUT_MS.full : STALL_TIMEOUT_MS.needed;
+    const { small: smallBacklogTimeoutMs, large: largeBacklogTimeoutMs } = memory.isCritical
+      ? STALL_TIMEOUT_MS.full
+      : STALL_TIMEOUT_MS.needed;
     for (const reader of this.#readers) {
       const { unsentBytes, sentBytes } = reader.backlog;
-      // Also check the sent bytes. A long stream, such as a snapshot, refills its backlog as fast as the client reads, so the backlog never shrinks.
+      // Also check the sent bytes. A long stream, such as a snapshot, refills its backlog as fast as the
+      // client reads, so the backlog never shrinks.
       const hasRead = unsentBytes < reader.bytes || sentBytes - reader.sentBytes >= STALLED_BYTES_MIN;
       const isStalled = wasMemoryNeeded && reader.bytes >= STALLED_BYTES_MIN && !hasRead;
       reader.sentBytes = sentBytes;
       reader.stalledMs = isStalled ? reader.stalledMs + CHECK_MS : 0;
       reader.bytes = unsentBytes;
-      if (reader.stalledMs < (unsentBytes < SMALL_BACKLOG_BYTES ? smallBacklogTimeoutMs : largeBacklogTimeoutMs)) continue;
+      if (
+        reader.stalledMs < (unsentBytes < SMALL_BACKLOG_BYTES ? smallBacklogTimeoutMs : largeBacklogTimeoutMs)
+      )
+        continue;
       limitReached("unread-answers");
       reader.connection.destroy();
     }

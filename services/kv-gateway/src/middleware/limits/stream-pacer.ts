@@ -12,10 +12,16 @@ const RANGE_STREAM_METHOD_NAME = "etcdserverpb.KV/RangeStream";
  * The rate at which all large streams together may send while memory is short: `bytes` per interval of `ms`.
  */
 const SEND_RATE_UNDER_PRESSURE = { bytes: 512 * 1024, ms: 10 };
-/** The maximum number of `RangeStream` calls that run at once while memory is short. Each holds up to 2 MiB of keys and values. Further calls wait. */
+/**
+ * The maximum number of `RangeStream` calls that run at once while memory is short. Each holds up to 2 MiB of
+ * keys and values. Further calls wait.
+ */
 const RANGE_STREAMS_MAX = 2;
 
-/** Slows down large streams while the process is short of memory. It never stops them completely, because the shortage may be caused by leases or watchers and may last indefinitely. */
+/**
+ * Slows down large streams while the process is short of memory. It never stops them completely, because the
+ * shortage may be caused by leases or watchers and may last indefinitely.
+ */
 export class StreamPacer {
   /** The running range streams that began while memory was short. */
   readonly #rangeStreams = new Set<StreamSink>();
@@ -77,11 +83,16 @@ export class StreamPacer {
     };
   }
 
-  /** Wraps a sink so that it limits the send rate while memory is short. One turn of the event loop may send an event to thousands of watchers. Spreading these sends over several intervals lets the sockets free memory in between. */
+  /**
+   * Wraps a sink so that it limits the send rate while memory is short. One turn of the event loop may send
+   * an event to thousands of watchers. Spreading these sends over several intervals lets the sockets free
+   * memory in between.
+   */
   #createPacedSink(sink: StreamSink, resume: () => void, onEnded: () => void): StreamSink {
     const afterSend = (bytes: number, isClientReading: boolean): boolean => {
       this.memory.recordAllocation(bytes);
-      if (!isClientReading) this.#resumeCallbacks.delete(resume); // the stream resumes when its client reads again
+      // The stream resumes when its client reads again.
+      if (!isClientReading) this.#resumeCallbacks.delete(resume);
       if (!isClientReading || !this.memory.isUnderPressure) return isClientReading;
       this.#timer ??= this.clock.setTimer(SEND_RATE_UNDER_PRESSURE.ms, () => this.#nextInterval());
       this.#bytesSentInInterval += bytes;
@@ -113,11 +124,13 @@ export class StreamPacer {
   }
 
   #startWaitingRangeStreams(): void {
-    // A stream may end while it is being started, which re-enters this method. The nested call returns at once, and the outer loop starts the next stream.
+    // A stream may end while it is being started, which re-enters this method. The nested call returns at
+    // once, and the outer loop starts the next stream.
     if (this.#isStartingStreams) return;
     this.#isStartingStreams = true;
     try {
-      while (this.#waitingRangeStreams.size > 0 && this.#rangeStreams.size < RANGE_STREAMS_MAX) this.#waitingRangeStreams.shift()!();
+      while (this.#waitingRangeStreams.size > 0 && this.#rangeStreams.size < RANGE_STREAMS_MAX)
+        this.#waitingRangeStreams.shift()!();
     } finally {
       this.#isStartingStreams = false;
     }

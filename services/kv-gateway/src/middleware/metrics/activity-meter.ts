@@ -60,10 +60,19 @@ class SecondStatistics {
   constructor(readonly at: number) {}
 }
 
-/** Counts the clients' requests for each second. It needs no timer: a second is closed by the first request or report in a later second. */
+/**
+ * Counts the clients' requests for each second. It needs no timer: a second is closed by the first request or
+ * report in a later second.
+ */
 export class ActivityMeter implements CallListener {
-  /** Histograms of waiting times in seconds. `queue` is from a request's arrival until it is sent to a member, and `member` is from then until its response. */
-  readonly waits = { queue: new Histogram(LATENCY_BUCKETS_SECONDS), member: new Histogram(LATENCY_BUCKETS_SECONDS) };
+  /**
+   * Histograms of waiting times in seconds. `queue` is from a request's arrival until it is sent to a member,
+   * and `member` is from then until its response.
+   */
+  readonly waits = {
+    queue: new Histogram(LATENCY_BUCKETS_SECONDS),
+    member: new Histogram(LATENCY_BUCKETS_SECONDS),
+  };
   /** The latencies of transactions, by etcd's request types. */
   readonly transactions = { Txn: new RequestDurations(), ReadonlyTxn: new RequestDurations() };
   readonly slowed = new SlowedClients();
@@ -75,7 +84,10 @@ export class ActivityMeter implements CallListener {
   #completedSeconds: Timestamped<Second>[] = [];
   #rankingsBySecond: Timestamped<{ total: Load; rankings: Record<Ranking, NamedLoad[]> }>[] = [];
   #slowRequests: Timestamped<SlowRequest>[] = [];
-  /** The last client address. Its host is cached in `#lastHost`, because the next request often comes from the same address. */
+  /**
+   * The last client address. Its host is cached in `#lastHost`, because the next request often comes from the
+   * same address.
+   */
   #lastAddress = "";
   #lastHost = "";
 
@@ -145,7 +157,12 @@ export class ActivityMeter implements CallListener {
       this.refusals.add(failure);
       const { address = NO_NAME, service } = context.client ?? {};
       const names = { client: formatConnection(address, service), user: userOf(context), prefix: NO_NAME };
-      this.slowed.add(this.#advanceToSecond(this.clock.now()).at, names, 0, REFUSAL_CAUSE_BY_CODE[failure.code]);
+      this.slowed.add(
+        this.#advanceToSecond(this.clock.now()).at,
+        names,
+        0,
+        REFUSAL_CAUSE_BY_CODE[failure.code],
+      );
     } catch (error) {
       telemetryFailed("metrics", error);
     }
@@ -161,10 +178,14 @@ export class ActivityMeter implements CallListener {
       records
         .filter(({ at }) => currentSecond - at <= maxAgeSeconds)
         .map(({ at, ...fields }) => ({ ...fields, secondsAgo: currentSecond - at }));
-    const recentRankings = this.#rankingsBySecond.filter(({ at }) => currentSecond - at <= RANKING_WINDOW_SECONDS);
+    const recentRankings = this.#rankingsBySecond.filter(
+      ({ at }) => currentSecond - at <= RANKING_WINDOW_SECONDS,
+    );
     return {
       total: sumLoads(recentRankings.map(({ total }) => total)),
-      rankings: mapRankings((ranking) => mergeLoads(recentRankings.flatMap(({ rankings }) => rankings[ranking]))),
+      rankings: mapRankings((ranking) =>
+        mergeLoads(recentRankings.flatMap(({ rankings }) => rankings[ranking])),
+      ),
       seconds: withAges(this.#completedSeconds, ACTIVITY_HISTORY_SECONDS),
       slow: withAges(this.#slowRequests, ACTIVITY_HISTORY_SECONDS),
       slowed: this.slowed.recent(currentSecond),
@@ -203,9 +224,13 @@ export class ActivityMeter implements CallListener {
       longestMs: roundToTenths(longestMs),
       latencies: trimLatencies(finished.latencies),
     };
-    this.#rankingsBySecond = [{ at, total, rankings }, ...this.#rankingsBySecond].slice(0, RANKING_WINDOW_SECONDS);
+    this.#rankingsBySecond = [{ at, total, rankings }, ...this.#rankingsBySecond].slice(
+      0,
+      RANKING_WINDOW_SECONDS,
+    );
     this.#completedSeconds = [second, ...this.#completedSeconds].slice(0, ACTIVITY_HISTORY_SECONDS);
-    if (slowest !== undefined) this.#slowRequests = [slowest, ...this.#slowRequests].slice(0, RANKING_ROWS_MAX);
+    if (slowest !== undefined)
+      this.#slowRequests = [slowest, ...this.#slowRequests].slice(0, RANKING_ROWS_MAX);
   }
 
   #hostOf(address: string): string {
@@ -236,7 +261,10 @@ function describeSlowRequest(call: RoutedCall, now: number): Omit<SlowRequest, "
   };
 }
 
-/** Returns the display name of a connection. For a NATS client with a service name, the last token of its inbox subject is added to tell the service's instances apart. */
+/**
+ * Returns the display name of a connection. For a NATS client with a service name, the last token of its
+ * inbox subject is added to tell the service's instances apart.
+ */
 function formatConnection(address: string, service: string | undefined): string {
   return service === undefined ? address : `${service} #${address.slice(address.lastIndexOf(".") + 1)}`;
 }

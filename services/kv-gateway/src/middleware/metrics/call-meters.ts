@@ -7,7 +7,10 @@ import { toClientStatus } from "../../call/request-failure";
 import { MessageMeter, type MessageCounters } from "./message-meter";
 import { RequestDurations, requestTypeOf } from "./request-durations";
 
-/** The metric names for gRPC calls. They are those of go-grpc-prometheus, which etcd's dashboards and alerts use. */
+/**
+ * The metric names for gRPC calls. They are those of go-grpc-prometheus, which etcd's dashboards and alerts
+ * use.
+ */
 const GRPC_METRIC_NAMES = { prefix: "grpc_server", codeLabel: "grpc_code", showsAllCodes: true };
 const NATS_METRIC_NAMES = { prefix: "quorate_nats", codeLabel: "code", showsAllCodes: false };
 
@@ -68,13 +71,19 @@ export class CallMeters {
     return new CallMeter(NATS_METRIC_NAMES, { service, method }, this.#dependenciesOf(rpc));
   }
 
-  /** Returns the dependencies for a method's meter. As in etcd, the duration histogram of a request type is registered only when that type is first called. */
+  /**
+   * Returns the dependencies for a method's meter. As in etcd, the duration histogram of a request type is
+   * registered only when that type is first called.
+   */
   #dependenciesOf(rpc: string): CallMeterDependencies {
     const type = requestTypeOf(rpc);
     if (type === undefined) return this.dependencies;
     const getDurations = (): RequestDurations => {
       if (!this.#durationsByRequestType.has(type))
-        this.#durationsByRequestType.set(type, new RequestDurations().register(this.dependencies.registry, type));
+        this.#durationsByRequestType.set(
+          type,
+          new RequestDurations().register(this.dependencies.registry, type),
+        );
       return this.#durationsByRequestType.get(type)!;
     };
     return { ...this.dependencies, durations: getDurations };
@@ -95,7 +104,10 @@ function grpcTypeLabel({ requestStream, responseStream }: RpcSchema): string {
 export interface CallMetricNames {
   readonly prefix: string;
   readonly codeLabel: string;
-  /** If true, a counter is exported for every status code from the start, so that Prometheus' `rate()` doesn't miss the first failure. If false, only the counter for OK is. */
+  /**
+   * If true, a counter is exported for every status code from the start, so that Prometheus' `rate()` doesn't
+   * miss the first failure. If false, only the counter for OK is.
+   */
   readonly showsAllCodes: boolean;
 }
 

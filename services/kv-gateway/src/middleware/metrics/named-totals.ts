@@ -1,11 +1,17 @@
 import { sumLoads, type Load, type NamedLoad } from "@quorate/inspection";
 
-/** The maximum number of distinct prefixes, users or services with their own metrics. Each name adds several Prometheus series. */
+/**
+ * The maximum number of distinct prefixes, users or services with their own metrics. Each name adds several
+ * Prometheus series.
+ */
 export const NAMES_MAX = 100;
 /** A prefix, user or service without requests for this long is removed from the totals. */
 export const UNUSED_SECONDS = 3600;
 
-/** The request totals since the start, by prefix, user or service name. The number of names is limited, and the excess is counted under the name `(other)`. */
+/**
+ * The request totals since the start, by prefix, user or service name. The number of names is limited, and
+ * the excess is counted under the name `(other)`.
+ */
 export class NamedTotals {
   readonly #totalsByName = new Map<string, { readonly load: Load; readonly second: number }>();
   #otherTotal = sumLoads([]);
@@ -36,7 +42,8 @@ export class NamedTotals {
 
   all(): NamedLoad[] {
     const namedLoads = [...this.#totalsByName].map(([name, { load }]) => ({ ...load, name }));
-    // A real user may be named "(other)". Merge that user into the overflow total, because Prometheus refuses two series with the same labels.
+    // A real user may be named "(other)". Merge that user into the overflow total, because Prometheus refuses
+    // two series with the same labels.
     const otherLoad = sumLoads([this.#otherTotal, ...namedLoads.filter(({ name }) => name === OTHER_NAME)]);
     return [...namedLoads.filter(({ name }) => name !== OTHER_NAME), { ...otherLoad, name: OTHER_NAME }];
   }

@@ -5,9 +5,14 @@ import { prefixLength } from "../../routing/key-prefixes";
 /** The placeholder for a missing prefix or user. */
 export const NO_NAME = "(none)";
 
-/** Returns the prefix of a key as text. For example, with depth 2 the key `/registry/pods/default/web` has the prefix `/registry/pods/`. */
+/**
+ * Returns the prefix of a key as text. For example, with depth 2 the key `/registry/pods/default/web` has the
+ * prefix `/registry/pods/`.
+ */
 export class PrefixNames {
-  /** The last prefix. Its text is cached, because comparing the bytes is cheaper than building a new string. */
+  /**
+   * The last prefix. Its text is cached, because comparing the bytes is cheaper than building a new string.
+   */
   #lastPrefixBytes = EMPTY_BYTES;
   #lastPrefixName = NO_NAME;
 
@@ -16,7 +21,8 @@ export class PrefixNames {
   nameOf(key: Uint8Array): string {
     const length = prefixLength(key, this.depth);
     let isSame = length === this.#lastPrefixBytes.length;
-    for (let index = 0; isSame && index < length; index += 1) isSame = key[index] === this.#lastPrefixBytes[index];
+    for (let index = 0; isSame && index < length; index += 1)
+      isSame = key[index] === this.#lastPrefixBytes[index];
     if (!isSame) {
       this.#lastPrefixBytes = copyBytes(key.subarray(0, length));
       this.#lastPrefixName = length === 0 ? NO_NAME : keyText(this.#lastPrefixBytes);

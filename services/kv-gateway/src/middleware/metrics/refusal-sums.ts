@@ -2,7 +2,10 @@ import { AGGREGATION_PERIOD_MS, type EventRecord } from "@quorate/inspection";
 import { quotaLimitText } from "@quorate/protocol";
 import type { RequestFailure } from "../../call/request-failure";
 
-/** The maximum number of quotas whose refusals are counted separately in one period. Refusals by further quotas are counted together. */
+/**
+ * The maximum number of quotas whose refusals are counted separately in one period. Refusals by further
+ * quotas are counted together.
+ */
 export const SUMMED_QUOTAS_MAX = 10;
 const OTHER_QUOTAS_REASON = "other quotas are exceeded";
 
@@ -33,16 +36,20 @@ export class RefusalSums {
       this.#sumsByReason = new Map();
     }
     const reason =
-      this.#sumsByReason.has(exactReason) || this.#sumsByReason.size < SUMMED_QUOTAS_MAX ? exactReason : OTHER_QUOTAS_REASON;
+      this.#sumsByReason.has(exactReason) || this.#sumsByReason.size < SUMMED_QUOTAS_MAX
+        ? exactReason
+        : OTHER_QUOTAS_REASON;
     const sum = this.#sumsByReason.getOrInsert(reason, { time: now, until: now, count: 0, reportedCount: 0 });
     sum.count += 1;
     sum.until = now;
   }
 
   /**
-   * Returns a timeline event for each refusal count that has grown since it was last reported. The same events are returned again until `markReported` is called.
+   * Returns a timeline event for each refusal count that has grown since it was last reported. The same
+   * events are returned again until `markReported` is called.
    *
-   * @param counterId Identifies this gateway's share of each count. It differs between gateways and between restarts.
+   * @param counterId Identifies this gateway's share of each count. It differs between gateways and between
+   *   restarts.
    */
   unreported(counterId: string): { readonly events: EventRecord[]; readonly markReported: () => void } {
     const changedSums = [...this.#previousSums, ...this.#sumsByReason]

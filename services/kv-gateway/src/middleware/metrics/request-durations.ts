@@ -1,7 +1,10 @@
 import { DISK_BUCKETS_SECONDS, Histogram } from "@quorate/base";
 import type { MetricRegistry } from "@quorate/telemetry";
 
-/** Maps a method name to etcd's request type in the duration metric. Txn is missing: its type depends on whether it only reads, which is known later, so `ActivityMeter` times transactions. */
+/**
+ * Maps a method name to etcd's request type in the duration metric. Txn is missing: its type depends on
+ * whether it only reads, which is known later, so `ActivityMeter` times transactions.
+ */
 const REQUEST_TYPES = new Map([
   ...["Range", "Put", "DeleteRange", "LeaseGrant", "LeaseRevoke", "Alarm"].map(sameNameEntry),
   ...["Authenticate", "AuthEnable", "AuthDisable", "AuthStatus"].map(sameNameEntry),

@@ -33,7 +33,12 @@ export class SlowedClients {
    * @param second A whole second of the clock.
    * @param waitedMs 0 if the request was not delayed.
    */
-  add(second: number, names: Readonly<Record<SlowedKind, string>>, waitedMs: number, refusal?: RefusalCause): void {
+  add(
+    second: number,
+    names: Readonly<Record<SlowedKind, string>>,
+    waitedMs: number,
+    refusal?: RefusalCause,
+  ): void {
     this.#advanceTo(second);
     const count = (counts: SlowedCounts): void => {
       counts.at = second;
@@ -47,14 +52,22 @@ export class SlowedClients {
     }
   }
 
-  /** Returns the clients, users and prefixes with the most delayed or refused requests in the ten seconds before `currentSecond`. */
+  /**
+   * Returns the clients, users and prefixes with the most delayed or refused requests in the ten seconds
+   * before `currentSecond`.
+   */
   recent(currentSecond: number): Slowed[] {
     this.#advanceTo(currentSecond);
-    const seconds = this.#completedSeconds.filter((second) => currentSecond - second.at <= RANKING_WINDOW_SECONDS);
+    const seconds = this.#completedSeconds.filter(
+      (second) => currentSecond - second.at <= RANKING_WINDOW_SECONDS,
+    );
     return mostThrottled(seconds.flatMap(({ slowed }) => slowed));
   }
 
-  /** Returns the totals since the start. The overflow row `(other)` is always included, so that Prometheus sees its first increase. */
+  /**
+   * Returns the totals since the start. The overflow row `(other)` is always included, so that Prometheus
+   * sees its first increase.
+   */
   totals(kind: "user" | "prefix"): (Setbacks & { readonly name: string })[] {
     this.#totalOf(kind, OTHER_NAME);
     return [...this.#totals[kind].values()];
@@ -64,7 +77,10 @@ export class SlowedClients {
     if (second === this.#currentSecond) return;
     if (this.#currentSecondCounts.size > 0) {
       const mostSlowed = [...this.#currentSecondCounts.values()].sort(compareThrottling).slice(0, NAMES_MAX);
-      const slowed = mostSlowed.map(({ at: _, ...each }) => ({ ...each, waitedMs: Math.round(each.waitedMs) }));
+      const slowed = mostSlowed.map(({ at: _, ...each }) => ({
+        ...each,
+        waitedMs: Math.round(each.waitedMs),
+      }));
       this.#completedSeconds = [{ at: this.#currentSecond, slowed }, ...this.#completedSeconds].slice(
         0,
         RANKING_WINDOW_SECONDS,

@@ -4,7 +4,10 @@ type MutableLoad = { -readonly [field in keyof NamedLoad]: NamedLoad[field] };
 
 const NAMES_MAX = 1000;
 
-/** Counts requests by name in bounded memory. When there are too many names, it drops the half with the fewest requests, so the counts of busy names stay exact. */
+/**
+ * Counts requests by name in bounded memory. When there are too many names, it drops the half with the fewest
+ * requests, so the counts of busy names stay exact.
+ */
 export class Tally {
   readonly #byName = new Map<string, MutableLoad>();
 

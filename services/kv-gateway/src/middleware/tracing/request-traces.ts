@@ -1,4 +1,6 @@
-// The gateway decides once for each request whether it is sampled for tracing, before any check can refuse the request. All later code only checks whether the call's context has a `trace`. So the steps of an unsampled request never start a trace, and neither do the gateway's own calls.
+// The gateway decides once for each request whether it is sampled for tracing, before any check can refuse
+// the request. All later code only checks whether the call's context has a `trace`. So the steps of an
+// unsampled request never start a trace, and neither do the gateway's own calls.
 import type { KeyRange } from "@quorate/mvcc";
 import { batchOperation, decodeBatchRequest, spanNameOf, tryDecode } from "@quorate/protocol";
 import { parseTraceContext, type Tracer } from "@quorate/telemetry";
@@ -11,7 +13,10 @@ import { ServerSpan, type TracedOperation, type TracingOptions } from "./server-
 const SERVER_SPAN_OPTIONS = { kind: "server" } as const;
 const WATCH_OPERATION: TracedOperation = { method: "etcdserverpb.Watch/Watch", name: "watch.create" };
 
-/** Creates a trace span for each sampled request, over any protocol. If tracing is off, its wrappers return the methods unchanged. */
+/**
+ * Creates a trace span for each sampled request, over any protocol. If tracing is off, its wrappers return
+ * the methods unchanged.
+ */
 export class RequestTraces {
   constructor(
     private readonly options: TracingOptions,
@@ -34,7 +39,10 @@ export class RequestTraces {
     };
   }
 
-  /** Wraps the batch method with tracing. Each call of a batch normally gets its own span when it runs. If the whole batch is refused, the calls never run, so this wrapper creates their spans. */
+  /**
+   * Wraps the batch method with tracing. Each call of a batch normally gets its own span when it runs. If the
+   * whole batch is refused, the calls never run, so this wrapper creates their spans.
+   */
   batch(method: ApiMethod): ApiMethod {
     if (!this.tracer.enabled) return method;
     return (request, context, done) =>
@@ -82,13 +90,17 @@ export class RequestTraces {
     };
   }
 
-  /** Wraps a watch or keep-alive stream with tracing. Such a stream may last for days, so only its individual requests get spans. The stream itself gets a span only if it fails before its first response. */
+  /**
+   * Wraps a watch or keep-alive stream with tracing. Such a stream may last for days, so only its individual
+   * requests get spans. The stream itself gets a span only if it fails before its first response.
+   */
   #traceEarlyFailure(operation: TracedOperation, method: StreamMethod): StreamMethod {
     return (context, sink) =>
       method(
         context,
         withEndListener(sink, (failure, isBeforeFirstResponse) => {
-          if (failure !== undefined && isBeforeFirstResponse) this.#startSpan(operation, context)?.end(failure);
+          if (failure !== undefined && isBeforeFirstResponse)
+            this.#startSpan(operation, context)?.end(failure);
         }),
       );
   }

@@ -26,7 +26,10 @@ export interface TracedOperation {
   readonly name: string;
 }
 
-/** The failure codes of requests that were refused because they are too expensive to decode. Tracing must not decode such a request either. */
+/**
+ * The failure codes of requests that were refused because they are too expensive to decode. Tracing must not
+ * decode such a request either.
+ */
 const TOO_COSTLY_TO_DECODE: ReadonlySet<FailureCode> = new Set(["too-many-operations", "message-too-large"]);
 
 /**
@@ -78,7 +81,8 @@ export class ServerSpan implements CallTrace {
     if (outcome.kind === "ok" || !TOO_COSTLY_TO_DECODE.has(outcome.failure.code)) this.received(request);
     if (outcome.kind === "failed") return this.end(outcome.failure);
     const { kind, hasHeader } = DESCRIBED_OPERATIONS[this.operation.method]!;
-    // Record the user name only for a successful login. In a failed login, the name may be a password that was typed into the wrong field.
+    // Record the user name only for a successful login. In a failed login, the name may be a password that
+    // was typed into the wrong field.
     if (kind === "login") this.#setAttribute("user.name", this.#describe(request)?.details?.["name"]);
     this.end(
       undefined,

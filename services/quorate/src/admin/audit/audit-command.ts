@@ -56,7 +56,9 @@ export function auditCommand(): Command {
           "Client addresses don't serve audit logs. Give --nats-url, or --file on a member's machine.",
         );
       const query = toQuery(flags, Date.now());
-      const { entries, grants, warnings } = await withAuditSource(flags, (source) => findEntries(query, source));
+      const { entries, grants, warnings } = await withAuditSource(flags, (source) =>
+        findEntries(query, source),
+      );
       const isJson = flags.json === true || flags.writeOut === "json";
       const lines = entries.map((entry) => (isJson ? JSON.stringify(entry) : entryLine(entry, grants)));
       for (const line of lines) process.stdout.write(textLine(line));

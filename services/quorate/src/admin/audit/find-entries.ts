@@ -28,7 +28,8 @@ export async function findEntries(query: AuditQuery, source: AuditSource): Promi
   const keyFilter = { ...(key !== undefined && { key }), ...(prefix !== undefined && { prefix }) };
   const keyResult = await source({ ...keyFilter, limit: KEY_HISTORY_ENTRIES_MAX });
   const leases = attachedLeases(keyResult.entries);
-  const leaseResult = leases.length === 0 ? undefined : await source({ leases, limit: KEY_HISTORY_ENTRIES_MAX });
+  const leaseResult =
+    leases.length === 0 ? undefined : await source({ leases, limit: KEY_HISTORY_ENTRIES_MAX });
   const leaseDeletions = findLeaseDeletions(keyResult.entries, leaseResult?.entries ?? []);
   const entries = [...keyResult.entries, ...leaseDeletions].filter(entryMatcher(query));
   const expiredLeases = new Set(

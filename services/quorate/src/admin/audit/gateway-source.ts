@@ -124,8 +124,7 @@ class GatewaySearch {
   }
 
   #endIfComplete(): void {
-    if (!this.#hasAnnouncePhaseEnded || [...this.#responders.values()].some(({ isDone }) => !isDone))
-      return;
+    if (!this.#hasAnnouncePhaseEnded || [...this.#responders.values()].some(({ isDone }) => !isDone)) return;
     this.#timer.cancel();
     this.#result.resolve({ entries: this.#entries, warnings: this.#warnings });
   }

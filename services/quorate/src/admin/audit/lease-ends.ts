@@ -23,7 +23,9 @@ export function findLeaseDeletions(
   entries: readonly AuditEntry[],
   leaseEntries: readonly AuditEntry[],
 ): readonly AuditEntry[] {
-  const leaseEndEntries = deduplicate(leaseEntries.filter(({ operation }) => LEASE_END_OPERATIONS.has(operation)));
+  const leaseEndEntries = deduplicate(
+    leaseEntries.filter(({ operation }) => LEASE_END_OPERATIONS.has(operation)),
+  );
   const attachments = new LeaseAttachments(
     entries.flatMap(({ keys = [] }) => keys.flatMap(({ key, lease }) => (lease === undefined ? [] : key))),
   );

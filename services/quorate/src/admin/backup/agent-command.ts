@@ -16,7 +16,9 @@ export function agentCommand(): Command {
     .option("--data-dir <dir>", "data directory of the member whose cluster is backed up")
     .argument("[flags...]")
     .action(async (argv: readonly string[], { dataDir }: { readonly dataDir?: string }) => {
-      const hasFlagThatSkipsDiscovery = argv.some((arg) => /^--(?:nats-url|cluster|help|version)(?:=|$)/.test(arg));
+      const hasFlagThatSkipsDiscovery = argv.some((arg) =>
+        /^--(?:nats-url|cluster|help|version)(?:=|$)/.test(arg),
+      );
       const { QUORATE_NATS_URL, QUORATE_CLUSTER } = process.env;
       const skipsDiscovery =
         dataDir === undefined && (hasFlagThatSkipsDiscovery || QUORATE_NATS_URL || QUORATE_CLUSTER);

@@ -34,10 +34,13 @@ function listCommand(): Command {
     .action((flags: StoreFlags) =>
       withBackupErrors(async () => {
         const isJson = wantsJson(flags);
-        const { contents, remembered: rememberedBackups } = await withRepository(flags, async (repository, clusterBackupInfo) => ({
-          ...clusterBackupInfo,
-          contents: await repository.list(() => false),
-        }));
+        const { contents, remembered: rememberedBackups } = await withRepository(
+          flags,
+          async (repository, clusterBackupInfo) => ({
+            ...clusterBackupInfo,
+            contents: await repository.list(() => false),
+          }),
+        );
         const missingBackups = findMissingBackup(contents, rememberedBackups);
         if (missingBackups !== undefined) process.stderr.write(textLine(`${missingBackups.why}.`));
         const { histories, problems } = contents;

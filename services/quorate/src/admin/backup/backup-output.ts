@@ -26,10 +26,15 @@ export function renderBackups(
   const rows = histories.flatMap(({ id, ownBackups }) =>
     ownBackups.map((manifest) => ({ manifest, history: id })),
   );
-  const chainLinks = chainLinksById(rows.map(({ manifest }) => manifest).filter(({ id }) => !unusableIds.has(id)));
+  const chainLinks = chainLinksById(
+    rows.map(({ manifest }) => manifest).filter(({ id }) => !unusableIds.has(id)),
+  );
   if (isJson)
     return jsonLine(
-      rows.map(({ manifest, history }) => ({ ...backupJson(manifest, chainLinks.get(manifest.id)), history })),
+      rows.map(({ manifest, history }) => ({
+        ...backupJson(manifest, chainLinks.get(manifest.id)),
+        history,
+      })),
     );
   const hasSeveralHistories = histories.length > 1;
   return table(
@@ -91,7 +96,12 @@ export function renderStatus(status: AgentStatus, now: number, isJson: boolean):
       ],
       ...(lastVerification === undefined
         ? []
-        : [["last verification", `${formatTime(lastVerification.at)}, ${lastVerification.hasPassed ? "passed" : "failed"}`]]),
+        : [
+            [
+              "last verification",
+              `${formatTime(lastVerification.at)}, ${lastVerification.hasPassed ? "passed" : "failed"}`,
+            ],
+          ]),
       ...(histories === undefined ? [] : [["history", histories.own]]),
       ...(histories?.foreign.length ? [["other clusters in the target", histories.foreign.join(", ")]] : []),
       ...(unusable === undefined

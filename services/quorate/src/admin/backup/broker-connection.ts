@@ -128,7 +128,8 @@ export class BrokerConnection implements AsyncDisposable {
       const handleAgentMessage = ({ payload, headers }: InboundMessage): void => {
         progressTimer.cancel();
         const serviceError = headers?.["Nats-Service-Error"];
-        if (serviceError !== undefined) return reject(new CommandError(`The agent refuses: ${serviceError}.`));
+        if (serviceError !== undefined)
+          return reject(new CommandError(`The agent refuses: ${serviceError}.`));
         const notice = JSON.parse(decodeUtf8(payload)) as BackupNotice;
         if (notice.kind !== "progress") return resolve(notice);
         progressTimer = systemClock.setTimer(PROGRESS_TIMEOUT_MS, rejectOnTimeout);

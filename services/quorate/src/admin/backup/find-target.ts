@@ -53,7 +53,8 @@ async function findMemberUser(flags: ConnectionFlags): Promise<Owner | undefined
   // Ignore an error here. The later request to the backup agent fails in the same way, and reports the error.
   const address = await resolveClusterAddress(flags).catch(() => undefined);
   const credentialsPath = address?.flags.brokerCredentials;
-  if (credentialsPath !== undefined && /(?:^|\/)broker\/(?:admin|backup)\.nkey$/.test(credentialsPath)) return ownerOf(credentialsPath);
+  if (credentialsPath !== undefined && /(?:^|\/)broker\/(?:admin|backup)\.nkey$/.test(credentialsPath))
+    return ownerOf(credentialsPath);
   const member = readableMember();
   const cluster = installation?.cluster ?? (address?.isDevelopment === false ? address.cluster : undefined);
   return member?.cluster === cluster ? member?.owner : undefined;

@@ -121,12 +121,19 @@ function planRemoval(
   const remainingHistories = histories.filter((history) => !discardedHistories.includes(history));
   const unusableIds = unusableBackupIds(contents);
   if (
-    !remainingHistories.some(({ backups }) => chainLinksById(backups.filter(({ id }) => !unusableIds.has(id))).size > 0)
+    !remainingHistories.some(
+      ({ backups }) => chainLinksById(backups.filter(({ id }) => !unusableIds.has(id))).size > 0,
+    )
   )
     throw new CommandError("No backup that can be restored would be left, so nothing is removed.");
   const backupsToRemove = new Set(planDiscard(contents, discardedHistories));
   if (policy !== undefined)
-    for (const backup of planExpiry(contents, chooseHistoryForRetention(remainingHistories, flags), policy, Date.now()))
+    for (const backup of planExpiry(
+      contents,
+      chooseHistoryForRetention(remainingHistories, flags),
+      policy,
+      Date.now(),
+    ))
       backupsToRemove.add(backup);
   // A continuous backup consists of segments, which are merged into larger backups. Remove the merged
   // segments too, or they would be listed again as separate backups.
@@ -135,7 +142,10 @@ function planRemoval(
 }
 
 /** Returns the backup history (the backups of one cluster) to which the `--keep-*` flags apply. */
-function chooseHistoryForRetention(remainingHistories: readonly History<Manifest>[], { history }: PruneFlags): History<Manifest> {
+function chooseHistoryForRetention(
+  remainingHistories: readonly History<Manifest>[],
+  { history }: PruneFlags,
+): History<Manifest> {
   if (history !== undefined) return requireHistory(remainingHistories, history);
   const [currentHistory, ...others] = remainingHistories.filter(({ isReplaced }) => !isReplaced);
   if (currentHistory !== undefined && others.length === 0) return currentHistory;

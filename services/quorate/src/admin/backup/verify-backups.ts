@@ -65,7 +65,8 @@ export async function verify(
   process.stdout.write(textLine(`Revision ${point.revision} can be restored.`));
   // A backup that is encrypted with a former key isn't corrupt, and is kept on purpose.
   const corruptionProblems = restorePoint.problems().filter(({ error }) => error.code !== "backup-key");
-  if (id === undefined && corruptionProblems.length > 0) throw unusableBackupsError(corruptionProblems.length);
+  if (id === undefined && corruptionProblems.length > 0)
+    throw unusableBackupsError(corruptionProblems.length);
   return point.chain.at(-1)!;
 }
 
@@ -86,7 +87,9 @@ async function verifyAllChecksums(repository: BackupRepository): Promise<void> {
   );
   // Leave out the problems of backups that have a manifest, because verifying those backups below reports the
   // same problems.
-  const unlistedBackupProblems = problems.filter((problem) => !listedManifests.some((manifest) => manifest.id === problem.id));
+  const unlistedBackupProblems = problems.filter(
+    (problem) => !listedManifests.some((manifest) => manifest.id === problem.id),
+  );
   for (const { error } of unlistedBackupProblems) process.stderr.write(textLine(error.message));
   const chainLinks = chainLinksById(manifests);
   const unusableBackups = new Set<Manifest>();
@@ -120,7 +123,8 @@ async function verifyAllChecksums(repository: BackupRepository): Promise<void> {
       process.stderr.write(textLine(error.message));
     }
   }
-  if (unlistedBackupProblems.length + unusableBackups.size > 0) throw unusableBackupsError(unlistedBackupProblems.length + unusableBackups.size);
+  if (unlistedBackupProblems.length + unusableBackups.size > 0)
+    throw unusableBackupsError(unlistedBackupProblems.length + unusableBackups.size);
 }
 
 function intactLine({ id, data }: Manifest): Uint8Array {

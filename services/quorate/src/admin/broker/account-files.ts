@@ -74,7 +74,8 @@ export function accountFiles(
     accountStreams({ ...clusterAccount, serverInboxTokens }, importer),
   );
   const loginsWithoutJwt = clusterAccount.logins.filter((login) => !("isSigned" in login && login.isSigned));
-  if (loginsWithoutJwt.length === 0) return [streamsFile({ ...clusterAccount, serverInboxTokens }, importers)];
+  if (loginsWithoutJwt.length === 0)
+    return [streamsFile({ ...clusterAccount, serverInboxTokens }, importers)];
   if (loginsWithoutJwt.length < clusterAccount.logins.length)
     throw usageError(
       `Other users are of nsc, so ${loginsWithoutJwt.map(({ name }) => `${name}.creds`).join(", ")} must be in credentials/, too.`,

@@ -170,7 +170,8 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
     flags.events === undefined ? prefixesOfLastRun(oldRights, credentialsDir, applications) : undefined;
   const eventReceiverNames = [...applications.map(nameWithoutKind), ...accounts.map(({ name }) => name)];
   const eventPrefixesOf =
-    previousPrefixes ?? parseEventsFlag(flags.events === "all" ? undefined : flags.events, eventReceiverNames);
+    previousPrefixes ??
+    parseEventsFlag(flags.events === "all" ? undefined : flags.events, eventReceiverNames);
   const eventPrefixBytesOf = (name: string): Uint8Array[] | undefined =>
     eventPrefixesOf(name)?.map(eventPrefixBytes);
   // A user may already have a secret if the last run's files list that user. If those files are missing, an
@@ -191,7 +192,10 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
       : plannedCreds(credentialsDir, login.name)),
     ...(isApplication(login) && { eventPrefixes: eventPrefixBytesOf(nameWithoutKind(login)) }),
   }));
-  const inboxTokens = [...users.map(({ inbox }) => inbox), ...accounts.flatMap((account) => account.inboxTokens)];
+  const inboxTokens = [
+    ...users.map(({ inbox }) => inbox),
+    ...accounts.flatMap((account) => account.inboxTokens),
+  ];
   const duplicateToken = inboxTokens.find((token, index) => inboxTokens.indexOf(token) < index);
   if (duplicateToken !== undefined)
     throw usageError(`The user ${duplicateToken} is given twice. Each needs an inbox of its own.`);

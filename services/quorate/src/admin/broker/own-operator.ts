@@ -65,7 +65,12 @@ export function signUsers(
     if (claims !== undefined && isDeepStrictEqual(claims.nats, natsClaims)) return claims.iss;
     const signingSeed = newNkeySeed("Account");
     const userSeed = newNkeySeed("User");
-    const jwt = signNatsJwt(signingSeed, { name, sub: publicKeyOfSeed(userSeed), iat: issuedAt, nats: natsClaims });
+    const jwt = signNatsJwt(signingSeed, {
+      name,
+      sub: publicKeyOfSeed(userSeed),
+      iat: issuedAt,
+      nats: natsClaims,
+    });
     replaceFile(credsPath(name), credsBlock("NATS USER JWT", jwt) + credsBlock("USER NKEY SEED", userSeed));
     if (claims !== undefined)
       warn(`New JWT for ${name}. Copy ${credsPath(name)} to its process before you reload the brokers.`);
@@ -73,7 +78,12 @@ export function signUsers(
   });
 
   const accountLine = (name: string, publicKey: string, signingKeys: readonly string[]): string => {
-    const natsClaims = { type: "account", version: JWT_VERSION, limits: ACCOUNT_LIMITS, signing_keys: signingKeys };
+    const natsClaims = {
+      type: "account",
+      version: JWT_VERSION,
+      limits: ACCOUNT_LIMITS,
+      signing_keys: signingKeys,
+    };
     return `${publicKey}: "${signNatsJwt(operatorSeed, { name, sub: publicKey, iat: issuedAt, nats: natsClaims })}"`;
   };
   // This JWT has no timestamp, so that it is the same in every run. A broker refuses a reload in which the

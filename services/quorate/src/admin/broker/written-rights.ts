@@ -102,7 +102,9 @@ export function replacedSecrets(
     if (principal === ANONYMOUS || principal.startsWith("account-")) return [];
     const oldInbox = findInbox(before.get(principal) ?? []);
     const newInbox = findInbox(rights);
-    return oldInbox === undefined || newInbox === undefined || oldInbox === newInbox ? [] : [{ principal, from: oldInbox, to: newInbox }];
+    return oldInbox === undefined || newInbox === undefined || oldInbox === newInbox
+      ? []
+      : [{ principal, from: oldInbox, to: newInbox }];
   });
 }
 
@@ -119,10 +121,13 @@ export function describeWidenedRights(before: Rights, after: Rights): string[] {
     const previousRights = before.get(principal)?.map(withNewInboxes);
     if (previousRights === undefined) return [`Newly admitted: ${principal}.`];
     const addedRights = rights.filter((right) => !previousRights.some((old) => coversRight(old, right)));
-    const omittedText = addedRights.length > SHOWN_RIGHTS_MAX ? `, and ${addedRights.length - SHOWN_RIGHTS_MAX} more` : "";
+    const omittedText =
+      addedRights.length > SHOWN_RIGHTS_MAX ? `, and ${addedRights.length - SHOWN_RIGHTS_MAX} more` : "";
     return addedRights.length === 0
       ? []
-      : [`Wider rights for ${principal}: ${addedRights.slice(0, SHOWN_RIGHTS_MAX).join(", ")}${omittedText}.`];
+      : [
+          `Wider rights for ${principal}: ${addedRights.slice(0, SHOWN_RIGHTS_MAX).join(", ")}${omittedText}.`,
+        ];
   });
 }
 
@@ -136,12 +141,17 @@ export function narrowedUsers(before: Rights, after: Rights): string[] {
   return [...before].flatMap(([principal, rights]) => {
     if (principal === ANONYMOUS || principal.startsWith("account-")) return [];
     const remaining = after.get(principal) ?? [];
-    return rights.every((right) => remaining.some((current) => coversRight(current, right))) ? [] : [principal];
+    return rights.every((right) => remaining.some((current) => coversRight(current, right)))
+      ? []
+      : [principal];
   });
 }
 
 function coversRight(grantedRight: string, right: string): boolean {
   // `subjectMatches` treats a final `>` in the subject as one ordinary token, so a `*` would wrongly match
   // it. Therefore a right that ends with `>` is covered only by another right that ends with `>`.
-  return grantedRight === right || ((grantedRight.endsWith(">") || !right.endsWith(">")) && subjectMatches(grantedRight, right));
+  return (
+    grantedRight === right ||
+    ((grantedRight.endsWith(">") || !right.endsWith(">")) && subjectMatches(grantedRight, right))
+  );
 }

@@ -79,7 +79,10 @@ export class CertificateAuthority {
   }
 
   issue(request: Omit<CertificateRequest, "validUntil">, days: number): CertificatePair {
-    return issueCertificate({ ...request, validUntil: Date.now() + days * DAY_MS }, this.#readCurrentKeyAndCert());
+    return issueCertificate(
+      { ...request, validUntil: Date.now() + days * DAY_MS },
+      this.#readCurrentKeyAndCert(),
+    );
   }
 
   /**

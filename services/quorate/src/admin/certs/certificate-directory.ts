@@ -203,11 +203,7 @@ export class CertificateDirectory {
     const directory = this.directoryOf(owner);
     if (owner.kind === "members") {
       replaceFile(join(directory, "peer-ca.crt"), this.#peerCa.trusted, WORLD_READABLE);
-      replaceFile(
-        join(directory, "revoked.crl"),
-        readSmallFile(this.#crlPath).toString(),
-        WORLD_READABLE,
-      );
+      replaceFile(join(directory, "revoked.crl"), readSmallFile(this.#crlPath).toString(), WORLD_READABLE);
     }
     replaceFile(join(directory, LAST_WRITTEN_FILE), this.#clientCa.trusted, WORLD_READABLE);
   }
@@ -225,7 +221,9 @@ export class CertificateDirectory {
   }
 
   #recordClientSerial(name: string, cert: string): void {
-    appendFileSync(this.#issuedSerialsPath, `${new X509Certificate(cert).serialNumber} ${name}\n`, { mode: 0o600 });
+    appendFileSync(this.#issuedSerialsPath, `${new X509Certificate(cert).serialNumber} ${name}\n`, {
+      mode: 0o600,
+    });
   }
 
   #writeCrl(serials: readonly string[]): void {

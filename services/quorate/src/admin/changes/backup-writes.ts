@@ -103,10 +103,12 @@ async function* readFromOneChain(
   const sincePoint = since === undefined ? undefined : timelineOf(restorePoint.history.backups).at(since);
   const after = Math.max(span.after, sincePoint?.revision ?? 0);
   if (after >= until) return undefined;
-  const forkRevision = ownBackup.past.find(({ history }) => history === restorePoint.history)?.revision ?? Infinity;
+  const forkRevision =
+    ownBackup.past.find(({ history }) => history === restorePoint.history)?.revision ?? Infinity;
   if (forkRevision < until && choice.history === undefined)
     return { after, splitRevision: forkRevision, gapReason: RESTORED_GAP_REASON };
-  const chain = historyStartRevision(restorePoint.point) < until ? restorePoint.point : earlierChain(restorePoint, until);
+  const chain =
+    historyStartRevision(restorePoint.point) < until ? restorePoint.point : earlierChain(restorePoint, until);
   if (chain === undefined)
     return { after, splitRevision: until - 1, gapReason: "No backup has the state before this revision" };
   if (historyStartRevision(chain) > after) return { after, splitRevision: historyStartRevision(chain) };
@@ -117,9 +119,7 @@ async function* readFromOneChain(
   const start = Math.max(after, replayedChain.start);
   if (start > after) yield { kind: "gap", gap: { after, until: start, reason: "A backup is corrupt" } };
   const timeline = await exactTimeline(restorePoint, { after, until });
-  for (const { reachedRevision, events } of history.events(start, (key) =>
-    isSelected(key, selection),
-  )) {
+  for (const { reachedRevision, events } of history.events(start, (key) => isSelected(key, selection))) {
     options.onProgress(reachedRevision);
     const writes = events.map(({ event: { kind, main, kv }, previous }): PastWrite => ({
       key: decodeUtf8(kv.key),
@@ -178,7 +178,9 @@ async function replay(restorePoint: OpenRestorePoint, chain: BackupChain): Promi
     };
     return { history: await ScratchHistory.open(request), start: historyStartRevision(point) };
   };
-  return await (chain === restorePoint.point ? restorePoint.read(({ point }) => replayChain(point)) : replayChain(chain));
+  return await (chain === restorePoint.point
+    ? restorePoint.read(({ point }) => replayChain(point))
+    : replayChain(chain));
 }
 
 /**
@@ -195,7 +197,9 @@ async function exactTimeline(
     const isMerged = (listedBackup.stream?.pieces ?? 1) > 1 || listedBackup.marks.length > 1;
     // Reading the manifest fails if the agent has merged this backup away in the meantime. Then the less
     // exact times from the listing are used.
-    manifests.push(isNeeded && isMerged ? await repository.find(listedBackup).catch(() => listedBackup) : listedBackup);
+    manifests.push(
+      isNeeded && isMerged ? await repository.find(listedBackup).catch(() => listedBackup) : listedBackup,
+    );
   }
   return new Timeline(manifests);
 }
@@ -206,12 +210,19 @@ async function exactTimeline(
  *
  * @throws The error itself, if it has any other cause.
  */
-function splitAtRestorableRevision(error: unknown, { after, until }: RevisionSpan, ownPastHistories: readonly OwnPast[]): SpanSplit {
+function splitAtRestorableRevision(
+  error: unknown,
+  { after, until }: RevisionSpan,
+  ownPastHistories: readonly OwnPast[],
+): SpanSplit {
   const plannerError = error instanceof CommandError ? error.cause : error;
-  const needsUserAction = plannerError instanceof HistoryChoiceError || plannerError instanceof NoReadableBackupError;
+  const needsUserAction =
+    plannerError instanceof HistoryChoiceError || plannerError instanceof NoReadableBackupError;
   if (!(plannerError instanceof NoSuchBackupError) || needsUserAction) throw explainedBackupError(error);
   const restorableRevisions =
-    plannerError instanceof PointUnavailableError ? plannerError.alternatives.map(({ point }) => point.revision) : [];
+    plannerError instanceof PointUnavailableError
+      ? plannerError.alternatives.map(({ point }) => point.revision)
+      : [];
   const highestBeforeSpanEnd = (revisions: readonly number[]): number =>
     maxOf([0, ...revisions.filter((revision) => revision < until)]);
   // The restore planner suggests only revisions at which a backup ends. But the cluster may have been
@@ -221,6 +232,7 @@ function splitAtRestorableRevision(error: unknown, { after, until }: RevisionSpa
   return {
     after,
     splitRevision,
-    gapReason: splitRevision > 0 && splitRevision === forkRevision ? RESTORED_GAP_REASON : plannerError.message,
+    gapReason:
+      splitRevision > 0 && splitRevision === forkRevision ? RESTORED_GAP_REASON : plannerError.message,
   };
 }

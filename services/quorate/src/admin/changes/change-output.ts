@@ -56,11 +56,15 @@ export class TextOutput implements ChangeOutput {
     const revisions = after + 1 === until ? `revision ${until}` : `revisions ${after + 1} to ${until}`;
     const period =
       time === undefined ? "" : ` (${formatUtcSecond(time.earliest)} to ${formatUtcSecond(time.latest)})`;
-    return textLines([`GAP: the changes of ${revisions}${period} are unknown. ${reason.replace(/\.?$/, ".")}`]);
+    return textLines([
+      `GAP: the changes of ${revisions}${period} are unknown. ${reason.replace(/\.?$/, ".")}`,
+    ]);
   }
 
   end({ report, undo: { commands }, isSnapshot }: ChangesSummary): Uint8Array {
-    const firstChangeText = report.beginsWithCreation ? "the first of these that is no creation" : "the first of these";
+    const firstChangeText = report.beginsWithCreation
+      ? "the first of these that is no creation"
+      : "the first of these";
     const introText = isSnapshot ? "To go back to the snapshot:" : `To go back to before ${firstChangeText}:`;
     if (commands.length <= 1) return textLines(commands.map((command) => `${introText} ${command}`));
     return textLines([introText, ...commands.map((command) => `  ${command}`)]);
@@ -115,7 +119,8 @@ export function closingHints({ report, undo }: ChangesSummary, hasEnd: boolean):
     countPhrase(noise.status, "write", "of only status or managedFields"),
     countPhrase(noiseFields, "field", "of status or bookkeeping in the changes shown"),
   ].flat();
-  if (omittedCountTexts.length > 0) hints.push(`Left out: ${omittedCountTexts.join(", ")}. --show-noise shows them.`);
+  if (omittedCountTexts.length > 0)
+    hints.push(`Left out: ${omittedCountTexts.join(", ")}. --show-noise shows them.`);
   if (hasHidden) hints.push("The data of Secrets is hidden. --show-secrets shows it.");
   if (undo.commands.length === 0)
     return undo.isWider ? [...hints, "For a command that undoes them, give a namespace or a prefix."] : hints;

@@ -105,7 +105,10 @@ export class ChangeReport {
     return !isBeforePeriod && !(until !== undefined && "time" in until && earliest > until.time);
   }
 
-  #countShownChange({ key, keyBytes, revision }: PastWrite, { action, noiseCount, differences }: Change): void {
+  #countShownChange(
+    { key, keyBytes, revision }: PastWrite,
+    { action, noiseCount, differences }: Change,
+  ): void {
     this.counts[action] += 1;
     this.noiseFields += noiseCount;
     this.hasHidden ||= differences.some(({ isHidden }) => isHidden);
@@ -121,7 +124,11 @@ export class ChangeReport {
    */
   #isSkippedByUndo(key: string): boolean {
     const registryKey = parseRegistryKey(key, this.options.selection.kubernetesPrefix);
-    return registryKey !== undefined && registryKey.group === undefined && ALWAYS_MANAGED.includes(registryKey.resource);
+    return (
+      registryKey !== undefined &&
+      registryKey.group === undefined &&
+      ALWAYS_MANAGED.includes(registryKey.resource)
+    );
   }
 }
 

@@ -115,7 +115,10 @@ function rangesToRead(
   let nextRangeStart = utf8(registryPrefix);
   for (const resource of BUSY_RESOURCES) {
     const busyResourcePrefix = utf8(`${registryPrefix}${resource}/`);
-    ranges.push(between(nextRangeStart, busyResourcePrefix), prefix(`${registryPrefix}${resource}/${namespace}/`));
+    ranges.push(
+      between(nextRangeStart, busyResourcePrefix),
+      prefix(`${registryPrefix}${resource}/${namespace}/`),
+    );
     nextRangeStart = afterPrefix(busyResourcePrefix)!;
   }
   return [...ranges, between(nextRangeStart, afterPrefix(utf8(registryPrefix))!)];

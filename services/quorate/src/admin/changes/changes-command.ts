@@ -99,7 +99,9 @@ async function showChanges(
     });
     try {
       await printChangesAndGaps(
-        isSnapshot ? readChangesFromSnapshot(context) : withJoinedGaps(readChangesFromHistory(context, cluster)),
+        isSnapshot
+          ? readChangesFromSnapshot(context)
+          : withJoinedGaps(readChangesFromHistory(context, cluster)),
         report,
         output,
         context,
@@ -255,7 +257,11 @@ async function addTimeToGap(gap: Gap, client: QuorateClient): Promise<TimedGap> 
   const times = await fetchRevisionTimes([gap.after + 1, gap.until], client);
   const firstRevisionTime = times?.get(gap.after + 1);
   const lastRevisionTime = times?.get(gap.until);
-  return { ...gap, time: firstRevisionTime && lastRevisionTime && { ...lastRevisionTime, earliest: firstRevisionTime.earliest } };
+  return {
+    ...gap,
+    time: firstRevisionTime &&
+      lastRevisionTime && { ...lastRevisionTime, earliest: firstRevisionTime.earliest },
+  };
 }
 
 function printToStderr({ bar }: RunContext, ...lines: readonly string[]): void {

@@ -52,12 +52,14 @@ export async function* historyWrites(
   const handleIdleTime = (seconds: number): void =>
     seconds < IDLE_TIMEOUT_SECONDS ? onProgress(lastRevision) : abortController.abort();
   for (;;) {
-    const hasMoreByStream = await withProgress(handleIdleTime, Promise.all(streams.map(refillStream))).catch((error: unknown) => {
-      if (!abortController.signal.aborted) throw error;
-      throw new CommandError(
-        `The cluster has sent no history for ${IDLE_TIMEOUT_SECONDS} s. The changes after revision ${lastRevision} are missing. Check it with quorate status.`,
-      );
-    });
+    const hasMoreByStream = await withProgress(handleIdleTime, Promise.all(streams.map(refillStream))).catch(
+      (error: unknown) => {
+        if (!abortController.signal.aborted) throw error;
+        throw new CommandError(
+          `The cluster has sent no history for ${IDLE_TIMEOUT_SECONDS} s. The changes after revision ${lastRevision} are missing. Check it with quorate status.`,
+        );
+      },
+    );
     streams = streams.filter((_, index) => hasMoreByStream[index]);
     if (streams.length === 0) return undefined;
     const writes: PastWrite[] = [];

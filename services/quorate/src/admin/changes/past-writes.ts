@@ -57,8 +57,14 @@ export async function resolveRevisionSpan(
   if (hasTime(period) && (await fetchRevisionTimes([currentRevision], client)) === undefined)
     throw usageError(NO_TIMES_MESSAGE);
   for (const moment of [since, until])
-    if (moment !== undefined && "revision" in moment && moment.revision > currentRevision + Number(moment === since))
-      throw new CommandError(`There is no revision ${moment.revision} yet: the cluster is at ${currentRevision}.`);
+    if (
+      moment !== undefined &&
+      "revision" in moment &&
+      moment.revision > currentRevision + Number(moment === since)
+    )
+      throw new CommandError(
+        `There is no revision ${moment.revision} yet: the cluster is at ${currentRevision}.`,
+      );
   const span = { after: EMPTY_STORE_REVISION, until: currentRevision };
   if (since !== undefined)
     span.after =
@@ -90,7 +96,10 @@ export async function* pastWrites(
   for (let { after } = span; after < span.until;) {
     const compaction = yield* historyWrites({ after, until: span.until }, selection, client, onProgress);
     if (compaction === undefined) return;
-    const compactedSpan = { after: compaction.reached, until: Math.min(compaction.compactRevision, span.until) };
+    const compactedSpan = {
+      after: compaction.reached,
+      until: Math.min(compaction.compactRevision, span.until),
+    };
     after = compactedSpan.until;
     if (options.onHistoryStart !== undefined && compactedSpan.after === span.after) {
       options.onHistoryStart(compaction.compactRevision);
@@ -100,7 +109,8 @@ export async function* pastWrites(
       if (error instanceof CommandError) return error;
       throw error;
     });
-    if (backupsOrError instanceof CommandError) yield { kind: "gap", gap: { ...compactedSpan, reason: backupsOrError.message } };
+    if (backupsOrError instanceof CommandError)
+      yield { kind: "gap", gap: { ...compactedSpan, reason: backupsOrError.message } };
     else yield* backupWrites(compactedSpan, { choice: backupsOrError, selection, since, client, onProgress });
   }
 }

@@ -36,7 +36,10 @@ export async function* snapshotWrites(
    * Yields deletions for the snapshot's keys before `key`, or for all remaining keys if it is `undefined`.
    */
   function* yieldDeletionsBefore(key: Uint8Array | undefined): Generator<PastItem> {
-    while (nextSnapshotKey.done !== true && (key === undefined || compareBytes(nextSnapshotKey.value.key, key) < 0)) {
+    while (
+      nextSnapshotKey.done !== true &&
+      (key === undefined || compareBytes(nextSnapshotKey.value.key, key) < 0)
+    ) {
       writes.push(toPastWrite(nextSnapshotKey.value, undefined));
       if (writes.length >= DELETION_BATCH_SIZE) yield* flush();
       nextSnapshotKey = snapshotKeys.next();
@@ -46,7 +49,10 @@ export async function* snapshotWrites(
     for await (const page of client.pages(range, { revision: until, timeoutMs: CALL_TIMEOUT_MS })) {
       for (const liveKeyValue of page.keyValues.filter(({ key }) => selection.has?.(key) ?? true)) {
         yield* yieldDeletionsBefore(liveKeyValue.key);
-        const snapshotKeyValue = nextSnapshotKey.done !== true && equalBytes(nextSnapshotKey.value.key, liveKeyValue.key) ? nextSnapshotKey.value : undefined;
+        const snapshotKeyValue =
+          nextSnapshotKey.done !== true && equalBytes(nextSnapshotKey.value.key, liveKeyValue.key)
+            ? nextSnapshotKey.value
+            : undefined;
         if (snapshotKeyValue !== undefined) nextSnapshotKey = snapshotKeys.next();
         if (snapshotKeyValue === undefined || !equalBytes(snapshotKeyValue.value, liveKeyValue.value))
           writes.push(toPastWrite(snapshotKeyValue, liveKeyValue));

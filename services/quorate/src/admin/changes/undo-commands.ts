@@ -42,7 +42,10 @@ export function undoAdvice(
     change = firstUndoableKey!,
   ): string => {
     const asOfRevision = revisionBefore(change);
-    const otherFlags = [...(asOfRevision === undefined ? [] : ["--as-of", `${asOfRevision}`]), ...sharedArgs(command)];
+    const otherFlags = [
+      ...(asOfRevision === undefined ? [] : ["--as-of", `${asOfRevision}`]),
+      ...sharedArgs(command),
+    ];
     const keyArg = startKey === undefined ? [] : [bytesToArg(Buffer.from(startKey))];
     const args = keyArg[0]?.startsWith("-")
       ? [...keyFlags, ...otherFlags, "--", ...keyArg]
@@ -54,7 +57,9 @@ export function undoAdvice(
   const isFiltered = (flags.kind ?? flags.name) !== undefined;
   const isWholeStore = key === undefined && flags.kubernetesNamespace === undefined;
   if ((isFiltered || isWholeStore) && undoableKeys.size <= SINGLE_KEYS_MAX)
-    return exactAdvice([...undoableKeys.values()].map((undoableKey) => buildUndeleteCommand([], undoableKey.key, undoableKey)));
+    return exactAdvice(
+      [...undoableKeys.values()].map((undoableKey) => buildUndeleteCommand([], undoableKey.key, undoableKey)),
+    );
   if (selection.builtInKind !== undefined && flags.name === undefined)
     return exactAdvice([buildUndeleteCommand(["--prefix"], selection.parts[0]!.start)]);
   if (flags.kubernetesNamespace !== undefined)

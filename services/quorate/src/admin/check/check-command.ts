@@ -37,22 +37,27 @@ interface PlanWithFindings {
  * For each kind of process, a function that lists what `quorate check` must check. Each function reads the
  * options from the same flags, variables and files as the process itself.
  */
-const CHECK_PLANNERS: Readonly<Record<CheckPlan["service"], (argv: readonly string[]) => PlanWithFindings>> = {
-  member: (argv) => {
-    const { options, warnings, choosesNatsPort } = parseMemberOptions(argv, process.env);
-    const findings = warnings.map(optionWarning);
-    for (const { flag, url, text, remedy } of options.natsUrl === undefined ? natsWeaknesses(options) : [])
-      findings.push(warning(flag, { text: `${url} is INSECURE: ${text}`, remedy }));
-    const plan = memberCheckPlan(options);
-    // If the NATS port wasn't set explicitly and is busy, the member picks another port. So the default NATS
-    // port isn't checked.
-    const listenAddresses = plan.listenAddresses.filter(({ url }) => !choosesNatsPort || url !== options.listenNatsUrl);
-    return { plan: { ...plan, listenAddresses }, findings: [ok("options", "understood"), ...findings] };
-  },
-  "raft-node": createCheckPlanner(parseNodeOptions, nodeCheckPlan),
-  "kv-gateway": createCheckPlanner(parseGatewayOptions, gatewayCheckPlan),
-  "watch-fanout": createCheckPlanner(parseFanoutOptions, (options) => serviceCheckPlan("watch-fanout", options)),
-};
+const CHECK_PLANNERS: Readonly<Record<CheckPlan["service"], (argv: readonly string[]) => PlanWithFindings>> =
+  {
+    member: (argv) => {
+      const { options, warnings, choosesNatsPort } = parseMemberOptions(argv, process.env);
+      const findings = warnings.map(optionWarning);
+      for (const { flag, url, text, remedy } of options.natsUrl === undefined ? natsWeaknesses(options) : [])
+        findings.push(warning(flag, { text: `${url} is INSECURE: ${text}`, remedy }));
+      const plan = memberCheckPlan(options);
+      // If the NATS port wasn't set explicitly and is busy, the member picks another port. So the default
+      // NATS port isn't checked.
+      const listenAddresses = plan.listenAddresses.filter(
+        ({ url }) => !choosesNatsPort || url !== options.listenNatsUrl,
+      );
+      return { plan: { ...plan, listenAddresses }, findings: [ok("options", "understood"), ...findings] };
+    },
+    "raft-node": createCheckPlanner(parseNodeOptions, nodeCheckPlan),
+    "kv-gateway": createCheckPlanner(parseGatewayOptions, gatewayCheckPlan),
+    "watch-fanout": createCheckPlanner(parseFanoutOptions, (options) =>
+      serviceCheckPlan("watch-fanout", options),
+    ),
+  };
 
 /**
  * Builds `quorate check`. The command's own options come first. The remaining arguments are the process to

@@ -51,7 +51,9 @@ function oldBrokerFinding(gateways: readonly GatewayFacts[]): Finding | undefine
 
 function intervalFinding(pingIntervals: readonly PingInterval[], brokersInUse: number): Finding {
   // Several addresses may lead to one broker.
-  const intervalSecondsByBroker = new Map(pingIntervals.map(({ broker, intervalMs }) => [broker, Math.round(intervalMs / 1000)]));
+  const intervalSecondsByBroker = new Map(
+    pingIntervals.map(({ broker, intervalMs }) => [broker, Math.round(intervalMs / 1000)]),
+  );
   const slowBrokers = [...intervalSecondsByBroker].flatMap(([broker, interval]) =>
     1000 * interval > PING_INTERVAL_MS_MAX ? broker : [],
   );

@@ -228,7 +228,9 @@ function healthyFindings(
   standbySites: readonly string[],
 ): Finding[] {
   if (state === undefined) return [];
-  const spareText = standbySites.includes(site) ? "spare that replaces no voter until its site votes" : "spare";
+  const spareText = standbySites.includes(site)
+    ? "spare that replaces no voter until its site votes"
+    : "spare";
   const roleText = {
     leader: "leads",
     follower: "follows",
@@ -250,8 +252,12 @@ function healthyFindings(
  */
 function serviceFindings({ details, time }: BasicOverview): Finding[] {
   const { services = [], credentials = [] } = details ?? {};
-  const separateServiceKinds = new Set(services.filter(({ isSeparate }) => isSeparate).map(({ kind }) => kind));
-  const runningInstances = services.filter(({ kind, silentSince }) => separateServiceKinds.has(kind) && silentSince === undefined);
+  const separateServiceKinds = new Set(
+    services.filter(({ isSeparate }) => isSeparate).map(({ kind }) => kind),
+  );
+  const runningInstances = services.filter(
+    ({ kind, silentSince }) => separateServiceKinds.has(kind) && silentSince === undefined,
+  );
   return [
     ...[...Map.groupBy(runningInstances, ({ kind }) => kind)].map(([kind, instances]) =>
       ok(`${kind}s`, `running: ${instances.map(({ name }) => name).join(", ")}`),
@@ -267,7 +273,11 @@ function serviceFindings({ details, time }: BasicOverview): Finding[] {
   ];
 }
 
-function backupFindings({ overview, backups, servesKubernetes: isKubernetesStore }: DiagnosisInput): Finding[] {
+function backupFindings({
+  overview,
+  backups,
+  servesKubernetes: isKubernetesStore,
+}: DiagnosisInput): Finding[] {
   if (backups === undefined) return [];
   if ("failure" in backups && isKubernetesStore === true)
     return [

@@ -66,7 +66,9 @@ export function doctorCommand(): Command {
         const probes = await probeMembers(listedMembers ?? overview?.members ?? [], flags, overview);
         const responses = { status, overview, probes };
         const [clusterFindings, splitBrain, keptWriteWarnings] = await Promise.all([
-          listedMembers ? examineCluster(client, listedMembers, responses, flags, connection) : leaderlessFindings(responses),
+          listedMembers
+            ? examineCluster(client, listedMembers, responses, flags, connection)
+            : leaderlessFindings(responses),
           status &&
             splitBrainProblem({ status, overview }, probes, (url) =>
               url === undefined ? fetchOverview(client) : fetchOverviewAt(url, flags),
@@ -232,7 +234,10 @@ async function isAuthEnabled(client: QuorateClient): Promise<boolean | undefined
   }
 }
 
-function examineMember(member: Member, { probes, status: ownStatus, overview }: ClusterResponses): ExaminedMember {
+function examineMember(
+  member: Member,
+  { probes, status: ownStatus, overview }: ClusterResponses,
+): ExaminedMember {
   const { status, failure, needsTlsFiles } = probes.find(({ url }) => url === member.clientUrls.join()) ?? {};
   // A gateway that isn't assigned to a member reports the leader's status, so check whose status this is.
   const isStatusOfThisMember = status?.memberId === member.id && status.clusterId === ownStatus?.clusterId;

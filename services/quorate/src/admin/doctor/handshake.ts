@@ -25,7 +25,8 @@ export async function probeTls(
   try {
     dialer = new TlsDialer({ files, expects }, {});
   } catch (error) {
-    if (error instanceof TlsFilesError) return undefined; // the finding about the member already names the bad file
+    // The finding about the member already names the bad file.
+    if (error instanceof TlsFilesError) return undefined;
     throw error;
   }
   const { host } = parseListenUrl(url);

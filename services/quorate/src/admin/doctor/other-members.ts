@@ -52,7 +52,8 @@ export async function probeStatus(
   if (lacksClientCertificate(url, flags, overview))
     return { url, status: undefined, failure: `${url} demands a client certificate`, needsTlsFiles: true };
   const untrustedReason = await describeUntrustedCertificate(url, flags);
-  if (untrustedReason !== undefined) return { url, status: undefined, failure: untrustedReason, needsTlsFiles: true };
+  if (untrustedReason !== undefined)
+    return { url, status: undefined, failure: untrustedReason, needsTlsFiles: true };
   try {
     return { url, status: await withClientAt(url, flags, (client) => client.status()), failure: undefined };
   } catch (error) {
@@ -66,7 +67,10 @@ export async function probeStatus(
  * Returns an explanation if the member's certificate is from a private CA, and the user hasn't given
  * `--cacert`.
  */
-async function describeUntrustedCertificate(urls: string, flags: ConnectionFlags): Promise<string | undefined> {
+async function describeUntrustedCertificate(
+  urls: string,
+  flags: ConnectionFlags,
+): Promise<string | undefined> {
   const { cacert, cert, key, insecureSkipTlsVerify } = withEtcdctlVariables(flags, process.env);
   if (cacert !== undefined || insecureSkipTlsVerify === true) return undefined;
   for (const url of urls.split(",")) {
@@ -117,7 +121,8 @@ export async function splitBrainProblem(
     // random nonce. So also look for a second leader. That leader proves a split brain only if it has a
     // majority, because a deposed leader takes a moment to step down.
     const leader = leaderWithMajority(overview);
-    if (connectedClusterLeader === undefined || leader === undefined || leader === connectedClusterLeader) return undefined;
+    if (connectedClusterLeader === undefined || leader === undefined || leader === connectedClusterLeader)
+      return undefined;
     const isOwnLeaderUnchanged = leaderWithMajority(await requestOverview()) === connectedClusterLeader;
     return isOwnLeaderUnchanged ? `${url} has another leader, with a majority of its own` : undefined;
   };

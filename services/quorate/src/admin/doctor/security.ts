@@ -27,7 +27,9 @@ export function securityFindings({ hasUsers, gateways, memberNames, lastBackup }
     hasUsers === false &&
     gatewaySettings.length > 0 &&
     gatewaySettings.every(({ openAddresses }) => openAddresses.every(({ isFor }) => isFor !== "clients"));
-  const gatewaysWithoutAuditLog = gatewaySettings.filter(({ hasAuditLog }) => !hasAuditLog).map(({ name }) => name);
+  const gatewaysWithoutAuditLog = gatewaySettings
+    .filter(({ hasAuditLog }) => !hasAuditLog)
+    .map(({ name }) => name);
   const advice = [
     ...gatewaySettings.flatMap(({ name, openAddresses }) =>
       openAddresses.map((address) => addressAdvice(name, address, hasUsers === true)),
@@ -35,7 +37,9 @@ export function securityFindings({ hasUsers, gateways, memberNames, lastBackup }
     ...gatewaySettings.flatMap(({ name, weaknesses }) =>
       weaknesses.map(({ url, text, remedy }) => ({ text: `${url} of ${name} is open: ${text}`, remedy })),
     ),
-    ...(reliesOnClientCertificates ? [] : [authenticationAdvice(hasUsers), auditAdvice(gatewaysWithoutAuditLog)]),
+    ...(reliesOnClientCertificates
+      ? []
+      : [authenticationAdvice(hasUsers), auditAdvice(gatewaysWithoutAuditLog)]),
     lastBackup?.encrypted === false ? UNENCRYPTED_BACKUPS : undefined,
     ...outdatedVersionAdvice(
       "node",
@@ -118,7 +122,9 @@ function outdatedVersionAdvice(
 ): (Advice | undefined)[] {
   return [...Map.groupBy(versions, ([, version]) => version)].map(([version, gatewaysWithVersion]) => {
     const advice = version === undefined ? undefined : oldProgramAdvice(program, version);
-    return advice && { ...advice, text: `${gatewaysWithVersion.map(([name]) => name).join(", ")}: ${advice.text}` };
+    return (
+      advice && { ...advice, text: `${gatewaysWithVersion.map(([name]) => name).join(", ")}: ${advice.text}` }
+    );
   });
 }
 
@@ -135,7 +141,10 @@ function skippedChecksAdvice(
   const membersWithoutReport = memberNames.filter((member) => gateways.every(({ name }) => name !== member));
   if (membersWithoutReport.length === 0 && gateways.length > 0) return undefined;
   return {
-    text: membersWithoutReport.length === 0 ? notExaminedText : `${notExaminedText} on ${membersWithoutReport.join(", ")}`,
+    text:
+      membersWithoutReport.length === 0
+        ? notExaminedText
+        : `${notExaminedText} on ${membersWithoutReport.join(", ")}`,
     remedy: "Gateways tell them a second after their start. A raft-node without a gateway tells none.",
   };
 }

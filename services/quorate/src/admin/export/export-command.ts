@@ -141,7 +141,9 @@ async function exportKeys(
     progress.add("exported", page.keyValues.length, totalKeyCount);
   }
   progress.end();
-  await output.write(encodeTrailer({ keys: exportedKeyCount, leases: writtenLeases.size, sha256: hash.digest("hex") }));
+  await output.write(
+    encodeTrailer({ keys: exportedKeyCount, leases: writtenLeases.size, sha256: hash.digest("hex") }),
+  );
   return { revision, keys: exportedKeyCount, leases: writtenLeases.size };
 }
 

@@ -59,16 +59,18 @@ const keyAndValueFields = {
 };
 const revisionFields = { createRevision: countSchema, modRevision: countSchema, version: countSchema };
 
-const keyLineSchema = z.object({ ...keyAndValueFields, ...revisionFields, lease: hexIdSchema.optional() }).transform((line, context) => {
-  const keyBytes = line.key ?? line.keyBase64;
-  const value = line.value ?? line.valueBase64;
-  if (keyBytes === undefined || value === undefined || keyBytes.length === 0) {
-    context.addIssue("has no key or no value");
-    return z.NEVER;
-  }
-  const { createRevision, modRevision, version, lease: leaseId = 0n } = line;
-  return { key: keyBytes, value, createRevision, modRevision, version, lease: BigInt.asIntN(64, leaseId) };
-});
+const keyLineSchema = z
+  .object({ ...keyAndValueFields, ...revisionFields, lease: hexIdSchema.optional() })
+  .transform((line, context) => {
+    const keyBytes = line.key ?? line.keyBase64;
+    const value = line.value ?? line.valueBase64;
+    if (keyBytes === undefined || value === undefined || keyBytes.length === 0) {
+      context.addIssue("has no key or no value");
+      return z.NEVER;
+    }
+    const { createRevision, modRevision, version, lease: leaseId = 0n } = line;
+    return { key: keyBytes, value, createRevision, modRevision, version, lease: BigInt.asIntN(64, leaseId) };
+  });
 /**
  * The schema of a key line that was written by hand or copied from an export. Unknown fields are rejected,
  * including `lease`.
@@ -103,7 +105,11 @@ const usersSchema = z.object({
        * range has no upper bound.
        */
       permissions: z.array(
-        z.object({ access: z.enum(["read", "write", "readwrite"]), start: hexBytesSchema, end: hexBytesSchema.optional() }),
+        z.object({
+          access: z.enum(["read", "write", "readwrite"]),
+          start: hexBytesSchema,
+          end: hexBytesSchema.optional(),
+        }),
       ),
     }),
   ),

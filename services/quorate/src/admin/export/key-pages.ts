@@ -65,7 +65,10 @@ export async function* keyPages(
 
 function nextPageLimit(keyValues: readonly KeyValue[]): number {
   const bytes = keyValues.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-  return Math.max(1, Math.min(PAGE_KEYS_MAX, Math.floor((TARGET_PAGE_BYTES * keyValues.length) / (bytes + 1))));
+  return Math.max(
+    1,
+    Math.min(PAGE_KEYS_MAX, Math.floor((TARGET_PAGE_BYTES * keyValues.length) / (bytes + 1))),
+  );
 }
 
 /**

@@ -28,7 +28,9 @@ export function* readNumberedLines({ path, size, readAt }: InputFile): Generator
   const decoder = new TextDecoder(detectTextEncoding(readAt(0, 2)), { fatal: true });
   const decodeChunkAt = (offset: number): string => {
     try {
-      return decoder.decode(readAt(offset, Math.min(READ_CHUNK_BYTES, size - offset)), { stream: offset < size });
+      return decoder.decode(readAt(offset, Math.min(READ_CHUNK_BYTES, size - offset)), {
+        stream: offset < size,
+      });
     } catch (cause) {
       const problem =
         offset < size ? "has bytes that are not text: save it as UTF-8" : "is cut short within a character";

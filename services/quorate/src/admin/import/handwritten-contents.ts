@@ -25,7 +25,8 @@ export class HandwrittenContents implements ImportSource {
     for (const line of readNumberedLines(file)) {
       const keyString = binaryString(this.#parseKey(line).key);
       const earlierLineNumber = lineNumberByKey.get(keyString);
-      if (earlierLineNumber !== undefined) throw this.#invalidLineError(line, `its key is also on line ${earlierLineNumber}`);
+      if (earlierLineNumber !== undefined)
+        throw this.#invalidLineError(line, `its key is also on line ${earlierLineNumber}`);
       lineNumberByKey.set(keyString, line.number);
     }
     this.keyCount = lineNumberByKey.size;

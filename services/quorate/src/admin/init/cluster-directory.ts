@@ -87,7 +87,10 @@ export class ClusterDirectory {
    *
    * @returns The existing applications that got a new NATS secret because theirs was missing.
    */
-  write(plan: ClusterPlan, { applications: newApplications, forget: forgottenMachines, s3Credentials }: ExtraChanges): string[] {
+  write(
+    plan: ClusterPlan,
+    { applications: newApplications, forget: forgottenMachines, s3Credentials }: ExtraChanges,
+  ): string[] {
     this.#requireOriginalSecrets(s3Credentials);
     // Deleting a decommissioned machine's files is safe: they are only copies, and certificates that can be
     // reissued.
@@ -98,7 +101,8 @@ export class ClusterDirectory {
       ])
         rmSync(path, { recursive: true, force: true });
     const applicationsWithNewSecret = this.applications.filter(
-      (name) => this.hasHandedOutSecrets && !existsSync(findSecretPath(this.#natsSecretsDir, `client-${name}`)),
+      (name) =>
+        this.hasHandedOutSecrets && !existsSync(findSecretPath(this.#natsSecretsDir, `client-${name}`)),
     );
     for (const member of plan.members) checkHosts({ kind: "members", ...member }, this.#certificates);
     // An application that was revoked must not get its former secret back.
@@ -106,7 +110,9 @@ export class ClusterDirectory {
       if (!this.applications.includes(name))
         rmSync(findSecretPath(this.#natsSecretsDir, `client-${name}`), { force: true });
     writeFiles(this.#adminDir, { [PLAN_FILE]: `${JSON.stringify(plan, undefined, 2)}\n` });
-    this.#createMissingSecrets(plan, [...new Set([ADMINISTRATOR_NAME, ...this.applications, ...newApplications])]);
+    this.#createMissingSecrets(plan, [
+      ...new Set([ADMINISTRATOR_NAME, ...this.applications, ...newApplications]),
+    ]);
     if (s3Credentials !== undefined) writeFiles(this.#adminDir, { [SECRET_FILE_NAMES.s3]: s3Credentials });
     const credentialsDir = this.#natsSecretsDir;
     for (const member of plan.members) {
@@ -141,11 +147,15 @@ export class ClusterDirectory {
       this.hasS3Credentials &&
       readSmallFile(s3CredentialsPath).toString() !== s3Credentials
     )
-      throw new CommandError(`${s3CredentialsPath} has other credentials. To replace them, delete that file first.`);
+      throw new CommandError(
+        `${s3CredentialsPath} has other credentials. To replace them, delete that file first.`,
+      );
     if (!this.hasHandedOutSecrets) return;
     const missingPaths = [
       ...(this.#certificates.hasAuthorities ? [] : [join(this.#adminDir, "certs", "authorities")]),
-      ...[join(this.#adminDir, SECRET_FILE_NAMES.backupKey), this.#natsSecretsDir].filter((path) => !existsSync(path)),
+      ...[join(this.#adminDir, SECRET_FILE_NAMES.backupKey), this.#natsSecretsDir].filter(
+        (path) => !existsSync(path),
+      ),
     ];
     if (missingPaths.length > 0)
       throw new CommandError(

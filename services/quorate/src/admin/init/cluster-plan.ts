@@ -38,8 +38,13 @@ export function extendPlan(earlierPlan: ClusterPlan | undefined, request: PlanRe
   const { forget: namesToForget = [] } = request;
   const droppedMembers = earlierPlan?.members.filter(({ name }) => namesToForget.includes(name)) ?? [];
   const members = earlierPlan?.members.filter((member) => !droppedMembers.includes(member)) ?? [];
-  const forgottenInitialMembers = [...(earlierPlan?.forgotten ?? []), ...droppedMembers.filter(({ isInitial }) => isInitial)];
-  const unknownName = namesToForget.find((name) => ![...droppedMembers, ...forgottenInitialMembers].some((member) => member.name === name));
+  const forgottenInitialMembers = [
+    ...(earlierPlan?.forgotten ?? []),
+    ...droppedMembers.filter(({ isInitial }) => isInitial),
+  ];
+  const unknownName = namesToForget.find(
+    (name) => ![...droppedMembers, ...forgottenInitialMembers].some((member) => member.name === name),
+  );
   if (unknownName !== undefined) throw usageError(`There is no machine ${unknownName} to forget.`);
   for (const member of request.members)
     if (isNewMember(member, members)) members.push({ ...member, isInitial: earlierPlan === undefined });
@@ -51,7 +56,9 @@ export function extendPlan(earlierPlan: ClusterPlan | undefined, request: PlanRe
   const { witness = earlierPlan?.witness } = request;
   const backupTarget = chooseBackupTarget(request, earlierPlan);
   checkWitnessAndBackupAddresses(witness, backupTarget);
-  const formerWitnesses = [...new Set([...(earlierPlan?.formerWitnesses ?? []), earlierPlan?.witness])].filter(
+  const formerWitnesses = [
+    ...new Set([...(earlierPlan?.formerWitnesses ?? []), earlierPlan?.witness]),
+  ].filter(
     (formerWitness): formerWitness is string => formerWitness !== undefined && formerWitness !== witness,
   );
   return { cluster, members, forgotten: forgottenInitialMembers, witness, formerWitnesses, backupTarget };
@@ -63,7 +70,8 @@ function chooseBackupTarget(
 ): string {
   if (localBackups === true && backupTarget !== undefined)
     throw usageError("Give either --backup-target or --local-backups.");
-  const target = localBackups === true ? LOCAL_BACKUPS_DIRECTORY : (backupTarget ?? earlierPlan?.backupTarget);
+  const target =
+    localBackups === true ? LOCAL_BACKUPS_DIRECTORY : (backupTarget ?? earlierPlan?.backupTarget);
   if (target !== undefined) return target;
   throw usageError(
     "Say where the backups go: --backup-target s3://BUCKET/PREFIX, or --backup-target DIRECTORY on a share. " +
@@ -89,7 +97,10 @@ export function localDirectoryOf(address: string | undefined): string | undefine
  * Returns true if a requested member isn't in the cluster plan yet. Throws if the member is invalid or
  * conflicts with a member in the plan.
  */
-function isNewMember({ name, hosts }: PlanRequest["members"][number], members: readonly PlannedMember[]): boolean {
+function isNewMember(
+  { name, hosts }: PlanRequest["members"][number],
+  members: readonly PlannedMember[],
+): boolean {
   const [address = ""] = hosts;
   const existing = members.find((member) => member.name === name);
   if (existing?.hosts.join() === hosts.join()) return false;
@@ -119,7 +130,8 @@ function canonicalHost(host: string): string {
 }
 
 function checkWitnessAndBackupAddresses(witness: string | undefined, backupTarget: string | undefined): void {
-  const witnessProblem = witness === undefined ? undefined : (addressProblem(witness) ?? bucketProblem(witness));
+  const witnessProblem =
+    witness === undefined ? undefined : (addressProblem(witness) ?? bucketProblem(witness));
   if (witnessProblem !== undefined) throw usageError(`--witness is invalid: ${witnessProblem}.`);
   const backupTargetProblem = backupTarget === undefined ? undefined : findBackupTargetProblem(backupTarget);
   if (backupTargetProblem !== undefined)
@@ -129,7 +141,9 @@ function checkWitnessAndBackupAddresses(witness: string | undefined, backupTarge
 }
 
 function findBackupTargetProblem(target: string): string | undefined {
-  const isSupportedAddress = /^(?:s3:\/\/|file:\/\/\/)/.test(target) ? URL.canParse(target) : isAbsolute(target);
+  const isSupportedAddress = /^(?:s3:\/\/|file:\/\/\/)/.test(target)
+    ? URL.canParse(target)
+    : isAbsolute(target);
   return isSupportedAddress && !/\p{Cc}/u.test(target)
     ? bucketProblem(target)
     : "give s3://BUCKET/PREFIX, or the absolute path of a directory on the machines";

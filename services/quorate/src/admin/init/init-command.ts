@@ -88,7 +88,8 @@ export function writeCluster(flags: InitFlags, warn: (line: string) => void, s3C
     throw usageError(`${ADMINISTRATOR_NAME} is the administrator. Give the application another name.`);
   const clientNames = [ADMINISTRATOR_NAME, ...applications].join();
   const owners = plannedOwners({ member: flags.member, clients: clientNames });
-  plannedLogins({ clients: clientNames }); // validates the names, because broker user names are more restricted than certificate names
+  // Validates the names, because broker user names are more restricted than certificate names.
+  plannedLogins({ clients: clientNames });
   const members = owners.flatMap((owner) =>
     owner.kind === "members" ? { name: owner.name, hosts: owner.hosts } : [],
   );
@@ -99,12 +100,15 @@ export function writeCluster(flags: InitFlags, warn: (line: string) => void, s3C
       (requestedMember) =>
         requestedMember.name === name &&
         earlierPlan?.members.some(
-          (plannedMember) => plannedMember.name === name && plannedMember.hosts.join() === requestedMember.hosts.join(),
+          (plannedMember) =>
+            plannedMember.name === name && plannedMember.hosts.join() === requestedMember.hosts.join(),
         ),
     );
   const namesToForget = (flags.forget?.split(",") ?? []).filter((name) => !isAlreadyPlanned(name));
   const plan = extendPlan(earlierPlan, { ...flags, members, forget: namesToForget });
-  const droppedNames = namesToForget.filter((name) => earlierPlan?.members.some((member) => member.name === name));
+  const droppedNames = namesToForget.filter((name) =>
+    earlierPlan?.members.some((member) => member.name === name),
+  );
   for (const name of directory.write(plan, { applications, forget: droppedNames, s3Credentials }))
     warn(
       `${name} has a new NATS secret. Give it ${join(flags.out, "applications", name)} first: install.sh ends the access of the old one.`,

@@ -24,17 +24,25 @@ export function machineFiles(
 ): Record<string, string> {
   // Each cluster gets its own directory, so that the installation never overwrites handwritten files.
   const configDir = `/etc/quorate/${plan.cluster}`;
-  const s3Settings = { AWS_SHARED_CREDENTIALS_FILE: hasS3Credentials ? `${configDir}/${SECRET_FILE_NAMES.s3}` : undefined };
+  const s3Settings = {
+    AWS_SHARED_CREDENTIALS_FILE: hasS3Credentials ? `${configDir}/${SECRET_FILE_NAMES.s3}` : undefined,
+  };
   const memberOverrideFiles = ["/etc/default/quorate", "/etc/quorate/member.env"];
   const agentOverrideFiles = [`/etc/quorate/backup-agent-${member.name}.env`];
   return {
-    "member.env": settingsText({ ...memberSettings(plan, member, configDir), ...s3Settings }, memberOverrideFiles),
+    "member.env": settingsText(
+      { ...memberSettings(plan, member, configDir), ...s3Settings },
+      memberOverrideFiles,
+    ),
     "member.conf": systemdDropIn(
       `${configDir}/member.env`,
       memberOverrideFiles,
       writableDirectories(plan.witness, ...plan.formerWitnesses),
     ),
-    "backup-agent.env": settingsText({ ...agentSettings(plan, configDir), ...s3Settings }, agentOverrideFiles),
+    "backup-agent.env": settingsText(
+      { ...agentSettings(plan, configDir), ...s3Settings },
+      agentOverrideFiles,
+    ),
     "backup-agent.conf": systemdDropIn(
       `${configDir}/backup-agent.env`,
       agentOverrideFiles,
@@ -125,7 +133,9 @@ function systemdDropIn(
   return [
     "[Service]",
     "# The empty value clears the unit's list. Later files override earlier ones.",
-    ...["", settingsFile, ...overrideFiles.map((file) => `-${file}`)].map((file) => `EnvironmentFile=${file}`),
+    ...["", settingsFile, ...overrideFiles.map((file) => `-${file}`)].map(
+      (file) => `EnvironmentFile=${file}`,
+    ),
     ...writablePaths.map((path) => `ReadWritePaths=${JSON.stringify(`-${path.replaceAll("%", "%%")}`)}`),
     "",
   ].join("\n");

@@ -69,13 +69,19 @@ async function followEvents(
   initialEvents: readonly ClusterEvent[],
   formatEvent: (event: ClusterEvent) => string,
 ): Promise<never> {
-  const printedEventsById = new Map<string, { readonly count: number | undefined; readonly printedAt: number }>();
+  const printedEventsById = new Map<
+    string,
+    { readonly count: number | undefined; readonly printedAt: number }
+  >();
   let isResponding = true;
   for (let events = initialEvents; ;) {
     const now = performance.now();
     const newEvents = events.filter(({ id, count }) => {
       const lastPrint = printedEventsById.get(id);
-      return lastPrint === undefined || (lastPrint.count !== count && now - lastPrint.printedAt >= REPRINT_INTERVAL_MS);
+      return (
+        lastPrint === undefined ||
+        (lastPrint.count !== count && now - lastPrint.printedAt >= REPRINT_INTERVAL_MS)
+      );
     });
     for (const { id, count } of newEvents) printedEventsById.set(id, { count, printedAt: now });
     if (newEvents.length > 0) process.stdout.write(textLines(newEvents.map(formatEvent)));

@@ -94,7 +94,10 @@ export function usageCommand(): Command {
 function omittedKeysLines([totalRow, ...subprefixRows]: readonly UsageRow[]): string[] {
   const { name, keys } = totalRow!;
   if (keys === 0) return [name === "" ? "There are no keys." : `No key begins with "${truncateText(name)}".`];
-  const omittedKeys = subprefixRows.reduce((remainingKeys, part) => (part.depth === 1 ? remainingKeys - part.keys : remainingKeys), keys);
+  const omittedKeys = subprefixRows.reduce(
+    (remainingKeys, part) => (part.depth === 1 ? remainingKeys - part.keys : remainingKeys),
+    keys,
+  );
   return omittedKeys > 0
     ? [`Other parts hold ${numberText(omittedKeys)} of these keys. A higher --limit shows more of them.`]
     : [];

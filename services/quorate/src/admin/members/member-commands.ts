@@ -43,8 +43,11 @@ export function memberChangeCommands(render: typeof renderAddition = renderAddit
       "make a learner a voter, once it has caught up",
       (client, id, options) => client.promote(id, options),
     ),
-    membershipChangeCommand("update", "updated in", "change the peer URLs of a member", (client, id, options, flags) =>
-      client.update(id, parsePeerUrls(flags), options),
+    membershipChangeCommand(
+      "update",
+      "updated in",
+      "change the peer URLs of a member",
+      (client, id, options, flags) => client.update(id, parsePeerUrls(flags), options),
     ).option("--peer-urls <urls>", "the new peer URLs, with commas"),
   ];
 }

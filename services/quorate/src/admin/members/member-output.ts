@@ -179,7 +179,8 @@ export function initialCluster(name: string, { member, members }: MemberAddition
   return members
     .flatMap((listedMember) =>
       listedMember.peerUrls.map(
-        (url) => `${listedMember.id === member.id ? name : listedMember.name || hexId(listedMember.id)}=${url}`,
+        (url) =>
+          `${listedMember.id === member.id ? name : listedMember.name || hexId(listedMember.id)}=${url}`,
       ),
     )
     .join();

@@ -68,7 +68,12 @@ export async function* backupPages(
       rowProgress.end();
       ownBackup.check(lookUp);
     };
-    const request = { ...state, scratchDirectory: tmpdir(), check: checkOrigin, progress: rowProgress.progress };
+    const request = {
+      ...state,
+      scratchDirectory: tmpdir(),
+      check: checkOrigin,
+      progress: rowProgress.progress,
+    };
     for await (const page of rangeInScratchDirectory(request, { key: range.start, rangeEnd: range.end }))
       yield {
         revision: point.revision,
@@ -136,7 +141,12 @@ export async function openOwnBackup(
   };
   tuneForBulkData();
   const resources = stack.move();
-  return { opened: restorePoint, past: ownPastHistories, check: checkOrigin, [Symbol.asyncDispose]: () => resources.disposeAsync() };
+  return {
+    opened: restorePoint,
+    past: ownPastHistories,
+    check: checkOrigin,
+    [Symbol.asyncDispose]: () => resources.disposeAsync(),
+  };
 }
 
 async function openOwnRestorePoint(
@@ -195,7 +205,10 @@ export async function liveSample(
   return (await Promise.all([...optionalReads, readSample(range)])).flat();
 }
 
-export function isSameVersion(liveKeyValue: KeyValue, savedKeyValue: ReturnType<KeyLookup> | KeyValue): boolean {
+export function isSameVersion(
+  liveKeyValue: KeyValue,
+  savedKeyValue: ReturnType<KeyLookup> | KeyValue,
+): boolean {
   return (
     savedKeyValue?.createRevision === liveKeyValue.createRevision &&
     savedKeyValue.modRevision === liveKeyValue.modRevision &&

@@ -46,7 +46,9 @@ export async function findBackupsToRead(
   };
 }
 
-async function tryFindBackupTarget(flags: OutputFlags): Promise<Awaited<ReturnType<typeof findTarget>> | undefined> {
+async function tryFindBackupTarget(
+  flags: OutputFlags,
+): Promise<Awaited<ReturnType<typeof findTarget>> | undefined> {
   try {
     return await findTarget(flags);
   } catch (error) {

@@ -34,13 +34,18 @@ export function findOwnPastHistories(
   while (nextHistory !== undefined) {
     pastHistories.push(nextHistory);
     const { source } = nextHistory.history;
-    nextHistory = source && { history: source.history, revision: Math.min(source.revision, nextHistory.revision) };
+    nextHistory = source && {
+      history: source.history,
+      revision: Math.min(source.revision, nextHistory.revision),
+    };
   }
   return pastHistories;
 }
 
 export function isInPast(pastHistories: readonly OwnPast[], { history, point }: RestorePlan): boolean {
-  return pastHistories.some((pastHistory) => pastHistory.history === history && point.revision <= pastHistory.revision);
+  return pastHistories.some(
+    (pastHistory) => pastHistory.history === history && point.revision <= pastHistory.revision,
+  );
 }
 
 function findSourceHistory(

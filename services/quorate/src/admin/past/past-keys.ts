@@ -83,8 +83,13 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
     "time" in moment && !needsBackups ? await latestRevisionAt(moment.time, selection, client) : undefined;
   const withLatestRevision = async function* (pages: AsyncIterable<KeyPage>): AsyncGenerator<KeyPage> {
     for await (const page of pages) {
-      const revisionUpperBound = "time" in moment ? Math.min(page.latestRevision ?? Infinity, latestPossibleRevision ?? Infinity) : 0;
-      yield { ...page, latestRevision: revisionUpperBound === Infinity ? undefined : Math.max(revisionUpperBound, page.revision) };
+      const revisionUpperBound =
+        "time" in moment ? Math.min(page.latestRevision ?? Infinity, latestPossibleRevision ?? Infinity) : 0;
+      yield {
+        ...page,
+        latestRevision:
+          revisionUpperBound === Infinity ? undefined : Math.max(revisionUpperBound, page.revision),
+      };
     }
   };
   let backupChoice: BackupChoice | undefined;
@@ -143,16 +148,20 @@ export async function findRevisionInHistory(
   const { revision: currentRevision } = await currentHeader(selection, client);
   if ("revision" in moment) {
     if (moment.revision <= currentRevision) return moment;
-    throw new CommandError(`There is no revision ${moment.revision} yet: the cluster is at ${currentRevision}.`);
+    throw new CommandError(
+      `There is no revision ${moment.revision} yet: the cluster is at ${currentRevision}.`,
+    );
   }
-  const {
-    before,
-    after,
-    isBeforeTimed,
-  } = await bisectRevisionsByTime(currentRevision, ({ latest }) => latest > moment.time, client);
+  const { before, after, isBeforeTimed } = await bisectRevisionsByTime(
+    currentRevision,
+    ({ latest }) => latest > moment.time,
+    client,
+  );
   if (!isBeforeTimed) return undefined;
   const knownUntil =
-    after > currentRevision ? moment.time : ((await fetchRevisionTime(after, client))?.earliest ?? moment.time);
+    after > currentRevision
+      ? moment.time
+      : ((await fetchRevisionTime(after, client))?.earliest ?? moment.time);
   return moment.time - knownUntil > BACKUP_TIME_PRECISION_MS
     ? { revision: before, knownUntil }
     : { revision: before };
@@ -168,12 +177,11 @@ export async function latestRevisionAt(
 ): Promise<number | undefined> {
   const { revision: currentRevision } = await currentHeader(selection, client);
   for (let attempt = 1; ; attempt += 1) {
-    const {
-      before,
-      after,
-      isBeforeTimed,
-      isAfterTimed,
-    } = await bisectRevisionsByTime(currentRevision, ({ earliest }) => earliest > time, client);
+    const { before, after, isBeforeTimed, isAfterTimed } = await bisectRevisionsByTime(
+      currentRevision,
+      ({ earliest }) => earliest > time,
+      client,
+    );
     if (isAfterTimed) return before;
     if (!isBeforeTimed) return undefined;
     if (after > currentRevision || attempt === TIMESTAMP_RETRY.attempts) return currentRevision;

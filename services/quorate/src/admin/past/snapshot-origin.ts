@@ -94,8 +94,12 @@ export async function requireOwnSnapshot(
   const findNewestKeysIn = (range: KeyRange): Promise<Uint8Array[]> =>
     newestKeys(snapshot.revision, sampleRevision, range, client);
   const lastWrittenKeys =
-    (await ignoreErrorCode("PERMISSION_DENIED", findNewestKeysIn(everyKey()))) ?? (await findNewestKeysIn(selection.range));
-  const liveKeyValues = await liveSample(selection.range, client, sampleRevision, [kubeSystemKey, ...lastWrittenKeys]);
+    (await ignoreErrorCode("PERMISSION_DENIED", findNewestKeysIn(everyKey()))) ??
+    (await findNewestKeysIn(selection.range));
+  const liveKeyValues = await liveSample(selection.range, client, sampleRevision, [
+    kubeSystemKey,
+    ...lastWrittenKeys,
+  ]);
   const sampledKeys = new Set(liveKeyValues.map(({ key }) => binaryString(key)));
   const isSampled = (key: Uint8Array): boolean => sampledKeys.has(binaryString(key));
   const snapshotKeyValues = [...snapshot.keysAt(snapshot.revision, { range: everyKey(), has: isSampled })];
@@ -111,7 +115,10 @@ export async function requireOwnSnapshot(
     liveUid: kubeSystemUid(liveKeyValues),
     sample: liveKeyValues
       .filter(({ createRevision }) => createRevision <= snapshot.revision)
-      .map((keyValue) => ({ live: keyValue, saved: snapshotKeyValues.find(({ key }) => equalBytes(key, keyValue.key)) })),
+      .map((keyValue) => ({
+        live: keyValue,
+        saved: snapshotKeyValues.find(({ key }) => equalBytes(key, keyValue.key)),
+      })),
     sharesMember: members.some(({ id }) => snapshot.memberIds.includes(hexId(id))),
   });
   if (rejectionReason !== undefined)
@@ -141,7 +148,10 @@ async function newestKeys(
 ): Promise<Uint8Array[]> {
   let newestKeyValues: KeyValue[] = [];
   for await (const page of client.pages(range, { revision, keysOnly: true, timeoutMs: CALL_TIMEOUT_MS }))
-    newestKeyValues = [...newestKeyValues, ...page.keyValues.filter(({ createRevision }) => createRevision <= maxRevision)]
+    newestKeyValues = [
+      ...newestKeyValues,
+      ...page.keyValues.filter(({ createRevision }) => createRevision <= maxRevision),
+    ]
       .sort((a, b) => lastKnownWrite(b, maxRevision) - lastKnownWrite(a, maxRevision))
       .slice(0, NEWEST_KEYS_SAMPLE_SIZE);
   return newestKeyValues.map(({ key }) => key);

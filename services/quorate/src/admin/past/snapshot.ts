@@ -131,7 +131,8 @@ async function unzip(path: string, scratchFile: ScratchFile): Promise<ScratchFil
   for await (const entry of archive.eachEntry()) {
     if (archive.entryCount > 1)
       throw new Error("the zip archive has several files. Unpack the snapshot first");
-    for await (const chunk of await archive.openReadStreamPromise(entry)) scratchFile.append(chunk as Uint8Array);
+    for await (const chunk of await archive.openReadStreamPromise(entry))
+      scratchFile.append(chunk as Uint8Array);
   }
   return scratchFile;
 }

@@ -135,6 +135,9 @@ function changeJobs(
       return;
     }
     if (missingIds.length > 0)
-      throw new CommandError(`The queue ${name} has no ${allowedStatesText} job ${missingIds.join(", ")}.`, 1);
+      throw new CommandError(
+        `The queue ${name} has no ${allowedStatesText} job ${missingIds.join(", ")}.`,
+        1,
+      );
   });
 }

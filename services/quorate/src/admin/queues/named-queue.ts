@@ -9,7 +9,9 @@ import { usageError } from "../../terminal/command-error";
 export function queueNamed(name: string, client: QuorateClient): Queue {
   if (name === "") throw usageError("The name of the queue is empty.");
   const namespaceEnd = name.slice(0, -1).lastIndexOf("/") + 1;
-  return namespaceEnd === 0 ? client.queue(name) : client.namespace(name.slice(0, namespaceEnd)).queue(name.slice(namespaceEnd));
+  return namespaceEnd === 0
+    ? client.queue(name)
+    : client.namespace(name.slice(0, namespaceEnd)).queue(name.slice(namespaceEnd));
 }
 
 /**

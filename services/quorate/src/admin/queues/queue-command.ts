@@ -54,7 +54,9 @@ function pauseCommand(verb: "pause" | "resume"): Command {
           resume: [`The queue ${name} ${changed ? "is resumed" : "was not paused"}.`],
         };
         process.stdout.write(
-          isJson ? jsonLine({ paused: verb === "pause", changed, running: runningJobCount }) : textLines(messagesByVerb[verb]),
+          isJson
+            ? jsonLine({ paused: verb === "pause", changed, running: runningJobCount })
+            : textLines(messagesByVerb[verb]),
         );
       });
     });

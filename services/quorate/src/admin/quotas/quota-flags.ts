@@ -72,7 +72,8 @@ export function parseLimits(owner: QuotaOwner, flags: LimitFlags): QuotaLimits {
   const givenLimits = QUOTA_LIMIT_NAMES.filter((name) => flags[QUOTA_LIMITS[name]] !== undefined);
   if (givenLimits.length === 0) throw usageError(`A quota needs a limit. ${hint}`);
   const inapplicableLimit = givenLimits.find((name) => !applicableLimits.includes(name));
-  if (inapplicableLimit !== undefined) throw usageError(`--${inapplicableLimit} is no limit of a ${kind}. ${hint}`);
+  if (inapplicableLimit !== undefined)
+    throw usageError(`--${inapplicableLimit} is no limit of a ${kind}. ${hint}`);
   return Object.fromEntries(
     givenLimits.map((name) => [QUOTA_LIMITS[name], parseLimit(name, flags[QUOTA_LIMITS[name]]!)]),
   );

@@ -76,9 +76,15 @@ export async function makeNewCluster(
   );
 }
 
-function storeInPlaceIntent({ nodeDir }: DataDirectoryHandle, recoveryIntent: RecoveryIntent): ExpectedOutcome {
+function storeInPlaceIntent(
+  { nodeDir }: DataDirectoryHandle,
+  recoveryIntent: RecoveryIntent,
+): ExpectedOutcome {
   writeInPlaceIntent(nodeDir, recoveryIntent);
-  return { clusterId: recoveryIntent.lineage.clusterId, intentTime: recoveryConfirmedAt(recoveryIntent.lineage) };
+  return {
+    clusterId: recoveryIntent.lineage.clusterId,
+    intentTime: recoveryConfirmedAt(recoveryIntent.lineage),
+  };
 }
 
 function buildRestoreIntent(
@@ -89,7 +95,9 @@ function buildRestoreIntent(
   const { directory, chosen: chosenCopy, member, revision } = plan;
   const { identity } = directory.record;
   const replacedLineages = replacedCopies(plan).map(({ lineage }) => lineage);
-  const formerClusterIds = [...(identity ? [identity] : []), ...replacedLineages].map((cluster) => hexId(cluster.clusterId));
+  const formerClusterIds = [...(identity ? [identity] : []), ...replacedLineages].map((cluster) =>
+    hexId(cluster.clusterId),
+  );
   return {
     name: member.name,
     cluster: identity?.cluster ?? chosenCopy.quarantined?.cluster ?? backup!.clusterOf,
@@ -113,12 +121,20 @@ async function storeRestoreIntent(
 ): Promise<ExpectedOutcome> {
   if (backup !== undefined) {
     using rowProgress = new RowProgress(backup.point);
-    const sourceLineage = { ...chosenCopy.lineage, fork: { ...chosenCopy.last, revision: chosenCopy.revision } };
-    await stageRecovery(path, recoveryIntent, { ...backup.state, progress: rowProgress.progress }, sourceLineage).catch(
-      failRecovery,
-    );
+    const sourceLineage = {
+      ...chosenCopy.lineage,
+      fork: { ...chosenCopy.last, revision: chosenCopy.revision },
+    };
+    await stageRecovery(
+      path,
+      recoveryIntent,
+      { ...backup.state, progress: rowProgress.progress },
+      sourceLineage,
+    ).catch(failRecovery);
   } else if (chosenCopy.quarantined === undefined) writeRestoreIntent(path, recoveryIntent);
   else
-    await stageRecoveryFrom(chosenCopy.quarantined.directory, path, recoveryIntent, chosenCopy.lineage).catch(failRecovery);
+    await stageRecoveryFrom(chosenCopy.quarantined.directory, path, recoveryIntent, chosenCopy.lineage).catch(
+      failRecovery,
+    );
   return { clusterId: parseHexId(recoveryIntent.clusterId), intentTime: 0 };
 }

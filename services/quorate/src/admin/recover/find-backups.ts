@@ -50,12 +50,16 @@ export async function findBackups(
     const keyFile = (matchingKnownTarget ?? targetWithHighestRevision)?.encryptionKeyFile;
     // The backups in the `--from` store are expected to reach the highest revision that is recorded for any
     // known target.
-    const expectedTarget = targetWithHighestRevision && { ...targetWithHighestRevision, s3Files: matchingKnownTarget?.s3Files };
+    const expectedTarget = targetWithHighestRevision && {
+      ...targetWithHighestRevision,
+      s3Files: matchingKnownTarget?.s3Files,
+    };
     const readBackups = (encryptionKeyFile?: string): Promise<FoundBackup[]> =>
       findBackupsInTarget({ ...expectedTarget, target: from, encryptionKeyFile }, directories, flags, stack);
     // The store may hold a copy of the known, encrypted backups, or other backups that are not encrypted. So
     // try the known encryption key first, and then no key.
-    const triesKnownKey = flags.encryptionKeyFile === undefined && keyFile !== undefined && existsSync(keyFile);
+    const triesKnownKey =
+      flags.encryptionKeyFile === undefined && keyFile !== undefined && existsSync(keyFile);
     const pendingBackups = triesKnownKey
       ? readBackups(keyFile).catch((error: unknown) =>
           needsHistoryChoice(error) ? Promise.reject(error as Error) : readBackups(),
@@ -128,7 +132,8 @@ async function findBackupsInTarget(
   const unreadableBackups: FoundBackup[] = [];
   const newestBackup = await openBackup(BACKUP, choice, stack, localCluster).catch((error: unknown) => {
     const plannerError = error instanceof CommandError ? error.cause : undefined;
-    const fallback = plannerError instanceof PointUnavailableError ? plannerError.alternatives.at(-1) : undefined;
+    const fallback =
+      plannerError instanceof PointUnavailableError ? plannerError.alternatives.at(-1) : undefined;
     if (fallback === undefined || backup !== undefined) throw error;
     const { message: reason, doubt } = plannerError as PointUnavailableError;
     const howToRead =
@@ -140,7 +145,8 @@ async function findBackupsInTarget(
     return openBackup(BACKUP, { ...choice, backup: fallback.point.id }, stack);
   });
   const ownHistory = localCluster && historyOfCluster(newestBackup.point.histories, localCluster);
-  if ((backup ?? history) !== undefined || ownHistory === newestBackup.point.history) return [newestBackup, ...unreadableBackups];
+  if ((backup ?? history) !== undefined || ownHistory === newestBackup.point.history)
+    return [newestBackup, ...unreadableBackups];
   const ownBackup = [...chainLinksById(ownHistory?.ownBackups ?? []).values()].at(-1)?.backup;
   if (ownBackup === undefined) return [newestBackup, ...unreadableBackups];
   const name = `older-${BACKUP}`;
@@ -176,7 +182,8 @@ function chooseHistory(
 ): History<Manifest> | undefined {
   const newestHistory = histories.at(-1);
   const ownHistory = cluster && historyOfCluster(histories, cluster);
-  if (cluster === undefined || newestHistory?.concurrentHistories.length === 0) return cluster && newestHistory;
+  if (cluster === undefined || newestHistory?.concurrentHistories.length === 0)
+    return cluster && newestHistory;
   return ownHistory?.isReplaced === true
     ? histories.findLast(({ predecessors }) => predecessors.has(ownHistory))
     : ownHistory;
@@ -188,7 +195,9 @@ async function openBackup(
   stack: AsyncDisposableStack,
   cluster?: ClusterIdentity,
 ): Promise<Required<Pick<FoundBackup, "copy" | "members" | "point">>> {
-  const restorePoint = stack.use(await openRestorePoint(choice, (histories) => chooseHistory(histories, cluster)));
+  const restorePoint = stack.use(
+    await openRestorePoint(choice, (histories) => chooseHistory(histories, cluster)),
+  );
   const manifest = restorePoint.point.chain.at(-1)!;
   const { revision, index, createdAt } = restorePoint.point;
   // A backup that was merged from continuous-backup segments records only the Raft term at its end. For an
@@ -197,7 +206,9 @@ async function openBackup(
     index === manifest.appliedIndex
       ? manifest.appliedTerm
       : await readBackupTerm(readLastOfChain(restorePoint.repository, restorePoint.point));
-  const membershipRow = await readBackupMembership(readLastOfChain(restorePoint.repository, restorePoint.point));
+  const membershipRow = await readBackupMembership(
+    readLastOfChain(restorePoint.repository, restorePoint.point),
+  );
   const members = membershipRow?.members.map((member) =>
     withDisplayName({ ...member, id: parseHexId(member.id), role: roleIn(membershipRow, member.id) }),
   );

@@ -39,7 +39,8 @@ export async function knownTargets(
   const targetFromAgent = await fetchAgentTarget(directories, installedTarget);
   // Skip a configured backup directory that doesn't exist: no agent has written backups there yet.
   const isInstalledTargetInUse =
-    installedTarget !== undefined && (installedTarget.target.startsWith("s3://") || existsSync(installedTarget.target));
+    installedTarget !== undefined &&
+    (installedTarget.target.startsWith("s3://") || existsSync(installedTarget.target));
   const allTargets: KnownTarget[] = [
     ...recordedTargets,
     ...(targetFromAgent ? [targetFromAgent] : []),
@@ -62,7 +63,9 @@ async function fetchAgentTarget(
   installedTarget: BackupAccess | undefined,
 ): Promise<KnownTarget | undefined> {
   for (const login of directories.flatMap((directory) => memberLogin(directory, "admin", "inner") ?? [])) {
-    await using brokerConnection = await BrokerConnection.open({ ...login, timeout: "2" }).catch(() => undefined);
+    await using brokerConnection = await BrokerConnection.open({ ...login, timeout: "2" }).catch(
+      () => undefined,
+    );
     const status = await brokerConnection?.status().catch(() => undefined);
     if (status !== undefined)
       return {

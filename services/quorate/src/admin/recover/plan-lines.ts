@@ -23,7 +23,16 @@ export function planLines(plan: RecoveryPlan): string[] {
 }
 
 function newClusterLines(plan: NewClusterPlan): string[] {
-  const { directory, chosen: chosenCopy, member, survey, otherSide, isInPlace, finding: witnessFinding, clone } = plan;
+  const {
+    directory,
+    chosen: chosenCopy,
+    member,
+    survey,
+    otherSide,
+    isInPlace,
+    finding: witnessFinding,
+    clone,
+  } = plan;
   const hasStandbys = survey.members.some(isStandby);
   const deletesWitness = witnessFinding !== undefined && clone === undefined;
   return [

@@ -145,7 +145,8 @@ class RecoveryRunner {
           ? undefined
           : parsePositiveCount("--bump-revision", flags.bumpRevision, RESTORED_REVISION_MAX),
     };
-    const revisionAfterRecovery = (newestRevision: number): number => revisionAfterFailover(newestRevision, Date.now());
+    const revisionAfterRecovery = (newestRevision: number): number =>
+      revisionAfterFailover(newestRevision, Date.now());
     let gatheredInput: Pick<RecoveryInput, "responses" | "confirmedPlan"> = { responses: {} };
     for (;;) {
       const step: RecoveryStep = planRecovery({
@@ -156,7 +157,10 @@ class RecoveryRunner {
       });
       this.#printSurveyAndPlan(step);
       if (step.kind === "ask")
-        gatheredInput = { ...gatheredInput, responses: { ...gatheredInput.responses, ...(await this.#gatherResponses(step.query)) } };
+        gatheredInput = {
+          ...gatheredInput,
+          responses: { ...gatheredInput.responses, ...(await this.#gatherResponses(step.query)) },
+        };
       else if (step.kind === "confirm") {
         if (flags.yes !== true) await confirm(CONFIRMATION_PROMPTS[step.plan.kind]);
         gatheredInput = { responses: {}, confirmedPlan: step.plan };
@@ -178,7 +182,8 @@ class RecoveryRunner {
         await pause(LEADER_LOSS_DETECTION_MS);
         return { laterSurvey: await this.#surveyDataCopies() };
       case "witness":
-        if (!this.#hasLoadedWitnessCredentials) this.stack.use(await useS3Files(witnessFilesOf(query.directory.path)));
+        if (!this.#hasLoadedWitnessCredentials)
+          this.stack.use(await useS3Files(witnessFilesOf(query.directory.path)));
         this.#hasLoadedWitnessCredentials = true;
         return { witness: await readWitness(query.survey) };
       case "laterWitness":

@@ -92,7 +92,9 @@ export function surveyLines({ copies, gaps }: Survey): string[] {
     (writtenAt === undefined ? "" : `, ${ageText(writtenAt, Date.now())}`);
   return [
     ...(copies.length > 0 ? ["Copies, the most up-to-date first:"] : []),
-    ...mostUpToDateFirst(copies).map((copy) => formatLine(copy.name, `${positionText(copy)} (${copy.where})`)),
+    ...mostUpToDateFirst(copies).map((copy) =>
+      formatLine(copy.name, `${positionText(copy)} (${copy.where})`),
+    ),
     ...(gaps.length > 0 ? ["Could not be asked:"] : []),
     ...gaps.map(({ name, why }) => formatLine(name, why)),
   ];
@@ -241,7 +243,9 @@ async function queryRetiredCopy(
     if (response === undefined) continue;
     const { record, clusterId, ...copy } = decodeRetiredCopy(response);
     const locationText = "retired, on another machine or directory";
-    return { copy: { ...copy, ...copyFieldsFromRecord(record, clusterId), name, memberId: id, where: locationText } };
+    return {
+      copy: { ...copy, ...copyFieldsFromRecord(record, clusterId), name, memberId: id, where: locationText },
+    };
   }
   return undefined;
 }

@@ -26,7 +26,10 @@ const POLL_MS = 1000;
  * Reads the cluster's objects and the voters' progress notes from the witness store. Retries once if a read
  * fails.
  */
-export async function readWitness(survey: Survey, dependencies = DEFAULT_DEPENDENCIES): Promise<WitnessReading> {
+export async function readWitness(
+  survey: Survey,
+  dependencies = DEFAULT_DEPENDENCIES,
+): Promise<WitnessReading> {
   const firstReading = await readWitnessOnce(survey, dependencies);
   return isFullyRead(firstReading) ? firstReading : await readWitnessOnce(survey, dependencies);
 }
@@ -63,6 +66,7 @@ export async function awaitNextNote(
   for (;;) {
     await pause(POLL_MS, dependencies.clock);
     const latestReading = await readWitnessOnce(survey, dependencies);
-    if (dependencies.clock.now() >= deadline || findNewNote(initialReading, latestReading) !== undefined) return latestReading;
+    if (dependencies.clock.now() >= deadline || findNewNote(initialReading, latestReading) !== undefined)
+      return latestReading;
   }
 }

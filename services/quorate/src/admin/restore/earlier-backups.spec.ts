@@ -1,7 +1,13 @@
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { BackupKey, BackupRepository, findChainToTarget, DirectoryBlobStore, readChain } from "@quorate/backup";
+import {
+  BackupKey,
+  BackupRepository,
+  findChainToTarget,
+  DirectoryBlobStore,
+  readChain,
+} from "@quorate/backup";
 import { restoreState, hashInScratchDirectory } from "@quorate/restore";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-earlier-"));

@@ -28,8 +28,15 @@ export function historyTable(histories: readonly History<Manifest>[]): string {
 export function lastKeyCount({
   backups,
 }: History<Manifest>): { readonly keys: number; readonly revision: number } | undefined {
-  const lastBackupWithCount = backups.findLast(({ kind, keyCount }) => kind === "full" || keyCount !== undefined);
-  return lastBackupWithCount && { keys: lastBackupWithCount.keyCount ?? lastBackupWithCount.keys, revision: lastBackupWithCount.revision };
+  const lastBackupWithCount = backups.findLast(
+    ({ kind, keyCount }) => kind === "full" || keyCount !== undefined,
+  );
+  return (
+    lastBackupWithCount && {
+      keys: lastBackupWithCount.keyCount ?? lastBackupWithCount.keys,
+      revision: lastBackupWithCount.revision,
+    }
+  );
 }
 
 function keysText(history: History<Manifest>): string {

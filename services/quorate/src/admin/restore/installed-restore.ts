@@ -27,7 +27,8 @@ export function withInstalledDefaults(
   installedMember: InstalledMember,
 ): GivenRestoreFlags {
   const { configDir, cluster, name, dataDir, members, backups } = installedMember;
-  if (backups === undefined) throw usageError(`The settings in ${configDir} name no backup target. Give --from.`);
+  if (backups === undefined)
+    throw usageError(`The settings in ${configDir} name no backup target. Give --from.`);
   const needsMembers = flags.sameMembers !== true && flags.initialCluster === undefined;
   if (needsMembers && members === undefined)
     throw usageError(
@@ -69,15 +70,20 @@ export function requireEmptyDataDirectory({ dataDir, unit, name }: InstalledMemb
  * @throws {CommandError} There is no such point, or it may not be the newest.
  */
 export async function openKnownPoint(flags: RestoreFlags, isInstalled: boolean): Promise<OpenRestorePoint> {
-  const rememberedBackups = await findRememberedBackups({ target: flags.from, s3Files: flags.s3Files }, undefined);
-  const restorePoint = await openRestorePoint({ ...flags, remembered: rememberedBackups }).catch((cause: unknown) => {
-    if (!(cause instanceof NoSuchBackupError) || !isInstalled) throw cause;
-    throw new CommandError(
-      `${cause.message.replace(/\.$/, "")}. The target in this machine's settings is ${flags.from}.`,
-      1,
-      { cause },
-    );
-  });
+  const rememberedBackups = await findRememberedBackups(
+    { target: flags.from, s3Files: flags.s3Files },
+    undefined,
+  );
+  const restorePoint = await openRestorePoint({ ...flags, remembered: rememberedBackups }).catch(
+    (cause: unknown) => {
+      if (!(cause instanceof NoSuchBackupError) || !isInstalled) throw cause;
+      throw new CommandError(
+        `${cause.message.replace(/\.$/, "")}. The target in this machine's settings is ${flags.from}.`,
+        1,
+        { cause },
+      );
+    },
+  );
   if (restorePoint.request.target !== "newest" || !isPerMachineTarget(flags.from)) return restorePoint;
   await restorePoint[Symbol.asyncDispose]();
   throw restoreRefusalError(

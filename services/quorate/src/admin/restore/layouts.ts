@@ -154,7 +154,9 @@ function advertisedPeerUrls(
 function raftNodeLayout(flags: RestoreFlags, chooseClusterId: ChooseClusterId): RestoreLayout {
   const cluster = parseClusterNameFlag("--cluster", requireFlag(flags, "cluster"));
   const name = requireFlag(flags, "name");
-  const memberSpecs = (flags.initialCluster ?? name).split(",").map((part) => part.replace(/\s*=\s*/, "=").trim());
+  const memberSpecs = (flags.initialCluster ?? name)
+    .split(",")
+    .map((part) => part.replace(/\s*=\s*/, "=").trim());
   for (const memberSpec of memberSpecs.filter((entry) => !entry.includes("://") && entry.includes("=")))
     parseIdFlag("--initial-cluster", memberSpec.slice(memberSpec.indexOf("=") + 1));
   const members = parseInitialMembers(memberSpecs, cluster).map((member) => ({ peerUrls: [], ...member }));
@@ -181,7 +183,8 @@ function raftNodeLayout(flags: RestoreFlags, chooseClusterId: ChooseClusterId): 
 /** The layout for `quorate dev`, with the data of all members. */
 function devLayout(flags: RestoreFlags): RestoreLayout {
   const cluster = parseClusterNameFlag("--cluster", flags.cluster ?? CLUSTER_DEFAULT);
-  const memberCount = flags.members === undefined ? MEMBERS_DEFAULT : parsePositiveCount("--members", flags.members);
+  const memberCount =
+    flags.members === undefined ? MEMBERS_DEFAULT : parsePositiveCount("--members", flags.members);
   if (memberCount > MEMBERS_MAX) throw usageError(`--members must be at most ${MEMBERS_MAX}`);
   const topology = { ...newTopology({ cluster, members: memberCount }), initialized: true };
   const members = topology.members.map(({ name, memberId }) => ({

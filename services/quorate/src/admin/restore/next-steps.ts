@@ -38,7 +38,10 @@ export function nextSteps(flags: Flags, layout: RestoredCluster, unit: string | 
  * Returns the flags for starting the other members. From these flags, the members derive the same ids that
  * the restore has assigned to them.
  */
-function flagsForOtherMembers({ layout, initialCluster = "", clusterId }: Flags, restoredCluster: RestoredCluster): string {
+function flagsForOtherMembers(
+  { layout, initialCluster = "", clusterId }: Flags,
+  restoredCluster: RestoredCluster,
+): string {
   const clusterNameFlag = layout === "member" ? "--initial-cluster-token" : "--cluster";
   const args = [
     clusterNameFlag,

@@ -113,7 +113,10 @@ export function restoreCommand(): Command {
  *
  * @param installedMember Set if the flags come from this machine's settings.
  */
-async function restore(givenFlags: RestoreFlags, installedMember: InstalledMember | undefined): Promise<void> {
+async function restore(
+  givenFlags: RestoreFlags,
+  installedMember: InstalledMember | undefined,
+): Promise<void> {
   // Validate the flags before the backup store is read. Flags whose meaning depends on the backup are
   // validated later.
   parseRestoreTarget(givenFlags);
@@ -170,7 +173,9 @@ async function restore(givenFlags: RestoreFlags, installedMember: InstalledMembe
     });
     rowProgress.end();
     const instructions = nextSteps(flags, layout, memberBeingRestored?.unit);
-    process.stdout.write(`${restoreSummary({ ...restorePoint, ...plan }, flags, restoreResult)}\n${instructions}`);
+    process.stdout.write(
+      `${restoreSummary({ ...restorePoint, ...plan }, flags, restoreResult)}\n${instructions}`,
+    );
   });
 }
 

@@ -92,7 +92,9 @@ export function parseBumpRevision({ bumpRevision, markCompacted, keepRevisions }
       "--bump-revision and --mark-compacted belong together. Otherwise watchers and caches could mistake new revisions for those that they saw " +
         "before the restore",
     );
-  return bumpRevision === undefined ? 0 : parsePositiveCount("--bump-revision", bumpRevision, RESTORED_REVISION_MAX);
+  return bumpRevision === undefined
+    ? 0
+    : parsePositiveCount("--bump-revision", bumpRevision, RESTORED_REVISION_MAX);
 }
 
 /**

@@ -87,7 +87,11 @@ export async function openRestorePoint(
     chooseHistory,
   );
   const resources = stack.move();
-  return { ...restorePoint, clusterOf: backedUpClusterName, [Symbol.asyncDispose]: () => resources.disposeAsync() };
+  return {
+    ...restorePoint,
+    clusterOf: backedUpClusterName,
+    [Symbol.asyncDispose]: () => resources.disposeAsync(),
+  };
 }
 
 /**
@@ -125,7 +129,9 @@ export async function findRestorePoint(
   const throwWithAlternatives = (error: unknown): never => {
     throw explainedRefusal(error, buildCommand);
   };
-  const planningResult = await planFromTarget(repository, buildRequest, rememberedBackups).catch(throwWithAlternatives);
+  const planningResult = await planFromTarget(repository, buildRequest, rememberedBackups).catch(
+    throwWithAlternatives,
+  );
   const { contents, request, plan } = planningResult;
   const { histories } = contents;
   if (histories.length > 1 && !isBackupIdGiven)
@@ -180,7 +186,8 @@ export async function findRestorePoint(
 async function requireSingleClusterName(store: BlobStore, from: string): Promise<string> {
   const clusters = await listClusterNames(store, printWarning);
   const [clusterName, ...otherNames] = clusters;
-  if (clusterName === undefined) throw new CommandError(`There are no backups in ${from}. Give another --from.`);
+  if (clusterName === undefined)
+    throw new CommandError(`There are no backups in ${from}. Give another --from.`);
   if (otherNames.length > 0)
     throw usageError(
       `${from} has backups of several clusters: ${clusters.join(", ")}. Choose one with --cluster-of.`,

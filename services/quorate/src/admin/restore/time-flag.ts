@@ -53,13 +53,20 @@ export function withAbsoluteTimes(args: readonly string[], now = STARTED_AT): st
  * @param otherFormsText What else the flag takes, for the error message.
  * @throws {CommandError} The value is neither.
  */
-export function parseTimeFlag(flag: string, value: string, now = STARTED_AT, otherFormsText = ""): ParsedTime {
+export function parseTimeFlag(
+  flag: string,
+  value: string,
+  now = STARTED_AT,
+  otherFormsText = "",
+): ParsedTime {
   const text = value.trim().replaceAll(/\s+/g, " ");
   const seconds = parseAgeSeconds(value);
   if (seconds !== undefined && seconds * 1000 < now)
     return { time: Math.round(now - seconds * 1000), age: seconds };
   const [, day = "", timeOfDay, offsetHours, offsetMinutes = "00"] = TIMESTAMP.exec(text) ?? [];
-  const time = Date.parse(`${day}T${timeOfDay}${offsetHours === undefined ? "Z" : `${offsetHours}:${offsetMinutes}`}`);
+  const time = Date.parse(
+    `${day}T${timeOfDay}${offsetHours === undefined ? "Z" : `${offsetHours}:${offsetMinutes}`}`,
+  );
   if (Number.isNaN(time) || !isValidDate(day))
     throw usageError(
       `${flag} needs ${otherFormsText}an age such as 10m, or a time with its zone, such as 2026-01-31T12:00:00Z, not "${value}"`,

@@ -15,7 +15,10 @@ interface SiteFlags extends OutputFlags {
 const POLL_INTERVAL_MS = 300;
 const FINISH_TIMEOUT_MS = 90_000;
 
-/** Builds `quorate site`, which moves the cluster's votes to a site (such as a data center) whose members are standbys. */
+/**
+ * Builds `quorate site`, which moves the cluster's votes to a site (such as a data center) whose members are
+ * standbys.
+ */
 export function siteCommand(): Command {
   return (
     new Command("site")
@@ -65,7 +68,8 @@ async function failOver(site: string | undefined, flags: SiteFlags): Promise<voi
     );
   await confirm(`Is the other site lost, and shall site ${plan.site} take over? Type yes: `);
   const siteMove = await requestFailover({ site: plan.site, source: plan.source });
-  // Members may have joined or left while the confirmation prompt was open, so print the remarks that the plan didn't have.
+  // Members may have joined or left while the confirmation prompt was open, so print the remarks that the
+  // plan didn't have.
   printLines(flags, ...siteMove.notes.filter((remark) => !plan.notes.includes(remark)));
   await finishSiteMove(siteMove, flags);
 }
@@ -92,7 +96,8 @@ async function waitUntilVotesMoved(siteMove: SiteMove, flags: SiteFlags): Promis
       waitReason = progress;
       continue;
     }
-    if (!hasReportedServing) printLines(flags, `Site ${siteMove.site} serves, at revision ${progress.revision}.`);
+    if (!hasReportedServing)
+      printLines(flags, `Site ${siteMove.site} serves, at revision ${progress.revision}.`);
     hasReportedServing = true;
     if (progress.waiting.length === 0)
       return printLines(flags, `Done. The voters are ${progress.voters.join(", ")}.`);
@@ -109,14 +114,16 @@ async function waitUntilVotesMoved(siteMove: SiteMove, flags: SiteFlags): Promis
 /**
  * Checks how far the switchover or failover has progressed.
  *
- * @returns The current voters and the members that still wait for a vote, or a text that says why the new site doesn't serve yet.
+ * @returns The current voters and the members that still wait for a vote, or a text that says why the new
+ *   site doesn't serve yet.
  */
 function checkProgress(
   siteMove: SiteMove,
   flags: SiteFlags,
 ): Promise<string | (Record<"voters" | "waiting", string[]> & { readonly revision: number })> {
   return withClient(flags, async (client) => {
-    // A linearizable read shows that the cluster serves requests. Unlike a status request, a read doesn't depend on the gateway's home member (the member whose id the gateway reports).
+    // A linearizable read shows that the cluster serves requests. Unlike a status request, a read doesn't
+    // depend on the gateway's home member (the member whose id the gateway reports).
     const { clusterId, revision } = (await client.range("site", { countOnly: true })).header;
     if (clusterId !== siteMove.clusterId) return "the former cluster still answers";
     const members = await client.members();
@@ -125,10 +132,16 @@ function checkProgress(
       .map(({ name }) => name)
       .sort();
     const isSwitch = siteMove.source === "";
-    if (isSwitch && voters.some((name) => !siteMove.voters.includes(name))) return "the former voters still vote";
+    if (isSwitch && voters.some((name) => !siteMove.voters.includes(name)))
+      return "the former voters still vote";
     const waiting = siteMove.voters.filter((name) => !voters.includes(name));
-    // The source of a failover (the member whose data the new cluster starts from) may be at the old site, and must then lose its vote.
-    if (waiting.length === 0 && voters.includes(siteMove.source) && !siteMove.voters.includes(siteMove.source))
+    // The source of a failover (the member whose data the new cluster starts from) may be at the old site,
+    // and must then lose its vote.
+    if (
+      waiting.length === 0 &&
+      voters.includes(siteMove.source) &&
+      !siteMove.voters.includes(siteMove.source)
+    )
       return `${siteMove.source} still votes`;
     return { revision, voters, waiting };
   });

@@ -10,8 +10,12 @@ import { interruptible } from "../../terminal/interruption";
 import { ProgressBar } from "../../terminal/progress-line";
 import { exitCodeOf, parseFindingsFormat, renderFindings } from "../check/check-output";
 
-const ETCD_OPTIONS_HELP = "It takes the flags, ETCD_* variables or --config-file of the etcd on this machine.";
-/** How much `takeover prepare` raises its nice value, so that the running etcd gets the CPU first. With an even lower priority, a starting member would have to wait for this process on a busy machine. */
+const ETCD_OPTIONS_HELP =
+  "It takes the flags, ETCD_* variables or --config-file of the etcd on this machine.";
+/**
+ * How much `takeover prepare` raises its nice value, so that the running etcd gets the CPU first. With an
+ * even lower priority, a starting member would have to wait for this process on a busy machine.
+ */
 const NICE_INCREMENT = 5;
 const DATA_DIRECTORY_FLAGS = ["name", "data-dir", "wal-dir"];
 
@@ -26,7 +30,10 @@ interface PrepareFlags extends DirectoryFlags {
   readonly hashKv?: boolean;
 }
 
-/** Builds `quorate takeover`, which prepares the migration from a running etcd. The command's own options may appear anywhere among etcd's flags. */
+/**
+ * Builds `quorate takeover`, which prepares the migration from a running etcd. The command's own options may
+ * appear anywhere among etcd's flags.
+ */
 export function takeoverProgram(): Command {
   const program = new Command("takeover").description("prepare the migration from a running etcd");
   program
@@ -38,7 +45,9 @@ export function takeoverProgram(): Command {
   program
     .command("prepare")
     .summary("convert the data while etcd runs, so that the switch takes seconds")
-    .description(`Converts the data while etcd runs, or adds what is new since the last run. ${ETCD_OPTIONS_HELP}`)
+    .description(
+      `Converts the data while etcd runs, or adds what is new since the last run. ${ETCD_OPTIONS_HELP}`,
+    )
     .option(
       "--rate <bytes>",
       "how much of etcd's data is read per second, such as 500KiB or 100MiB; KB, MB and GB mean KiB, MiB and GiB here; 0: no limit (default: 32MiB, and less while etcd writes on a small machine)",
@@ -79,13 +88,20 @@ async function runCheckCommand(
   });
   const allFindings = [
     ...findings,
-    ...takeoverFindings.map((finding) => (isPartial && finding.subject === certificatesUncheckedWarning.subject ? certificatesUncheckedWarning : finding)),
+    ...takeoverFindings.map((finding) =>
+      isPartial && finding.subject === certificatesUncheckedWarning.subject
+        ? certificatesUncheckedWarning
+        : finding,
+    ),
   ];
   process.stdout.write(renderFindings(allFindings, format));
   process.exitCode = exitCodeOf(allFindings);
 }
 
-/** Parses etcd's flags as a Quorate member would. Each flag that a member would reject becomes a finding. The other checks then continue without the rejected flags, so that one run reports all problems. */
+/**
+ * Parses etcd's flags as a Quorate member would. Each flag that a member would reject becomes a finding. The
+ * other checks then continue without the rejected flags, so that one run reports all problems.
+ */
 function parseFlagsLeniently(args: readonly string[]): {
   readonly parsed: ReturnType<typeof parseMemberOptions> | undefined;
   /** True if only the flags that name the data directory could be used. */
@@ -100,7 +116,8 @@ function parseFlagsLeniently(args: readonly string[]): {
         return parseMemberOptions(args, process.env, includesFlag);
       } catch (error) {
         if (!(error instanceof ConfigurationError)) throw error;
-        if (!isQuiet) for (const line of error.message.split("\n").slice(1)) rejectionMessages.push(line.trim());
+        if (!isQuiet)
+          for (const line of error.message.split("\n").slice(1)) rejectionMessages.push(line.trim());
         for (const { source } of error.problems) rejectedFlagSources.add(source);
         const unknownFlag = /unknown option '([^=']+)/.exec(error.message)?.[1];
         if (unknownFlag !== undefined) rejectedFlagSources.add(unknownFlag);

@@ -1,7 +1,10 @@
 /**
  * Decides whether a Kubernetes CronJob that is restored to an old value would repeat a run.
  *
- * Kubernetes starts the newest scheduled run that is later than the last run recorded in the CronJob's `status`. If that run became due after the CronJob was deleted, the CronJob just continues its schedule. But if the run happened before the deletion, the old `status` doesn't record it, and Kubernetes would start it again.
+ * Kubernetes starts the newest scheduled run that is later than the last run recorded in the CronJob's
+ * `status`. If that run became due after the CronJob was deleted, the CronJob just continues its schedule.
+ * But if the run happened before the deletion, the old `status` doesn't record it, and Kubernetes would start
+ * it again.
  */
 import { cronSchedule } from "@quorate/backup-agent";
 import { equalBytes } from "@quorate/base";
@@ -21,7 +24,8 @@ export function mayRepeatRun(oldValue: Uint8Array, nowMs: number, valueAtDeletio
   if (valueAt(spec, "suspend") === true) return false;
   const earliestStart = nowMs - Number(valueAt(spec, "startingDeadlineSeconds") ?? Infinity) * 1000;
   const timeZone = textAt(spec, "timeZone");
-  // A CronJob without a time zone uses the zone of kube-controller-manager. That is UTC in a container, and otherwise most likely this machine's zone.
+  // A CronJob without a time zone uses the zone of kube-controller-manager. That is UTC in a container, and
+  // otherwise most likely this machine's zone.
   const zones =
     timeZone === undefined ? ["UTC", new Intl.DateTimeFormat().resolvedOptions().timeZone] : [timeZone];
   try {

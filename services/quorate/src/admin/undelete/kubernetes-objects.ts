@@ -1,4 +1,7 @@
-/** Extracts what `quorate undelete` needs to know about a stored Kubernetes object. The summary is small, so the undo plan doesn't have to keep the whole object or decode it again. */
+/**
+ * Extracts what `quorate undelete` needs to know about a stored Kubernetes object. The summary is small, so
+ * the undo plan doesn't have to keep the whole object or decode it again.
+ */
 import type { KeyValue } from "@quorate/client";
 import {
   decodeValue,
@@ -15,22 +18,36 @@ import {
 
 export interface ObjectOwner {
   readonly uid: string | undefined;
-  /** The keys under which the owner may be stored: in the namespace of the owned object, or cluster-scoped. */
+  /**
+   * The keys under which the owner may be stored: in the namespace of the owned object, or cluster-scoped.
+   */
   readonly keys: readonly string[];
-  /** False if the owner is a custom resource. A custom resource definition may choose any plural name, so the owner's real key may be missing from `keys`. */
+  /**
+   * False if the owner is a custom resource. A custom resource definition may choose any plural name, so the
+   * owner's real key may be missing from `keys`.
+   */
   readonly isBuiltIn: boolean;
   readonly isController: boolean;
 }
 
-/** What `quorate undelete` knows about a Kubernetes object. For an encrypted object, only the fields that can be parsed from its etcd key are known. */
+/**
+ * What `quorate undelete` knows about a Kubernetes object. For an encrypted object, only the fields that can
+ * be parsed from its etcd key are known.
+ */
 export interface KubernetesObject extends RegistryKey {
   /** The resource with its group, such as `pods` or `example.com/databases`. */
   readonly path: string;
   readonly isEncrypted: boolean;
-  /** For an encrypted object, the encryption provider and the name of the encryption key, such as `aescbc:v1:key1`. */
+  /**
+   * For an encrypted object, the encryption provider and the name of the encryption key, such as
+   * `aescbc:v1:key1`.
+   */
   readonly encryptionKey: string | undefined;
   readonly uid: string | undefined;
-  /** The owners of this object. Kubernetes deletes the object when they are all gone. A PersistentVolume's claim may count as its owner. */
+  /**
+   * The owners of this object. Kubernetes deletes the object when they are all gone. A PersistentVolume's
+   * claim may count as its owner.
+   */
   readonly owners: readonly ObjectOwner[];
   /**
    * True if the object has a `deletionTimestamp`. Kubernetes sets it on a namespace, a pod, or an object with
@@ -39,22 +56,34 @@ export interface KubernetesObject extends RegistryKey {
   readonly isBeingDeleted: boolean;
   /** True for Endpoints and EndpointSlices that a Kubernetes controller fills with the addresses of pods. */
   readonly isControllerManagedEndpoints: boolean;
-  /** For a PersistentVolume, the UID of the claim bound to it. For a PersistentVolumeClaim, the name of the volume bound to it. */
+  /**
+   * For a PersistentVolume, the UID of the claim bound to it. For a PersistentVolumeClaim, the name of the
+   * volume bound to it.
+   */
   readonly volumeBinding: string | undefined;
-  /** For a Service, the addresses that no other Service may have, such as `cluster IP 10.0.0.7` and `node port 30080`. */
+  /**
+   * For a Service, the addresses that no other Service may have, such as `cluster IP 10.0.0.7` and
+   * `node port 30080`.
+   */
   readonly addresses: readonly string[];
   /** True for a Job or a run-to-completion Pod that is not known to have finished. */
   readonly isUnfinished: boolean;
 }
 
-/** These patterns match the part of a key that follows the Kubernetes API server's key prefix. They are used to find the prefix if it is unknown. Among cluster-scoped objects, only namespaces and volumes matter to an undo. */
+/**
+ * These patterns match the part of a key that follows the Kubernetes API server's key prefix. They are used
+ * to find the prefix if it is unknown. Among cluster-scoped objects, only namespaces and volumes matter to an
+ * undo.
+ */
 const NAMESPACED_PATH = /(?<=.\/)(?:(?:services|[^/]*\.[^/]*)\/)?[^/]+\/[^/]+\/[^/]+$/;
 const CLUSTER_SCOPED_PATH = /(?<=\/)(?:namespaces|persistentvolumes)\/[^/]+$/;
 
 /**
- * Summarizes the Kubernetes object that is stored in a key-value. Returns `undefined` for a key that Kubernetes didn't write.
+ * Summarizes the Kubernetes object that is stored in a key-value. Returns `undefined` for a key that
+ * Kubernetes didn't write.
  *
- * @param knownPrefix The API server's key prefix, if the user has said that these are Kubernetes keys. Without it, the value itself must look like a Kubernetes object.
+ * @param knownPrefix The API server's key prefix, if the user has said that these are Kubernetes keys.
+ *   Without it, the value itself must look like a Kubernetes object.
  */
 export function kubernetesObjectOf(
   { keyText, value }: KeyValue,
@@ -65,12 +94,14 @@ export function kubernetesObjectOf(
   const uid = textAt(json, "metadata", "uid");
   const hasDefaultPrefix = keyText.startsWith(REGISTRY_PREFIX);
   const isUserStoredManifest = decodedValue.format === "json" && !hasDefaultPrefix && uid === undefined;
-  if (knownPrefix === undefined && (decodedValue.format === "other" || isUserStoredManifest)) return undefined;
+  if (knownPrefix === undefined && (decodedValue.format === "other" || isUserStoredManifest))
+    return undefined;
   const pathPattern = CLUSTER_SCOPED_PATH.test(keyText) ? CLUSTER_SCOPED_PATH : NAMESPACED_PATH;
   const prefix = knownPrefix ?? (hasDefaultPrefix ? REGISTRY_PREFIX : keyText.replace(pathPattern, ""));
   const registryKey = parseRegistryKey(keyText, prefix);
   if (registryKey === undefined) return undefined;
-  const path = registryKey.group === undefined ? registryKey.resource : `${registryKey.group}/${registryKey.resource}`;
+  const path =
+    registryKey.group === undefined ? registryKey.resource : `${registryKey.group}/${registryKey.resource}`;
   const isEncrypted = decodedValue.format === "encrypted";
   const owners = ownersOf(registryKey, path, json);
   return {
@@ -87,7 +118,10 @@ export function kubernetesObjectOf(
         : path === "services/endpoints" && isControllerManaged(json),
     volumeBinding: readVolumeBinding(path, json),
     addresses: path === "services/specs" ? listServiceAddresses(valueAt(json, "spec")) : [],
-    isUnfinished: path === "jobs" ? !hasJobFinished(json) : path === "pods" && (isEncrypted || isUnfinishedBatchPod(json)),
+    isUnfinished:
+      path === "jobs"
+        ? !hasJobFinished(json)
+        : path === "pods" && (isEncrypted || isUnfinishedBatchPod(json)),
   };
 }
 
@@ -98,7 +132,9 @@ function ownersOf(
 ): ObjectOwner[] {
   const toObjectOwner = (reference: Json, apiVersion: string, kind: string): ObjectOwner => {
     const builtInResource = storedResourceOf(apiVersion, kind);
-    const resources = builtInResource ? [builtInResource] : [`${apiVersion.split("/")[0]}/${pluralOf(kind)}`, pluralOf(kind)];
+    const resources = builtInResource
+      ? [builtInResource]
+      : [`${apiVersion.split("/")[0]}/${pluralOf(kind)}`, pluralOf(kind)];
     const name = textAt(reference, "name") ?? "";
     const namespace = textAt(reference, "namespace") ?? ownNamespace;
     const names = namespace === undefined ? [name] : [`${namespace}/${name}`, name];
@@ -119,7 +155,10 @@ function ownersOf(
   );
 }
 
-/** Returns true if a Kubernetes controller maintains this Endpoints object. The controller sets a label (since Kubernetes 1.33), and an annotation after most changes. */
+/**
+ * Returns true if a Kubernetes controller maintains this Endpoints object. The controller sets a label (since
+ * Kubernetes 1.33), and an annotation after most changes.
+ */
 function isControllerManaged(endpoints: Json | undefined): boolean {
   const managedByLabel = valueAt(endpoints, "metadata", "labels", "endpoints.kubernetes.io/managed-by");
   const triggerTimeAnnotation = valueAt(

@@ -18,15 +18,21 @@ import { keyCountText } from "./undo-step";
 
 type Client = Pick<QuorateClient, "get" | "range" | "pages" | "deletedKeys">;
 
-/** How many single-key reads run concurrently. The client library batches concurrent reads into one message. */
+/**
+ * How many single-key reads run concurrently. The client library batches concurrent reads into one message.
+ */
 const CONCURRENT_READS = 200;
-/** The search for the most recent deletion first covers this many `revisions`. Each further attempt multiplies the window by `factor`. */
+/**
+ * The search for the most recent deletion first covers this many `revisions`. Each further attempt multiplies
+ * the window by `factor`.
+ */
 const SEARCH_WINDOW = { revisions: 1000, factor: 16 };
 
 /**
  * Finds the deleted keys of a range, with the values that they had before the deletion.
  *
- * @param afterRevision Selects all deletions after this revision. By default only the most recent deletion is selected, even if its keys exist again, so that repeating the command doesn't undo an earlier deletion.
+ * @param afterRevision Selects all deletions after this revision. By default only the most recent deletion is
+ *   selected, even if its keys exist again, so that repeating the command doesn't undo an earlier deletion.
  * @throws {CommandError} There is no such deletion.
  */
 export async function lastDeletion(
@@ -91,7 +97,10 @@ export async function lastDeletion(
   return { source: "history", pages: pages(), warnings, gaps, deletions };
 }
 
-/** Searches the history backwards in growing windows of revisions, and stops at the first window that contains a deletion. Each search is expensive, because the store reads the changes of all keys. */
+/**
+ * Searches the history backwards in growing windows of revisions, and stops at the first window that contains
+ * a deletion. Each search is expensive, because the store reads the changes of all keys.
+ */
 async function findDeletions(
   range: KeyRange,
   afterRevision: number | undefined,
@@ -106,7 +115,9 @@ async function findDeletions(
   }
 }
 
-/** Yields the values that the keys had before their deletion. Values that have been compacted are left out. */
+/**
+ * Yields the values that the keys had before their deletion. Values that have been compacted are left out.
+ */
 async function* readValuesBeforeDeletion(
   selectedDeletions: readonly DeletedKey[],
   client: Client,
@@ -132,7 +143,9 @@ async function* readValuesBeforeDeletion(
 }
 
 /**
- * Returns one range that covers all the given keys, because a range read costs half as much as reading each key separately. Returns `undefined` if there are few keys, or if most keys in that range at `revision` are unrelated.
+ * Returns one range that covers all the given keys, because a range read costs half as much as reading each
+ * key separately. Returns `undefined` if there are few keys, or if most keys in that range at `revision` are
+ * unrelated.
  *
  * @param keys The deleted keys, sorted by key.
  */

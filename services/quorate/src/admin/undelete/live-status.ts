@@ -1,7 +1,10 @@
 /**
- * Preserves the current `status` of a Kubernetes object when an undo restores its old value. The status records what controllers have seen and done, so an old status would make them repeat their work.
+ * Preserves the current `status` of a Kubernetes object when an undo restores its old value. The status
+ * records what controllers have seen and done, so an old status would make them repeat their work.
  *
- * The current status is spliced into the bytes of the old value. Decoding and re-encoding the whole object could lose fields that this build doesn't know, or digits of a number. `metadata.generation` is incremented too, because a controller ignores a generation that it has already observed.
+ * The current status is spliced into the bytes of the old value. Decoding and re-encoding the whole object
+ * could lose fields that this build doesn't know, or digits of a number. `metadata.generation` is incremented
+ * too, because a controller ignores a generation that it has already observed.
  */
 import { concatBytes, decodeUtf8, utf8 } from "@quorate/base";
 import {
@@ -19,11 +22,17 @@ import {
 import { Writer } from "protobufjs/minimal";
 
 const MAGIC_PREFIX_LENGTH = "k8s\0".length;
-/** Field numbers in Kubernetes' protobuf encoding: `object` is a field of the envelope, `metadata` a field of every object, and `generation` a field of the metadata. */
+/**
+ * Field numbers in Kubernetes' protobuf encoding: `object` is a field of the envelope, `metadata` a field of
+ * every object, and `generation` a field of the metadata.
+ */
 const FIELD_NUMBER = { object: 2, metadata: 1, generation: 7 };
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},:]/g;
 
-/** Returns true if both values are Kubernetes objects that differ only in `status`, or in metadata that the API server maintains (`generation`, `managedFields`, `resourceVersion`). */
+/**
+ * Returns true if both values are Kubernetes objects that differ only in `status`, or in metadata that the
+ * API server maintains (`generation`, `managedFields`, `resourceVersion`).
+ */
 export function differOnlyInStatus(a: Uint8Array, b: Uint8Array): boolean {
   const withoutStatus = (object: JsonObject): JsonObject => ({
     ...object,
@@ -42,7 +51,10 @@ export function differOnlyInStatus(a: Uint8Array, b: Uint8Array): boolean {
   );
 }
 
-/** Returns the old value `past` with the `status` of the current value `live` spliced in. Returns `undefined` if either value is encrypted, or if their formats don't allow the splice. */
+/**
+ * Returns the old value `past` with the `status` of the current value `live` spliced in. Returns `undefined`
+ * if either value is encrypted, or if their formats don't allow the splice.
+ */
 export function withLiveStatus(past: Uint8Array, live: Uint8Array): Uint8Array | undefined {
   const old = decodeValue(past);
   const current = decodeValue(live);
@@ -54,7 +66,8 @@ export function withLiveStatus(past: Uint8Array, live: Uint8Array): Uint8Array |
   if (hasSameFormat && old.format === "json")
     return spliceJson(decodeUtf8(past), decodeUtf8(live), generation);
   const statusFieldNumber = fieldNumberOf(apiVersion, textAt(current.object, "kind")!, "status");
-  // If the schema doesn't know the object's kind, the decoder names fields by number (`#1`). Any such field may be the status.
+  // If the schema doesn't know the object's kind, the decoder names fields by number (`#1`). Any such field
+  // may be the status.
   const hasUnknownFields = Object.keys(current.object).some((name) => name.startsWith("#"));
   if (hasSameFormat && old.format === "protobuf" && (statusFieldNumber !== undefined || !hasUnknownFields))
     return spliceProtobuf(past, live, statusFieldNumber, generation);
@@ -77,18 +90,29 @@ function spliceProtobuf(
   const envelope = past.subarray(MAGIC_PREFIX_LENGTH);
   const liveObject = findFieldBytes(live.subarray(MAGIC_PREFIX_LENGTH), FIELD_NUMBER.object)!;
   let object = findFieldBytes(envelope, FIELD_NUMBER.object)!;
-  if (statusFieldNumber !== undefined) object = withField(object, statusFieldNumber, findFieldBytes(liveObject, statusFieldNumber));
+  if (statusFieldNumber !== undefined)
+    object = withField(object, statusFieldNumber, findFieldBytes(liveObject, statusFieldNumber));
   const metadata = findFieldBytes(object, FIELD_NUMBER.metadata);
   if (generation > 0 && metadata !== undefined)
-    object = withField(object, FIELD_NUMBER.metadata, withField(metadata, FIELD_NUMBER.generation, generation + 1));
-  return concatBytes([past.subarray(0, MAGIC_PREFIX_LENGTH), withField(envelope, FIELD_NUMBER.object, object)]);
+    object = withField(
+      object,
+      FIELD_NUMBER.metadata,
+      withField(metadata, FIELD_NUMBER.generation, generation + 1),
+    );
+  return concatBytes([
+    past.subarray(0, MAGIC_PREFIX_LENGTH),
+    withField(envelope, FIELD_NUMBER.object, object),
+  ]);
 }
 
 function findFieldBytes(message: Uint8Array, fieldNumber: number): Uint8Array | undefined {
   return protobufFields(message)?.find(({ number }) => number === fieldNumber)?.bytes;
 }
 
-/** Replaces, adds or removes one field of a protobuf message. All other fields keep their bytes and their order. */
+/**
+ * Replaces, adds or removes one field of a protobuf message. All other fields keep their bytes and their
+ * order.
+ */
 function withField(
   message: Uint8Array,
   fieldNumber: number,
@@ -118,7 +142,10 @@ function withProperty(object: string, name: string, value: string | undefined): 
   return `{${[...properties].map((property) => property.join(":")).join(",")}}`;
 }
 
-/** Splits the text of a valid JSON object into a map from each quoted property name to the raw text of its value. */
+/**
+ * Splits the text of a valid JSON object into a map from each quoted property name to the raw text of its
+ * value.
+ */
 function splitProperties(object: string): Map<string, string> {
   const properties = new Map<string, string>();
   let depth = 0;

@@ -6,7 +6,9 @@ const ALWAYS_ACCEPTED_KEY_BYTES = 1024;
 const SHOWN_KEY_CHARACTERS = 200;
 
 /**
- * Checks that the cluster accepts the longest of the given keys. That key may have been written before the cluster had a limit on key length. The check writes nothing: it puts the key in a transaction branch that never runs, and the cluster enforces the limit even there.
+ * Checks that the cluster accepts the longest of the given keys. That key may have been written before the
+ * cluster had a limit on key length. The check writes nothing: it puts the key in a transaction branch that
+ * never runs, and the cluster enforces the limit even there.
  *
  * @throws {CommandError} The cluster rejects the key.
  */

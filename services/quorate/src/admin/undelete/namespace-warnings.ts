@@ -8,7 +8,10 @@ export interface KubernetesNamespace {
   readonly name: string;
 }
 
-/** Returns the warnings to print before the keys of a Kubernetes namespace are restored: what the undo doesn't bring back, and what may make it fail. */
+/**
+ * Returns the warnings to print before the keys of a Kubernetes namespace are restored: what the undo doesn't
+ * bring back, and what may make it fail.
+ */
 export async function namespaceWarnings(
   { prefix, name }: KubernetesNamespace,
   steps: readonly UndoStep[],

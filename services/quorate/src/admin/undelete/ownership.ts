@@ -1,9 +1,14 @@
 /**
  * Applies the undo rules that depend on the owners of a Kubernetes object.
  *
- * Kubernetes deletes an object when none of the owners that it references by UID exists. Restoring such an orphan is merely useless if the object is missing now. But if the object exists and a new owner has adopted it, restoring its old owner references would get it deleted.
+ * Kubernetes deletes an object when none of the owners that it references by UID exists. Restoring such an
+ * orphan is merely useless if the object is missing now. But if the object exists and a new owner has adopted
+ * it, restoring its old owner references would get it deleted.
  *
- * Some objects are created on demand by their controller, and a restored copy would only compete with the controller's replacement. Such objects are restored only together with their controller. Pods and EndpointSlices are restored only if their namespace is missing too, because in an existing namespace the controller replaces them first.
+ * Some objects are created on demand by their controller, and a restored copy would only compete with the
+ * controller's replacement. Such objects are restored only together with their controller. Pods and
+ * EndpointSlices are restored only if their namespace is missing too, because in an existing namespace the
+ * controller replaces them first.
  */
 import type { KeyValue } from "@quorate/client";
 import { kubernetesObjectOf, type KubernetesObject, type ObjectOwner } from "./kubernetes-objects";
@@ -12,37 +17,55 @@ import { isWrite, type UndoAction, type UndoStep } from "./undo-step";
 const SHORT_LIVED_RESOURCES = ["pods", "endpointslices"];
 const RESOURCES_CREATED_ON_DEMAND = [...SHORT_LIVED_RESOURCES, "jobs", "replicasets", "controllerrevisions"];
 
-/** What is known about the owners (of restored Kubernetes objects) that are not themselves part of the undo plan. */
+/**
+ * What is known about the owners (of restored Kubernetes objects) that are not themselves part of the undo
+ * plan.
+ */
 export interface OtherOwners {
-  /** The current values of the keys from {@link otherOwnerKeys}. Keys that the user may not read are left out. */
+  /**
+   * The current values of the keys from {@link otherOwnerKeys}. Keys that the user may not read are left out.
+   */
   readonly live: ReadonlyMap<string, KeyValue | undefined>;
   /** The keys that still have their old values, even if an earlier undo has given them new revisions. */
   readonly restored: ReadonlySet<string>;
   readonly pastRevision: number;
 }
 
-/** Returns a function that finds the undo step for the owner of a Kubernetes object, by UID or else by key. */
+/**
+ * Returns a function that finds the undo step for the owner of a Kubernetes object, by UID or else by key.
+ */
 export function ownerFinder(steps: readonly UndoStep[]): (owner: ObjectOwner) => UndoStep | undefined {
   const objectSteps = steps.filter(({ object }) => object !== undefined);
   const byKey = new Map(objectSteps.map((step) => [step.past.keyText, step]));
-  const byUid = new Map(objectSteps.filter(({ object }) => object!.uid).map((step) => [step.object!.uid, step]));
+  const byUid = new Map(
+    objectSteps.filter(({ object }) => object!.uid).map((step) => [step.object!.uid, step]),
+  );
   return ({ uid, keys }) => byUid.get(uid) ?? keys.map((key) => byKey.get(key)).find(Boolean);
 }
 
-/** Returns the possible keys of those owners that the written objects refer to, but that have no undo step of their own. */
+/**
+ * Returns the possible keys of those owners that the written objects refer to, but that have no undo step of
+ * their own.
+ */
 export function otherOwnerKeys(steps: readonly UndoStep[]): Set<string> {
   const findOwnerStep = ownerFinder(steps);
   const owners = steps.filter(isWrite).flatMap(({ object }) => object?.owners ?? []);
   return new Set(owners.filter((owner) => findOwnerStep(owner) === undefined).flatMap(({ keys }) => keys));
 }
 
-/** Returns the names of the Kubernetes namespaces that the undo steps will create. The API server refuses to create objects in a namespace until the namespace exists. */
+/**
+ * Returns the names of the Kubernetes namespaces that the undo steps will create. The API server refuses to
+ * create objects in a namespace until the namespace exists.
+ */
 export function missingNamespaces(steps: readonly UndoStep[]): Set<string | undefined> {
   const created = steps.filter(({ action, object }) => action === "create" && object?.path === "namespaces");
   return new Set(created.map(({ object }) => object!.name));
 }
 
-/** Returns the undo steps, with their action changed to a skip for objects that a controller manages or that would lose their owner. */
+/**
+ * Returns the undo steps, with their action changed to a skip for objects that a controller manages or that
+ * would lose their owner.
+ */
 export function withOwnership(steps: readonly UndoStep[], otherOwners: OtherOwners): UndoStep[] {
   const objectSteps = steps.filter(({ object }) => object !== undefined);
   const findOwnerStep = ownerFinder(objectSteps);
@@ -62,15 +85,20 @@ export function withOwnership(steps: readonly UndoStep[], otherOwners: OtherOwne
     const uid = kubernetesObjectOf(liveOwner, prefix)?.uid;
     if (uid !== undefined) return uid === owner.uid;
     return (
-      liveOwner.createRevision <= otherOwners.pastRevision || otherOwners.restored.has(liveOwner.keyText) || undefined
+      liveOwner.createRevision <= otherOwners.pastRevision ||
+      otherOwners.restored.has(liveOwner.keyText) ||
+      undefined
     );
   };
   const isManaged = ({ live, object }: UndoStep): boolean => {
     const { path, owners, namespace, isUnfinished } = object!;
     const controller = owners.find(({ isController }) => isController);
-    if (live !== undefined || controller === undefined || !RESOURCES_CREATED_ON_DEMAND.includes(path)) return false;
-    if (SHORT_LIVED_RESOURCES.includes(path) && (!missingNamespaceNames.has(namespace) || isUnfinished)) return true;
-    // If an earlier attempt at this undo was interrupted, it may have restored the controller already, although the namespace is still missing.
+    if (live !== undefined || controller === undefined || !RESOURCES_CREATED_ON_DEMAND.includes(path))
+      return false;
+    if (SHORT_LIVED_RESOURCES.includes(path) && (!missingNamespaceNames.has(namespace) || isUnfinished))
+      return true;
+    // If an earlier attempt at this undo was interrupted, it may have restored the controller already,
+    // although the namespace is still missing.
     const controllerStep = findOwnerStep(controller);
     if (missingNamespaceNames.has(namespace)) return ownerWillExist(controller, object!) === false;
     return controllerStep === undefined || controllerStep.live !== undefined || !isWritten(controllerStep);
@@ -79,14 +107,17 @@ export function withOwnership(steps: readonly UndoStep[], otherOwners: OtherOwne
     const ownerExistence = object!.owners.map((owner) => ownerWillExist(owner, object!));
     if (action === "create")
       return ownerExistence.length > 0 && ownerExistence.every((doesExist) => doesExist === false);
-    // An existing object is overwritten only if an owner in its old value is known to exist, or if the old and the current value share an owner.
+    // An existing object is overwritten only if an owner in its old value is known to exist, or if the old
+    // and the current value share an owner.
     const keepsOwner = object!.owners.some(({ uid }) =>
       liveObject!.owners.some((owner) => owner.uid === uid),
     );
     return ownerExistence.length > 0 && !ownerExistence.includes(true) && !keepsOwner;
   };
-  // The owners of an encrypted object can't be read. So an encrypted value overwrites an existing object only if the undo leaves no possible owner deleted.
-  const mayBeOwner = (step: UndoStep): boolean => ![...SHORT_LIVED_RESOURCES, "events"].includes(step.object!.path);
+  // The owners of an encrypted object can't be read. So an encrypted value overwrites an existing object only
+  // if the undo leaves no possible owner deleted.
+  const mayBeOwner = (step: UndoStep): boolean =>
+    ![...SHORT_LIVED_RESOURCES, "events"].includes(step.object!.path);
   for (let previousSkipCount = -1; previousSkipCount < skipActions.size;) {
     previousSkipCount = skipActions.size;
     const mayLackOwner = objectSteps.some((step) => staysDeleted(step) && mayBeOwner(step));

@@ -1,4 +1,9 @@
-/** A dry run prints a name for its undo plan, which the user passes to `--plan`. The name contains the revision to go back to and the revision at which the plan was made, because the history forgets the times of old revisions. The name also contains a checksum of the request and the cluster. If `--as-of` was an age such as 10m, the name contains the absolute time that the age stood for. */
+/**
+ * A dry run prints a name for its undo plan, which the user passes to `--plan`. The name contains the
+ * revision to go back to and the revision at which the plan was made, because the history forgets the times
+ * of old revisions. The name also contains a checksum of the request and the cluster. If `--as-of` was an age
+ * such as 10m, the name contains the absolute time that the age stood for.
+ */
 import { crc32, utf8 } from "@quorate/base";
 import type { KeyRange } from "@quorate/client";
 import { usageError } from "../../terminal/command-error";
@@ -9,11 +14,16 @@ export interface PlanIdentity {
   readonly source: PastKeys["source"];
   readonly pastRevision: number;
   readonly plannedAt: number;
-  /** True for a plan that nobody reviewed in a dry run, and that therefore skips keys whose old value is uncertain. The plan must still skip those keys when it is resumed after an interruption. */
+  /**
+   * True for a plan that nobody reviewed in a dry run, and that therefore skips keys whose old value is
+   * uncertain. The plan must still skip those keys when it is resumed after an interruption.
+   */
   readonly isUnreviewed: boolean;
 }
 
-/** The arguments that must be the same when an undo plan is shown and when it is carried out with `--plan`. */
+/**
+ * The arguments that must be the same when an undo plan is shown and when it is carried out with `--plan`.
+ */
 export interface UndoPlanRequest {
   readonly range: KeyRange;
   readonly namespace: string | undefined;
@@ -36,7 +46,8 @@ export function planName(
 }
 
 /**
- * If `moment` is an age such as 10m, replaces its time with the absolute time that is recorded in the plan's name. So the age means the same time as when the plan was shown.
+ * If `moment` is an age such as 10m, replaces its time with the absolute time that is recorded in the plan's
+ * name. So the age means the same time as when the plan was shown.
  *
  * @throws {CommandError} `name` isn't the name of a plan.
  */

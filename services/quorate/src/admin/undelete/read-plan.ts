@@ -1,4 +1,7 @@
-/** Reads the old and the current versions of the keys, and passes them to the undo planner, which makes all decisions. */
+/**
+ * Reads the old and the current versions of the keys, and passes them to the undo planner, which makes all
+ * decisions.
+ */
 import { binaryString, compareBytes, minOf, successorOf } from "@quorate/base";
 import { between, prefix, type KeyValue, type QuorateClient } from "@quorate/client";
 import { CALL_TIMEOUT_MS, forEachConcurrently, withRetries } from "../../connection/retries";
@@ -33,9 +36,15 @@ export interface PlanReadRequest extends UndoRequest {
 export interface DetailedUndoPlan extends UndoPlan {
   /** The revision to which the keys go back. */
   readonly pastRevision: number;
-  /** True if the time given with `--as-of` couldn't be mapped to an exact revision: revisions after `pastRevision` may also be older than that time. */
+  /**
+   * True if the time given with `--as-of` couldn't be mapped to an exact revision: revisions after
+   * `pastRevision` may also be older than that time.
+   */
   readonly isRevisionInexact: boolean;
-  /** The cluster's revision when the plan was made. The undo doesn't write keys that have changed after this revision. */
+  /**
+   * The cluster's revision when the plan was made. The undo doesn't write keys that have changed after this
+   * revision.
+   */
   readonly plannedAt: number;
   /** The revision just before the undo's first write. Writes of an earlier, interrupted attempt count too. */
   readonly revisionBeforeUndo: number;
@@ -43,7 +52,10 @@ export interface DetailedUndoPlan extends UndoPlan {
   readonly unchangedKeyCount: number;
   /** The number of keys that exist now but didn't exist at `pastRevision`. An undo doesn't delete them. */
   readonly newerKeyCount: number;
-  /** True if the revision of the plan named by `--plan` has been compacted. It is then unknown which keys were deleted after that plan was made. */
+  /**
+   * True if the revision of the plan named by `--plan` has been compacted. It is then unknown which keys were
+   * deleted after that plan was made.
+   */
   readonly areLaterDeletionsUnknown: boolean;
   /** The steps that an earlier, interrupted attempt at the same plan has already written. */
   readonly alreadyWrittenSteps: readonly UndoStep[];
@@ -51,7 +63,10 @@ export interface DetailedUndoPlan extends UndoPlan {
   readonly unmatchedPrefixes: readonly string[];
 }
 
-/** The size limits of one undo. They are needed because the keys stay in memory until they are written, and the values stay in a {@link ValueSpool}. */
+/**
+ * The size limits of one undo. They are needed because the keys stay in memory until they are written, and
+ * the values stay in a {@link ValueSpool}.
+ */
 export const UNDO_LIMITS = { keys: 100_000, bytes: 512 * 1024 * 1024 };
 export const DELETION_SEARCH_OPTIONS = { limit: UNDO_LIMITS.keys, timeoutMs: 300_000, keysOnly: true };
 
@@ -73,7 +88,8 @@ export async function readPlan(
   const alreadyWrittenSteps: UndoStep[] = [];
   const earlierRestoredKeys = new Set<string>();
   const counts = { unchanged: 0, existing: 0, bytes: 0 };
-  // The byte limit doesn't apply when the most recent deletion is undone, because the search of the history has already limited the number of keys.
+  // The byte limit doesn't apply when the most recent deletion is undone, because the search of the history
+  // has already limited the number of keys.
   const exceedsUndoLimits = (): boolean =>
     steps.length > UNDO_LIMITS.keys || (counts.bytes > UNDO_LIMITS.bytes && !past.deletions);
   let unmatchedPrefixes = [...request.replaced, ...request.rerun];
@@ -82,18 +98,22 @@ export async function readPlan(
   let liveRevision = 0;
   let keysDeletedAfterPlan: ReadonlySet<string> | undefined;
   for await (const page of past.pages) {
-    // Read the cluster's current revision only after the first page of old keys has arrived. A page from a backup may take so long that a revision read earlier would have been compacted by then.
+    // Read the cluster's current revision only after the first page of old keys has arrived. A page from a
+    // backup may take so long that a revision read earlier would have been compacted by then.
     if (liveRevision === 0) {
       liveRevision = (await currentHeader(selection, client)).revision;
       if ((earlierPlanRevision ?? 0) > liveRevision)
         throw new CommandError(
           "That plan was made for another cluster, or before a restore. Leave --plan out.",
         );
-      if (earlierPlanRevision !== undefined) keysDeletedAfterPlan = await readKeysDeletedAfter(earlierPlanRevision, selection, client);
+      if (earlierPlanRevision !== undefined)
+        keysDeletedAfterPlan = await readKeysDeletedAfter(earlierPlanRevision, selection, client);
     }
     pastRevision = page.revision;
-    // A user who has reviewed the plan in a dry run has accepted the revision that the plan goes back to, so that revision counts as exact.
-    const isPastRevisionAccepted = onlyMissing || (earlierPlanRevision !== undefined && !request.isUnreviewed);
+    // A user who has reviewed the plan in a dry run has accepted the revision that the plan goes back to, so
+    // that revision counts as exact.
+    const isPastRevisionAccepted =
+      onlyMissing || (earlierPlanRevision !== undefined && !request.isUnreviewed);
     latestCandidateRevision = isPastRevisionAccepted ? pastRevision : (page.latestRevision ?? liveRevision);
     const revisionBounds = {
       plannedAt: earlierPlanRevision ?? liveRevision,
@@ -109,7 +129,9 @@ export async function readPlan(
     }));
     for (const versions of await Promise.all(reads)) {
       const step = stepFor(versions, request);
-      unmatchedPrefixes = unmatchedPrefixes.filter((keyPrefix) => !versions.past.keyText.startsWith(keyPrefix));
+      unmatchedPrefixes = unmatchedPrefixes.filter(
+        (keyPrefix) => !versions.past.keyText.startsWith(keyPrefix),
+      );
       if (versions.live !== undefined) counts.existing += 1;
       const spooledStep = step && {
         ...step,
@@ -123,7 +145,8 @@ export async function readPlan(
       }
       if (spooledStep !== undefined) alreadyWrittenSteps.push(spooledStep);
       counts.unchanged += 1;
-      if (versions.live!.createRevision > pastRevision && !onlyMissing) earlierRestoredKeys.add(versions.past.keyText);
+      if (versions.live!.createRevision > pastRevision && !onlyMissing)
+        earlierRestoredKeys.add(versions.past.keyText);
     }
     if (!exceedsUndoLimits()) continue;
     if (!onlyMissing)
@@ -134,7 +157,9 @@ export async function readPlan(
     break;
   }
   steps.sort((a, b) => compareBytes(a.past.key, b.past.key));
-  const newerKeyCount = onlyMissing ? 0 : (await countKeys(selection, liveRevision, client)) - counts.existing;
+  const newerKeyCount = onlyMissing
+    ? 0
+    : (await countKeys(selection, liveRevision, client)) - counts.existing;
   const undoContext = {
     ...(await readUndoContext(steps, client)),
     provenSteps: await findProvenSteps(steps, past, latestCandidateRevision),
@@ -147,7 +172,10 @@ export async function readPlan(
     pastRevision,
     isRevisionInexact: latestCandidateRevision > pastRevision,
     plannedAt: earlierPlanRevision ?? liveRevision,
-    revisionBeforeUndo: minOf([liveRevision, ...alreadyWrittenSteps.map(({ writtenAtRevision }) => writtenAtRevision! - 1)]),
+    revisionBeforeUndo: minOf([
+      liveRevision,
+      ...alreadyWrittenSteps.map(({ writtenAtRevision }) => writtenAtRevision! - 1),
+    ]),
     unchangedKeyCount: counts.unchanged,
     newerKeyCount,
     areLaterDeletionsUnknown: earlierPlanRevision !== undefined && keysDeletedAfterPlan === undefined,
@@ -156,7 +184,10 @@ export async function readPlan(
   };
 }
 
-/** Reads the current version of a key. For a Kubernetes object that was recreated, or that has changed since the plan was made, also reads the version at its creation or at the plan's revision. */
+/**
+ * Reads the current version of a key. For a Kubernetes object that was recreated, or that has changed since
+ * the plan was made, also reads the version at its creation or at the plan's revision.
+ */
 async function readLiveVersions(
   past: KeyValue,
   liveRevision: number,
@@ -168,9 +199,14 @@ async function readLiveVersions(
   if (live === undefined || onlyMissing) return { live };
   const hasChangedSincePlan = live.modRevision > plannedAt;
   const isRecreated = live.createRevision !== past.createRevision;
-  if (!(hasChangedSincePlan || isRecreated) || kubernetesObjectOf(past, kubernetesPrefix) === undefined) return { live };
+  if (!(hasChangedSincePlan || isRecreated) || kubernetesObjectOf(past, kubernetesPrefix) === undefined)
+    return { live };
   const firstVersion = isRecreated ? await firstVersionOf(live, client) : undefined;
-  return { live, first: firstVersion, planned: hasChangedSincePlan ? await versionAt(past.key, plannedAt, client) : undefined };
+  return {
+    live,
+    first: firstVersion,
+    planned: hasChangedSincePlan ? await versionAt(past.key, plannedAt, client) : undefined,
+  };
 }
 
 /** Returns the first version of a key, or `undefined` if that version has been compacted. */
@@ -212,7 +248,10 @@ async function readUndoContext(
   return { live: liveOwners, usedEncryptionKeys, services, endedLeases: await endedLeases(steps, client) };
 }
 
-/** Returns the values that deleted CronJobs had when they were deleted, by key. Reads the history only if restoring a deleted CronJob might repeat a run. */
+/**
+ * Returns the values that deleted CronJobs had when they were deleted, by key. Reads the history only if
+ * restoring a deleted CronJob might repeat a run.
+ */
 async function deletedCronJobs(
   steps: readonly UndoStep[],
   afterRevision: number,
@@ -223,14 +262,21 @@ async function deletedCronJobs(
   );
   if (riskyCronJobSteps.length === 0) return new Map();
   const range = between(riskyCronJobSteps[0]!.past.key, successorOf(riskyCronJobSteps.at(-1)!.past.key));
-  const pendingSearch = client.deletedKeys(range, { ...DELETION_SEARCH_OPTIONS, keysOnly: false, after: afterRevision });
+  const pendingSearch = client.deletedKeys(range, {
+    ...DELETION_SEARCH_OPTIONS,
+    keysOnly: false,
+    after: afterRevision,
+  });
   const keys = (await ignoreErrorCode("PERMISSION_DENIED", pendingSearch))?.keys ?? [];
   return new Map(
     keys.flatMap(({ previous }) => (previous ? [[previous.keyText, previous.value] as const] : [])),
   );
 }
 
-/** Returns up to `limit` existing Kubernetes objects that satisfy `matches` and belong to the same resource as `example`. Searches all namespaces. */
+/**
+ * Returns up to `limit` existing Kubernetes objects that satisfy `matches` and belong to the same resource as
+ * `example`. Searches all namespaces.
+ */
 async function findLiveObjects(
   example: KubernetesObject,
   client: Client,
@@ -262,7 +308,11 @@ export async function endedLeases(
   return endedLeaseIds;
 }
 
-/** A step is uncertain if its key might have had a newer value at the time given with `--as-of`. Returns the uncertain steps for which this can be ruled out: the key still had its old value at `latestCandidateRevision`, the last revision that may be older than that time. */
+/**
+ * A step is uncertain if its key might have had a newer value at the time given with `--as-of`. Returns the
+ * uncertain steps for which this can be ruled out: the key still had its old value at
+ * `latestCandidateRevision`, the last revision that may be older than that time.
+ */
 async function findProvenSteps(
   steps: readonly UndoStep[],
   past: PastKeys,
@@ -286,7 +336,10 @@ async function findProvenSteps(
   return proven;
 }
 
-/** Returns the keys that were deleted after a revision, as binary strings. Returns `undefined` if the list would be incomplete, for example after a compaction. */
+/**
+ * Returns the keys that were deleted after a revision, as binary strings. Returns `undefined` if the list
+ * would be incomplete, for example after a compaction.
+ */
 async function readKeysDeletedAfter(
   revision: number,
   selection: KeySelection,

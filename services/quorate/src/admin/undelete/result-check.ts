@@ -7,13 +7,18 @@ import { CommandError } from "../../terminal/command-error";
 import { kubernetesObjectOf } from "./kubernetes-objects";
 import { isWrite, keyCountText, type UndoStep } from "./undo-step";
 
-/** How long to wait before the check. Kubernetes' garbage collector and most controllers act within this time. */
+/**
+ * How long to wait before the check. Kubernetes' garbage collector and most controllers act within this time.
+ */
 const CONTROLLER_WAIT_MS = 5000;
 const OBJECT_LOSS_ADVICE =
   "Run the command without --plan and --yes for a new plan. If the objects were marked for deletion, give --as-of a time before that. " +
   "Before you remove a replacement, check what belongs to it: a claim may take its volume with it.";
 
-/** Describes how a restored Kubernetes object was lost after the undo wrote it. Returns `undefined` if the key still holds the same object. */
+/**
+ * Describes how a restored Kubernetes object was lost after the undo wrote it. Returns `undefined` if the key
+ * still holds the same object.
+ */
 export function describeObjectLoss(
   { writtenAtRevision = Infinity, object }: UndoStep,
   current: KeyValue | undefined,
@@ -35,9 +40,13 @@ export async function checkResult(
   client: Pick<QuorateClient, "get">,
 ): Promise<void> {
   // Keys with a lease are skipped: a Kubernetes event is deleted when its lease expires.
-  const writtenObjectSteps = finishedSteps.filter((step) => isWrite(step) && step.object !== undefined && step.past.lease === 0n);
+  const writtenObjectSteps = finishedSteps.filter(
+    (step) => isWrite(step) && step.object !== undefined && step.past.lease === 0n,
+  );
   if (writtenObjectSteps.length === 0) return;
-  process.stderr.write(textLine(`Waiting ${CONTROLLER_WAIT_MS / 1000} s to see whether Kubernetes keeps them ...`));
+  process.stderr.write(
+    textLine(`Waiting ${CONTROLLER_WAIT_MS / 1000} s to see whether Kubernetes keeps them ...`),
+  );
   await pause(CONTROLLER_WAIT_MS);
   const losses: string[] = [];
   await forEachConcurrently(writtenObjectSteps, async (step) => {

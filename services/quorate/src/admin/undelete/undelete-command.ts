@@ -101,7 +101,9 @@ function checkFlags(flags: UndoFlags): void {
     throw usageError("The flags that choose a backup need --from, the store of the backups.");
   if (flags.replace?.includes("") || flags.rerun?.includes(""))
     throw usageError("--replace and --rerun need a prefix of keys, such as /registry/jobs/shop/.");
-  const unknownConfirmation = flags.confirm?.find((value) => !CONFIRMATIONS.some((confirmation) => confirmation === value));
+  const unknownConfirmation = flags.confirm?.find(
+    (value) => !CONFIRMATIONS.some((confirmation) => confirmation === value),
+  );
   if (unknownConfirmation !== undefined)
     throw usageError(`--confirm "${unknownConfirmation}" is not one of ${CONFIRMATIONS.join(", ")}.`);
 }

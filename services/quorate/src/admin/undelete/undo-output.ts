@@ -25,7 +25,10 @@ import { isWrite, keyCountText, listKeyNames, withValue, type UndoAction, type U
 export interface PlanView {
   readonly format: OutputFormat;
   readonly showSecrets?: boolean | undefined;
-  /** The plan's name, for use with `--plan`. It is `undefined` if only deleted keys are restored. The output then lists only the restored keys, each with a revision instead of an action. */
+  /**
+   * The plan's name, for use with `--plan`. It is `undefined` if only deleted keys are restored. The output
+   * then lists only the restored keys, each with a revision instead of an action.
+   */
   readonly name: string | undefined;
   readonly deletions?: PastKeys["deletions"];
 }
@@ -73,14 +76,19 @@ export function renderPlan(
             ...hiddenJson(step, view),
             ...timeJson(deletionOf(step).time),
           }))
-        : jsonLineChunks({ plan: name, revision: pastRevision, confirm: confirmations }, "keys", rows, (step) => ({
-            action: labelOf(step),
-            kv: keyValueJson(redactedKeyValue(step, view)),
-            ...(step.isRecreated === true && { created_anew: true }),
-            ...(step.isUncertain === true && { uncertain: true }),
-            ...hiddenJson(step, view),
-            ...differencesJsonOf(step, view),
-          }));
+        : jsonLineChunks(
+            { plan: name, revision: pastRevision, confirm: confirmations },
+            "keys",
+            rows,
+            (step) => ({
+              action: labelOf(step),
+              kv: keyValueJson(redactedKeyValue(step, view)),
+              ...(step.isRecreated === true && { created_anew: true }),
+              ...(step.isUncertain === true && { uncertain: true }),
+              ...hiddenJson(step, view),
+              ...differencesJsonOf(step, view),
+            }),
+          );
     case "fields":
       return renderInChunks(rows, (step) =>
         fieldLines([
@@ -105,7 +113,10 @@ export function renderPlan(
   }
 }
 
-/** Renders what the undo would change in each existing key, in the format of `quorate changes`. The differences are kept out of the list of keys, because scripts parse that list. */
+/**
+ * Renders what the undo would change in each existing key, in the format of `quorate changes`. The
+ * differences are kept out of the list of keys, because scripts parse that list.
+ */
 export function renderDifferences(steps: readonly UndoStep[], view: PlanView): Iterable<Uint8Array> {
   return renderInChunks(steps, (step) => {
     const comparison = comparisonOf(step, view);
@@ -128,10 +139,15 @@ function comparisonOf(
 
 function valueText({ past, object }: UndoStep, { showSecrets }: PlanView): string {
   const objectDescription = describeObject(past.keyText, past.value, { showSecrets, prefix: object?.prefix });
-  return objectDescription === undefined ? past.text : objectDescription.text.trimEnd() || objectDescription.title;
+  return objectDescription === undefined
+    ? past.text
+    : objectDescription.text.trimEnd() || objectDescription.title;
 }
 
-/** Returns true if a value contains the data of a Kubernetes Secret, which must be hidden. To save time, the value is decoded only if the key or the raw value mentions a Secret. */
+/**
+ * Returns true if a value contains the data of a Kubernetes Secret, which must be hidden. To save time, the
+ * value is decoded only if the key or the raw value mentions a Secret.
+ */
 function mustHideValue({ past, object }: UndoStep, { showSecrets }: PlanView): boolean {
   if (showSecrets === true) return false;
   const { keyText, value } = past;
@@ -143,7 +159,10 @@ function mustHideValue({ past, object }: UndoStep, { showSecrets }: PlanView): b
   return describeObject(keyText, value, { prefix: object?.prefix })?.hasHidden === true;
 }
 
-/** Returns the key-value to print in machine-readable formats. The value is emptied if it contains the data of a Kubernetes Secret. */
+/**
+ * Returns the key-value to print in machine-readable formats. The value is emptied if it contains the data of
+ * a Kubernetes Secret.
+ */
 function redactedKeyValue(step: UndoStep, view: PlanView): KeyValue {
   return mustHideValue(step, view) ? withValue(step.past, EMPTY_BYTES) : step.past;
 }
@@ -158,10 +177,19 @@ function differencesJsonOf(step: UndoStep, view: PlanView): JsonObject {
 }
 
 export function planSummaryLines(plan: DetailedUndoPlan, { source }: PastKeys, { name }: PlanView): string[] {
-  const { pastRevision, isRevisionInexact, steps, unchangedKeyCount, newerKeyCount, areLaterDeletionsUnknown } = plan;
+  const {
+    pastRevision,
+    isRevisionInexact,
+    steps,
+    unchangedKeyCount,
+    newerKeyCount,
+    areLaterDeletionsUnknown,
+  } = plan;
   const stepsWith = (action: UndoAction): UndoStep[] => steps.filter((step) => step.action === action);
   const summaryLine = (matchingSteps: readonly UndoStep[], text: string): string[] =>
-    matchingSteps.length === 0 ? [] : [`${keyCountText(matchingSteps.length)} ${text} (${listKeyNames(matchingSteps)})`];
+    matchingSteps.length === 0
+      ? []
+      : [`${keyCountText(matchingSteps.length)} ${text} (${listKeyNames(matchingSteps)})`];
   const creates = stepsWith("create");
   const overwrites = stepsWith("overwrite");
   const writes = [...creates, ...overwrites];

@@ -1,7 +1,10 @@
 /**
- * The planner of `quorate undelete`. The planner does no I/O: `read-plan.ts` reads from the cluster, and `undo-writes.ts` writes.
+ * The planner of `quorate undelete`. The planner does no I/O: `read-plan.ts` reads from the cluster, and
+ * `undo-writes.ts` writes.
  *
- * `stepFor` has already decided on each key separately, while the old keys were streamed. This file checks the resulting steps together: their leases and owners, the order of the writes, and the hazards that only the user can rule out.
+ * `stepFor` has already decided on each key separately, while the old keys were streamed. This file checks
+ * the resulting steps together: their leases and owners, the order of the writes, and the hazards that only
+ * the user can rule out.
  */
 import { mayRepeatRun } from "./cron-jobs";
 import type { KubernetesObject } from "./kubernetes-objects";
@@ -28,11 +31,20 @@ export interface LiveObject {
 /** What the undo planner needs to know about the cluster, in addition to the keys that are being restored. */
 export interface UndoContext extends OtherOwners {
   readonly endedLeases: ReadonlySet<bigint>;
-  /** The steps that were uncertain only because the time given with `--as-of` matches several revisions, and whose keys turned out to have the same value at all of these revisions. */
+  /**
+   * The steps that were uncertain only because the time given with `--as-of` matches several revisions, and
+   * whose keys turned out to have the same value at all of these revisions.
+   */
   readonly provenSteps: ReadonlySet<UndoStep>;
-  /** For each deleted CronJob that may repeat a run, the value that it had at its deletion, if the history still has that value. */
+  /**
+   * For each deleted CronJob that may repeat a run, the value that it had at its deletion, if the history
+   * still has that value.
+   */
   readonly deletedCronJobs: ReadonlyMap<string, Uint8Array>;
-  /** The existing Kubernetes Services of all namespaces. They are read only if the undo writes a Service. `undefined` if the user may not read them. */
+  /**
+   * The existing Kubernetes Services of all namespaces. They are read only if the undo writes a Service.
+   * `undefined` if the user may not read them.
+   */
   readonly services: readonly LiveObject[] | undefined;
   /** The encryption keys that existing Kubernetes objects use, as ids from {@link encryptionKeyUsageId}. */
   readonly usedEncryptionKeys: ReadonlySet<string>;
@@ -58,8 +70,10 @@ export function planUndo(
 ): UndoPlan {
   const adjustedSteps = initialSteps.map((step): UndoStep => {
     const isUncertain = step.isUncertain === true && !context.provenSteps.has(step);
-    const cronJobAtDeletion = step.action === "rerun" ? context.deletedCronJobs.get(step.past.keyText) : undefined;
-    const continuesSchedule = cronJobAtDeletion !== undefined && !mayRepeatRun(step.past.value, request.time, cronJobAtDeletion);
+    const cronJobAtDeletion =
+      step.action === "rerun" ? context.deletedCronJobs.get(step.past.keyText) : undefined;
+    const continuesSchedule =
+      cronJobAtDeletion !== undefined && !mayRepeatRun(step.past.value, request.time, cronJobAtDeletion);
     const actionIfCertain = continuesSchedule ? "create" : step.action;
     const action = isUncertain && request.isUnreviewed ? "uncertain" : actionIfCertain;
     return withEndedLeases({ ...step, action, isUncertain }, context.endedLeases);
@@ -88,7 +102,10 @@ export function unconfirmedHazards({ hazards }: UndoPlan, confirmed: readonly st
   return hazards.filter(({ confirmation }) => !confirmed.includes(confirmation));
 }
 
-/** Returns true for a key that the user asked for but that the undo skips. Objects that Kubernetes controllers recreate don't count, and neither do Kubernetes events, which expire. */
+/**
+ * Returns true for a key that the user asked for but that the undo skips. Objects that Kubernetes controllers
+ * recreate don't count, and neither do Kubernetes events, which expire.
+ */
 export function isNotRestored(step: UndoStep): boolean {
   return !isWrite(step) && step.action !== "managed" && step.object?.path !== "events";
 }
@@ -136,7 +153,8 @@ function addressHazards(
   const changedServices = otherServices.filter(
     ({ keyText, modRevision }) => modRevision > pastRevision && !restored.has(keyText),
   );
-  const areOtherAddressesUnreadable = services === undefined || changedServices.some(({ object }) => object.isEncrypted);
+  const areOtherAddressesUnreadable =
+    services === undefined || changedServices.some(({ object }) => object.isEncrypted);
   const uncheckableWrites = serviceWrites.filter(
     ({ object }) => areOtherAddressesUnreadable || (object!.isEncrypted && changedServices.length > 0),
   );
@@ -147,20 +165,19 @@ function addressHazards(
   return hazardTexts.map((text) => ({ confirmation: "address-conflict", text }));
 }
 
-function encryptionKeyHazards(
-  writes: readonly UndoStep[],
-  { usedEncryptionKeys }: UndoContext,
-): Hazard[] {
+function encryptionKeyHazards(writes: readonly UndoStep[], { usedEncryptionKeys }: UndoContext): Hazard[] {
   const writesWithUnusedKey = writes.filter(
     ({ object }) => object!.encryptionKey && !usedEncryptionKeys.has(encryptionKeyUsageId(object)!),
   );
-  return [...Map.groupBy(writesWithUnusedKey, ({ object }) => encryptionKeyUsageId(object)).values()].map((steps) => {
-    const { path, encryptionKey } = steps[0]!.object!;
-    return {
-      confirmation: "encryption-key",
-      text:
-        `Found no live object in ${path} with the encryption key ${encryptionKey}, which these need: ${listKeyNames(steps)}. ` +
-        `Make sure that the API servers still have that key. Otherwise every list of ${path} fails`,
-    };
-  });
+  return [...Map.groupBy(writesWithUnusedKey, ({ object }) => encryptionKeyUsageId(object)).values()].map(
+    (steps) => {
+      const { path, encryptionKey } = steps[0]!.object!;
+      return {
+        confirmation: "encryption-key",
+        text:
+          `Found no live object in ${path} with the encryption key ${encryptionKey}, which these need: ${listKeyNames(steps)}. ` +
+          `Make sure that the API servers still have that key. Otherwise every list of ${path} fails`,
+      };
+    },
+  );
 }

@@ -1,4 +1,7 @@
-/** The first half of the planner of `quorate undelete`: decides what to do with one key, without looking at other keys. This file does no I/O. */
+/**
+ * The first half of the planner of `quorate undelete`: decides what to do with one key, without looking at
+ * other keys. This file does no I/O.
+ */
 import { equalBytes } from "@quorate/base";
 import { KeyValue } from "@quorate/client";
 import { ALWAYS_MANAGED } from "@quorate/kubernetes";
@@ -15,7 +18,8 @@ import { differOnlyInStatus, withLiveStatus } from "./live-status";
  * - "rerun": Kubernetes would run the Job, CronJob or Pod again;
  * - "anew": the key was recreated, and holds a different Kubernetes object now;
  * - "orphan": the object's owner isn't restored;
- * - "harmful": the old value would get an existing object deleted, unbind a volume from its claim, or rewind a status.
+ * - "harmful": the old value would get an existing object deleted, unbind a volume from its claim, or rewind
+ *   a status.
  */
 export type UndoAction =
   | "create"
@@ -32,9 +36,15 @@ export type UndoAction =
 /** What an undo does with one key. */
 export interface UndoStep {
   readonly action: UndoAction;
-  /** The old version that the undo writes. If a Kubernetes object still exists, this is its old value with its current status. */
+  /**
+   * The old version that the undo writes. If a Kubernetes object still exists, this is its old value with its
+   * current status.
+   */
   readonly past: KeyValue;
-  /** The current version, if the key exists. The undo writes the key only if its mod revision is still that of this version. */
+  /**
+   * The current version, if the key exists. The undo writes the key only if its mod revision is still that of
+   * this version.
+   */
   readonly live: KeyValue | undefined;
   /** Set if `past` is a Kubernetes object. */
   readonly object?: KubernetesObject | undefined;
@@ -45,7 +55,10 @@ export interface UndoStep {
   readonly isForced?: boolean;
   /** True if the key may already have had a newer value than `past` at the time given with `--as-of`. */
   readonly isUncertain?: boolean;
-  /** How the key's lease is handled. "optional": the key is restored even if its lease has expired. "ended": the optional lease has expired, so the key is written without a lease. */
+  /**
+   * How the key's lease is handled. "optional": the key is restored even if its lease has expired. "ended":
+   * the optional lease has expired, so the key is written without a lease.
+   */
   readonly leaseHandling?: "optional" | "ended" | undefined;
   /** The revision at which the undo has written the key. */
   readonly writtenAtRevision?: number;
@@ -60,7 +73,10 @@ export interface UndoRequest {
   /** The key prefixes given with `--replace` (`replaced`) and with `--rerun` (`rerun`). */
   readonly replaced: readonly string[];
   readonly rerun: readonly string[];
-  /** True if the plan is carried out without a dry run. Nobody has then confirmed the revision that was chosen for an inexact `--as-of` time. */
+  /**
+   * True if the plan is carried out without a dry run. Nobody has then confirmed the revision that was chosen
+   * for an inexact `--as-of` time.
+   */
   readonly isUnreviewed: boolean;
   /** The current time, in milliseconds since 1970. */
   readonly time: number;
@@ -70,23 +86,42 @@ export interface UndoRequest {
 export interface KeyVersions {
   readonly past: KeyValue;
   readonly live: KeyValue | undefined;
-  /** The cluster's revision when the plan was made. The undo doesn't write keys that have changed after this revision. */
+  /**
+   * The cluster's revision when the plan was made. The undo doesn't write keys that have changed after this
+   * revision.
+   */
   readonly plannedAt: number;
-  /** The existing key's version at its creation (`first`), and its version when the plan was made (`planned`). Both are read only for Kubernetes objects, and are `undefined` if they have been compacted. */
+  /**
+   * The existing key's version at its creation (`first`), and its version when the plan was made (`planned`).
+   * Both are read only for Kubernetes objects, and are `undefined` if they have been compacted.
+   */
   readonly first?: KeyValue | undefined;
   readonly planned?: KeyValue | undefined;
-  /** True if the key was deleted after the plan was made. This includes a key that was missing at that time, and was then written and deleted again. */
+  /**
+   * True if the key was deleted after the plan was made. This includes a key that was missing at that time,
+   * and was then written and deleted again.
+   */
   readonly wasDeletedAfterPlan?: boolean;
-  /** Set if the `--as-of` time doesn't map to an exact revision: the last revision that may still be older than that time. */
+  /**
+   * Set if the `--as-of` time doesn't map to an exact revision: the last revision that may still be older
+   * than that time.
+   */
   readonly latestCandidateRevision?: number | undefined;
 }
 
-/** The Kubernetes resources that have no `status` to preserve, so that their objects can be overwritten even if they are encrypted. */
+/**
+ * The Kubernetes resources that have no `status` to preserve, so that their objects can be overwritten even
+ * if they are encrypted.
+ */
 const RESOURCES_WITHOUT_STATUS = ["secrets", "configmaps", "serviceaccounts", "roles", "rolebindings"];
 /** The maximum number of keys that a message lists by name. */
 const LISTED_KEYS_MAX = 10;
 
-/** Decides what an undo does with one key. Returns `undefined` if the key still has its old value. If an interrupted attempt at the same plan has already written the key, the returned step has `writtenAtRevision` set. */
+/**
+ * Decides what an undo does with one key. Returns `undefined` if the key still has its old value. If an
+ * interrupted attempt at the same plan has already written the key, the returned step has `writtenAtRevision`
+ * set.
+ */
 export function stepFor(versions: KeyVersions, request: UndoRequest): UndoStep | undefined {
   const { past, live, plannedAt, planned, latestCandidateRevision } = versions;
   if (
@@ -106,7 +141,8 @@ export function stepFor(versions: KeyVersions, request: UndoRequest): UndoStep |
   const isRecreated = object
     ? isRecreatedObject(object, past, live, versions.first)
     : live.createRevision !== past.createRevision;
-  // A Kubernetes controller may have changed the object after an earlier attempt restored it, so the object's mod revision need not be the revision of that attempt's write.
+  // A Kubernetes controller may have changed the object after an earlier attempt restored it, so the object's
+  // mod revision need not be the revision of that attempt's write.
   const writtenAtRevision = object ? Math.max(live.createRevision, plannedAt + 1) : live.modRevision;
   if (hasSameContent(live, past, object))
     return changedAfterPlan ? { ...baseStep, action: "create", writtenAtRevision } : undefined;
@@ -115,18 +151,27 @@ export function stepFor(versions: KeyVersions, request: UndoRequest): UndoStep |
 
   const liveObject = object && kubernetesObjectOf(live, object.prefix);
   const isForced = request.replaced.some((keyPrefix) => past.keyText.startsWith(keyPrefix));
-  const stepWithAction = (action: UndoAction): UndoStep => ({ ...baseStep, action, liveObject, isRecreated, isForced });
+  const stepWithAction = (action: UndoAction): UndoStep => ({
+    ...baseStep,
+    action,
+    liveObject,
+    isRecreated,
+    isForced,
+  });
   if (liveObject && (ALWAYS_MANAGED.includes(liveObject.path) || liveObject.isControllerManagedEndpoints))
     return stepWithAction("managed");
-  // The object was recreated before the plan was made, so the plan skipped it. Changes after the plan therefore don't matter.
+  // The object was recreated before the plan was made, so the plan skipped it. Changes after the plan
+  // therefore don't matter.
   if (object && isRecreated && !isForced && live.createRevision <= plannedAt) return stepWithAction("anew");
   if (changedAfterPlan) return stepWithAction("changed");
   if (isLockKey(past)) return stepWithAction("leased");
   const versionToWrite = restoredVersion(stepWithAction("overwrite"));
   if (object && !isForced && (versionToWrite === undefined || isHarmful(object, liveObject!)))
     return stepWithAction("harmful");
-  if ((isRecreated || versionToWrite === undefined) && wouldRerun(past, object, request)) return stepWithAction("rerun");
-  const isUncertain = latestCandidateRevision !== undefined && !isUnchangedUntil(latestCandidateRevision, past, live);
+  if ((isRecreated || versionToWrite === undefined) && wouldRerun(past, object, request))
+    return stepWithAction("rerun");
+  const isUncertain =
+    latestCandidateRevision !== undefined && !isUnchangedUntil(latestCandidateRevision, past, live);
   return { ...stepWithAction("overwrite"), past: versionToWrite ?? past, isUncertain };
 }
 
@@ -136,12 +181,16 @@ function actionForMissingKey(
   request: UndoRequest,
 ): UndoAction {
   if (wasDeletedAfterPlan === true) return "changed";
-  // A lock key is restored only when a deletion is undone. In that case the key's owner still has its lease, and gets its position in the lock's queue back.
+  // A lock key is restored only when a deletion is undone. In that case the key's owner still has its lease,
+  // and gets its position in the lock's queue back.
   if (isLockKey(past) && !request.onlyMissing) return "leased";
   return wouldRerun(past, object, request) ? "rerun" : "create";
 }
 
-/** Returns true if Kubernetes would run a Job, CronJob or Pod again after it gets its old status back, and the user hasn't allowed that with `--rerun`. */
+/**
+ * Returns true if Kubernetes would run a Job, CronJob or Pod again after it gets its old status back, and the
+ * user hasn't allowed that with `--rerun`.
+ */
 function wouldRerun(
   past: KeyValue,
   object: KubernetesObject | undefined,
@@ -151,7 +200,10 @@ function wouldRerun(
   return object.path === "cronjobs" ? mayRepeatRun(past.value, time) : object.isUnfinished;
 }
 
-/** Returns the version to write over the existing key, or `undefined` if the Kubernetes object's current status can't be preserved. */
+/**
+ * Returns the version to write over the existing key, or `undefined` if the Kubernetes object's current
+ * status can't be preserved.
+ */
 export function restoredVersion({
   past,
   live,
@@ -159,8 +211,11 @@ export function restoredVersion({
   liveObject,
   isRecreated,
 }: UndoStep): KeyValue | undefined {
-  if (object === undefined || isRecreated === true || RESOURCES_WITHOUT_STATUS.includes(object.path)) return past;
-  // A namespace that is being deleted has a `deletionTimestamp` and the status phase Terminating. The undo removes the timestamp, so it must restore the old status too. Otherwise the phase would block the namespace forever.
+  if (object === undefined || isRecreated === true || RESOURCES_WITHOUT_STATUS.includes(object.path))
+    return past;
+  // A namespace that is being deleted has a `deletionTimestamp` and the status phase Terminating. The undo
+  // removes the timestamp, so it must restore the old status too. Otherwise the phase would block the
+  // namespace forever.
   if (object.path === "namespaces" && liveObject?.isBeingDeleted === true) return past;
   const value = withLiveStatus(past.value, live!.value);
   return value && withValue(past, value);
@@ -186,7 +241,9 @@ export function hasSameContent(live: KeyValue, past: KeyValue, object?: Kubernet
 }
 
 /**
- * Returns true if a Kubernetes object was deleted after the version `past`, and a different object was created under its key. An earlier undo also recreates the key, but brings the same object back, so that case returns false.
+ * Returns true if a Kubernetes object was deleted after the version `past`, and a different object was
+ * created under its key. An earlier undo also recreates the key, but brings the same object back, so that
+ * case returns false.
  *
  * @param first The version with which the current key was created, or `undefined` if that is unknown.
  */
@@ -205,10 +262,16 @@ export function isRecreatedObject(
  * Returns true if overwriting a live object would mark it for deletion, or unbind a volume from its claim.
  */
 function isHarmful(past: KubernetesObject, live: KubernetesObject): boolean {
-  return (past.isBeingDeleted && !live.isBeingDeleted) || (!!live.volumeBinding && live.volumeBinding !== past.volumeBinding);
+  return (
+    (past.isBeingDeleted && !live.isBeingDeleted) ||
+    (!!live.volumeBinding && live.volumeBinding !== past.volumeBinding)
+  );
 }
 
-/** Returns true if the key has changed exactly once since the version `past`, and that change came after `revision`. */
+/**
+ * Returns true if the key has changed exactly once since the version `past`, and that change came after
+ * `revision`.
+ */
 function isUnchangedUntil(revision: number, past: KeyValue, live: KeyValue): boolean {
   return (
     live.modRevision > revision &&
@@ -217,18 +280,25 @@ function isUnchangedUntil(revision: number, past: KeyValue, live: KeyValue): boo
   );
 }
 
-/** Returns true for a key that coordinates clients: a contender in a lock or election, a worker's claim on a queued job, or a marker that the client's `transact` writes. If such a key were restored after its owner released it, or without its lease, it would only block other clients. */
+/**
+ * Returns true for a key that coordinates clients: a contender in a lock or election, a worker's claim on a
+ * queued job, or a marker that the client's `transact` writes. If such a key were restored after its owner
+ * released it, or without its lease, it would only block other clients.
+ */
 function isLockKey({ keyText, lease }: KeyValue): boolean {
   if (lease === 0n) return false;
   const contenderKeyPattern = new RegExp(`/${lease.toString(16)}(-\\d+)?$`);
   return (
-    contenderKeyPattern.test(keyText) || /\/taken\/\d{16}|(^|\/)quorate\/(transactions|users\/[^/]+)\//.test(keyText)
+    contenderKeyPattern.test(keyText) ||
+    /\/taken\/\d{16}|(^|\/)quorate\/(transactions|users\/[^/]+)\//.test(keyText)
   );
 }
 
 export function withEndedLeases(step: UndoStep, endedLeaseIds: ReadonlySet<bigint>): UndoStep {
   if (!isWrite(step) || !endedLeaseIds.has(step.past.lease)) return step;
-  return step.leaseHandling === undefined ? { ...step, action: "leased" } : { ...step, leaseHandling: "ended" };
+  return step.leaseHandling === undefined
+    ? { ...step, action: "leased" }
+    : { ...step, leaseHandling: "ended" };
 }
 
 export function isWrite({ action }: UndoStep): boolean {

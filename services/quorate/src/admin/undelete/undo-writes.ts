@@ -1,7 +1,9 @@
 /**
  * Writes the transactions of an undo. Each key is written only if it hasn't changed since the plan was made.
  *
- * A cluster allows 128 conditions in a transaction, which is too few for a Kubernetes owner with all its dependants. So a larger transaction is nested: each key gets a sub-transaction, with conditions on the key and on its owners. All sub-transactions run at one revision.
+ * A cluster allows 128 conditions in a transaction, which is too few for a Kubernetes owner with all its
+ * dependants. So a larger transaction is nested: each key gets a sub-transaction, with conditions on the key
+ * and on its owners. All sub-transactions run at one revision.
  */
 import { equalBytes, pause, pushAll } from "@quorate/base";
 import { compare, operation, QuorateError, type KeyValue, type QuorateClient } from "@quorate/client";
@@ -18,7 +20,10 @@ import {
 import { NESTED_TXN_SHAPE, type WriteOrder } from "./write-order";
 
 const FLAT_TXN_KEYS_MAX = 128;
-/** The pause between two stages of an undo. It lets the caches of Kubernetes' controllers receive the objects that the previous stage wrote. */
+/**
+ * The pause between two stages of an undo. It lets the caches of Kubernetes' controllers receive the objects
+ * that the previous stage wrote.
+ */
 const CACHE_SYNC_MS = 1000;
 
 type Client = Pick<QuorateClient, "txn" | "get" | "timeToLive">;
@@ -47,9 +52,15 @@ export async function writeUndo(
 
 class UndoWriter {
   readonly finishedSteps: UndoStep[] = [];
-  /** The steps whose Kubernetes objects turned out not to be restorable, because somebody deleted or replaced the objects after the plan was made. */
+  /**
+   * The steps whose Kubernetes objects turned out not to be restorable, because somebody deleted or replaced
+   * the objects after the plan was made.
+   */
   readonly #lostSteps = new Set<UndoStep>();
-  /** Maps a planned step to an updated copy, if the status of its Kubernetes object has changed since the plan was made. */
+  /**
+   * Maps a planned step to an updated copy, if the status of its Kubernetes object has changed since the plan
+   * was made.
+   */
   readonly #refreshedSteps = new Map<UndoStep, UndoStep>();
 
   constructor(
@@ -90,7 +101,10 @@ class UndoWriter {
     }
   }
 
-  /** Skips a step if an owner of its Kubernetes object couldn't be restored. Returns true if the step was skipped. */
+  /**
+   * Skips a step if an owner of its Kubernetes object couldn't be restored. Returns true if the step was
+   * skipped.
+   */
   #skipIfOrphaned(step: UndoStep): boolean {
     if (this.order.owners.get(step)?.some((owner) => this.#lostSteps.has(owner)) !== true) return false;
     if (step.action === "create") this.#lostSteps.add(step);
@@ -124,19 +138,24 @@ class UndoWriter {
       const conditions = [...stepAndOwners].slice(0, NESTED_TXN_SHAPE.conditions).map(unchangedCondition);
       return operation.txn({ conditions, then: [putOperation(step)], otherwise: [] });
     });
-    const groupTxns = Array.from({ length: Math.ceil(perKeyTxns.length / NESTED_TXN_SHAPE.keys) }, (_, index) =>
-      operation.txn({
-        conditions: [],
-        then: perKeyTxns.slice(index * NESTED_TXN_SHAPE.keys, (index + 1) * NESTED_TXN_SHAPE.keys),
-        otherwise: [],
-      }),
+    const groupTxns = Array.from(
+      { length: Math.ceil(perKeyTxns.length / NESTED_TXN_SHAPE.keys) },
+      (_, index) =>
+        operation.txn({
+          conditions: [],
+          then: perKeyTxns.slice(index * NESTED_TXN_SHAPE.keys, (index + 1) * NESTED_TXN_SHAPE.keys),
+          otherwise: [],
+        }),
     );
     const { revision, results } = await commit(this.client.txn().then(...groupTxns));
     const outcomes = results.flatMap((part) => (part.kind === "txn" ? part.results : []));
     return { revision, written: outcomes.map((outcome) => outcome.kind === "txn" && outcome.succeeded) };
   }
 
-  /** Reads the keys of a failed transaction again. Records the outcome for the keys that have changed, and returns the steps of the unchanged keys for a retry. */
+  /**
+   * Reads the keys of a failed transaction again. Records the outcome for the keys that have changed, and
+   * returns the steps of the unchanged keys for a retry.
+   */
   async #selectStepsToRetry(steps: readonly UndoStep[]): Promise<UndoStep[]> {
     const unchangedSteps = new Set<UndoStep>();
     await forEachConcurrently(steps, async (step) => {
@@ -146,7 +165,8 @@ class UndoWriter {
         return void unchangedSteps.add(step);
       const isSameObject = current !== undefined && (await this.#isSameObject(step, current));
       if (!isSameObject) this.#lostSteps.add(step);
-      // An earlier attempt whose response was lost may have written the key, and a Kubernetes controller may have changed the object since.
+      // An earlier attempt whose response was lost may have written the key, and a Kubernetes controller may
+      // have changed the object since.
       const hasOldValue = current !== undefined && equalBytes(current.value, step.past.value);
       const isWritten =
         current !== undefined &&
@@ -164,7 +184,11 @@ class UndoWriter {
     return (this.#refreshedSteps.get(step) ?? step).live?.modRevision ?? 0;
   }
 
-  /** Updates a step if only the `status` of its Kubernetes object has changed since the plan, and returns true in that case. The status of a failing workload changes all the time, and such changes must not block the undo. */
+  /**
+   * Updates a step if only the `status` of its Kubernetes object has changed since the plan, and returns true
+   * in that case. The status of a failing workload changes all the time, and such changes must not block the
+   * undo.
+   */
   #tryRefreshStatus(step: UndoStep, current: KeyValue): boolean {
     if (
       step.object === undefined ||

@@ -1,4 +1,8 @@
-/** Runs `quorate undelete`. The planner gets a source of old values (the history, the backups or a snapshot) and a selection (the keys as of a point in time, or the deleted keys). The plan is then shown, confirmed, written and checked. */
+/**
+ * Runs `quorate undelete`. The planner gets a source of old values (the history, the backups or a snapshot)
+ * and a selection (the keys as of a point in time, or the deleted keys). The plan is then shown, confirmed,
+ * written and checked.
+ */
 import { decodeUtf8 } from "@quorate/base";
 import { prefix, QuorateError, type QuorateClient } from "@quorate/client";
 import { isInNamespace, isNamespaceName, parseRegistryKey, REGISTRY_PREFIX } from "@quorate/kubernetes";
@@ -57,13 +61,17 @@ interface PastSelection {
   readonly earlierPlan: PlanIdentity | undefined;
 }
 
-/** If a write takes longer than this, the command tells the user that it is still trying, because the retries may take minutes. */
+/**
+ * If a write takes longer than this, the command tells the user that it is still trying, because the retries
+ * may take minutes.
+ */
 const SLOW_WRITE_MS = 5000;
 
 /**
  * Plans an undo and prints the plan. With `--yes`, also carries the plan out.
  *
- * @param key The key or prefix to restore. With `--kubernetes-namespace`, this is the API server's key prefix, and is optional.
+ * @param key The key or prefix to restore. With `--kubernetes-namespace`, this is the API server's key
+ *   prefix, and is optional.
  */
 export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promise<void> {
   const { asOf, replace: replaced = [], rerun = [], showSecrets } = flags;
@@ -141,7 +149,9 @@ async function readPastKeys(
   if ("time" in moment) printToStderr(`Going back to ${timeText(moment.time)}.`);
   const request = {
     moment:
-      earlierPlan?.source === "history" && !earlierPlan.isUnreviewed ? { revision: earlierPlan.pastRevision } : moment,
+      earlierPlan?.source === "history" && !earlierPlan.isUnreviewed
+        ? { revision: earlierPlan.pastRevision }
+        : moment,
     selection,
     hasBackups: flags.from !== undefined,
     needsBackups: earlierPlan?.source === "backups" || (flags.clusterOf ?? flags.history) !== undefined,
@@ -151,7 +161,8 @@ async function readPastKeys(
 }
 
 /**
- * Checks that the key, the prefixes and the plan name on the command line match what was read from the source.
+ * Checks that the key, the prefixes and the plan name on the command line match what was read from the
+ * source.
  *
  * @throws {CommandError} One of them matches nothing.
  */
@@ -239,11 +250,18 @@ async function carryOutAndCheck(
     printToStderr(
       `To take back the keys that it creates, delete them with ${writes.some(({ object }) => object) ? "kubectl delete" : "quorate del"}.`,
     );
-  const finishedSteps = [...plan.steps.filter((step) => !isWrite(step)), ...(await writeWithProgress(plan, retryHint, client))];
+  const finishedSteps = [
+    ...plan.steps.filter((step) => !isWrite(step)),
+    ...(await writeWithProgress(plan, retryHint, client)),
+  ];
   printToStderr(`${keyCountText(finishedSteps.filter(isWrite).length)} came back.`);
   await checkResult([...plan.alreadyWrittenSteps, ...finishedSteps], client);
-  // Skipping an object that a Kubernetes controller manages is normally no failure. But if the undo restored no key and found no key unchanged, every skipped key counts as a failure.
-  const unrestoredSteps = plan.unchangedKeyCount === 0 && !finishedSteps.some(isWrite) ? finishedSteps : finishedSteps.filter(isNotRestored);
+  // Skipping an object that a Kubernetes controller manages is normally no failure. But if the undo restored
+  // no key and found no key unchanged, every skipped key counts as a failure.
+  const unrestoredSteps =
+    plan.unchangedKeyCount === 0 && !finishedSteps.some(isWrite)
+      ? finishedSteps
+      : finishedSteps.filter(isNotRestored);
   const failures = [
     ...[...Map.groupBy(unrestoredSteps, ({ action }) => action).values()].map(failureText),
     ...past.gaps,
@@ -269,7 +287,8 @@ function failureText(steps: readonly UndoStep[]): string {
 /**
  * Writes the keys of an undo plan, and shows the progress.
  *
- * @param retryHint The end of the message that tells the user how to run the command again, such as " with: --plan NAME".
+ * @param retryHint The end of the message that tells the user how to run the command again, such as " with:
+ *   --plan NAME".
  * @throws {QuorateError} A request to the cluster has failed, perhaps after some of the writes.
  */
 async function writeWithProgress(

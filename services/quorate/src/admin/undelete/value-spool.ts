@@ -1,7 +1,10 @@
 /**
- * Keeps the values that an undo will write, and spills them to a temporary file when they take too much memory.
+ * Keeps the values that an undo will write, and spills them to a temporary file when they take too much
+ * memory.
  *
- * An undo checks and orders all its keys before the first write. The alternative to a file would be to read the values a second time for the writes. But a compaction could then remove the values halfway, and a backup would have to be restored twice.
+ * An undo checks and orders all its keys before the first write. The alternative to a file would be to read
+ * the values a second time for the writes. But a compaction could then remove the values halfway, and a
+ * backup would have to be restored twice.
  */
 import { decodeUtf8 } from "@quorate/base";
 import { KeyValue } from "@quorate/client";
@@ -23,7 +26,10 @@ export class ValueSpool implements Disposable {
     this.#file = new ScratchFile(directory);
   }
 
-  /** Stores a key-value, and returns an equal key-value. If the value was spilled, each access to the `value` of the result reads the temporary file, which works until the spool is disposed. */
+  /**
+   * Stores a key-value, and returns an equal key-value. If the value was spilled, each access to the `value`
+   * of the result reads the temporary file, which works until the spool is disposed.
+   */
   store(keyValue: KeyValue): KeyValue {
     const { value } = keyValue;
     this.#memoryBytesLeft -= value.length;
@@ -32,7 +38,8 @@ export class ValueSpool implements Disposable {
       // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- a subclass could not replace the field `value` by a getter
       return new SpooledKeyValue(keyValue, this.#file, this.#file.append(value));
     } catch {
-      // The temporary directory is read-only or full. That must not stop the undo, so keep all further values in memory.
+      // The temporary directory is read-only or full. That must not stop the undo, so keep all further values
+      // in memory.
       this.#memoryBytesLeft = Infinity;
       return keyValue;
     }

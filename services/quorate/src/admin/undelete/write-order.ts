@@ -1,25 +1,47 @@
 /**
- * Divides the writes of an undo into transactions, so that no Kubernetes controller sees a partial undo and acts on it.
+ * Divides the writes of an undo into transactions, so that no Kubernetes controller sees a partial undo and
+ * acts on it.
  *
- * Two things can go wrong. The garbage collector deletes an object that is restored before its owner. And a controller that is restored before its objects creates replacements, such as an empty volume claim. So an owner and its dependants (a "family") are written in one transaction. If the namespace is missing, its key comes last, because the API server refuses to create objects in a namespace that doesn't exist.
+ * Two things can go wrong. The garbage collector deletes an object that is restored before its owner. And a
+ * controller that is restored before its objects creates replacements, such as an empty volume claim. So an
+ * owner and its dependants (a "family") are written in one transaction. If the namespace is missing, its key
+ * comes last, because the API server refuses to create objects in a namespace that doesn't exist.
  *
- * One transaction is not enough for a chain of three objects, such as a custom resource, its StatefulSet and a volume claim. The garbage collector has a watch for each kind, and remembers the UIDs of deleted owners. If the collector sees the claim first, it looks up the StatefulSet, finds the StatefulSet's owner among the deleted UIDs, and deletes the StatefulSet. So if the namespace is missing, each lower level of the chain is written after a pause. If the namespace exists, no order is safe.
+ * One transaction is not enough for a chain of three objects, such as a custom resource, its StatefulSet and
+ * a volume claim. The garbage collector has a watch for each kind, and remembers the UIDs of deleted owners.
+ * If the collector sees the claim first, it looks up the StatefulSet, finds the StatefulSet's owner among the
+ * deleted UIDs, and deletes the StatefulSet. So if the namespace is missing, each lower level of the chain is
+ * written after a pause. If the namespace exists, no order is safe.
  *
- * The owners of an encrypted object can't be read, and this file doesn't guess them. Encrypted Secrets are safe in the last transaction, after all their possible owners. For other encrypted objects no safe order is known.
+ * The owners of an encrypted object can't be read, and this file doesn't guess them. Encrypted Secrets are
+ * safe in the last transaction, after all their possible owners. For other encrypted objects no safe order is
+ * known.
  */
 import { maxOf, pushAll } from "@quorate/base";
 import { missingNamespaces, ownerFinder } from "./ownership";
 import { isWrite, type UndoStep } from "./undo-step";
 
-/** The undo steps that are written in one transaction. Owners precede their dependants, so the list can be split at any point if the cluster's transaction limits are lower than expected. */
+/**
+ * The undo steps that are written in one transaction. Owners precede their dependants, so the list can be
+ * split at any point if the cluster's transaction limits are lower than expected.
+ */
 type Transaction = readonly UndoStep[];
 
 export interface WriteOrder {
-  /** The transactions, grouped into stages. Kubernetes' controllers must have seen the writes of one stage before the next stage begins. */
+  /**
+   * The transactions, grouped into stages. Kubernetes' controllers must have seen the writes of one stage
+   * before the next stage begins.
+   */
   readonly stages: readonly (readonly Transaction[])[];
-  /** Maps the step of each Kubernetes object to the steps of its owners. The object must not be written without these owners. */
+  /**
+   * Maps the step of each Kubernetes object to the steps of its owners. The object must not be written
+   * without these owners.
+   */
   readonly owners: ReadonlyMap<UndoStep, readonly UndoStep[]>;
-  /** The steps for which no write order is safe, grouped by the reason. Running Kubernetes controllers may delete or replace their objects. */
+  /**
+   * The steps for which no write order is safe, grouped by the reason. Running Kubernetes controllers may
+   * delete or replace their objects.
+   */
   readonly unsafe: Readonly<Record<"encrypted" | "tooLarge" | "chained", readonly UndoStep[]>>;
 }
 
@@ -28,11 +50,18 @@ interface TxnLimit {
   readonly bytes: number;
 }
 
-/** The maximum shape of a nested transaction: 56 parts, each with 64 per-key transactions, each with 8 conditions. The three levels share the 128 operations that a cluster allows by default (56 + 64 + 8). See `undo-writes.ts`. */
+/**
+ * The maximum shape of a nested transaction: 56 parts, each with 64 per-key transactions, each with 8
+ * conditions. The three levels share the 128 operations that a cluster allows by default (56 + 64 + 8). See
+ * `undo-writes.ts`.
+ */
 export const NESTED_TXN_SHAPE = { parts: 56, keys: 64, conditions: 8 };
 /** The sizes of flat and of nested transactions, within the default limits of a cluster. */
 const FLAT_TXN_LIMIT: TxnLimit = { keys: 128, bytes: 1024 * 1024 };
-const NESTED_TXN_LIMIT: TxnLimit = { keys: NESTED_TXN_SHAPE.parts * NESTED_TXN_SHAPE.keys, bytes: 1.4 * 1024 * 1024 };
+const NESTED_TXN_LIMIT: TxnLimit = {
+  keys: NESTED_TXN_SHAPE.parts * NESTED_TXN_SHAPE.keys,
+  bytes: 1.4 * 1024 * 1024,
+};
 /** The bytes that each condition adds to a transaction request, in addition to the bytes of its key. */
 const CONDITION_OVERHEAD_BYTES = 32;
 
@@ -53,15 +82,22 @@ export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
   const owners = new Map(
     objectSteps.map((step) => [step, step.object!.owners.flatMap((owner) => findOwnerStep(owner) ?? [])]),
   );
-  const ownershipFamilies = groupByOwnership(objectSteps, owners).sort((a, b) => familySortRank(a) - familySortRank(b));
+  const ownershipFamilies = groupByOwnership(objectSteps, owners).sort(
+    (a, b) => familySortRank(a) - familySortRank(b),
+  );
   const missingNamespaceNames = missingNamespaces(objectSteps);
-  const isInMissingNamespace = ({ object }: UndoStep): boolean => missingNamespaceNames.has(object!.namespace);
+  const isInMissingNamespace = ({ object }: UndoStep): boolean =>
+    missingNamespaceNames.has(object!.namespace);
 
-  // The depth of an object is the number of levels of deleted owners above it, which the undo must create first.
+  // The depth of an object is the number of levels of deleted owners above it, which the undo must create
+  // first.
   const ownerChainDepths = new Map<UndoStep, number>();
   for (const step of ownershipFamilies.flat()) {
     const missingOwners = owners.get(step)!.filter(({ action }) => action === "create");
-    ownerChainDepths.set(step, maxOf([0, ...missingOwners.map((owner) => (ownerChainDepths.get(owner) ?? 0) + 1)]));
+    ownerChainDepths.set(
+      step,
+      maxOf([0, ...missingOwners.map((owner) => (ownerChainDepths.get(owner) ?? 0) + 1)]),
+    );
   }
   const createsNamespace = ({ action, object }: UndoStep): boolean =>
     action === "create" && object!.path === "namespaces";
@@ -78,21 +114,26 @@ export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
     );
     for (const [stage, group] of byStage) (groupsByStage[stage] ??= []).push(group);
   }
-  const [firstStage = [], ...laterStages] = Array.from(groupsByStage, (groups = []) => packTransactions(groups, NESTED_TXN_LIMIT));
+  const [firstStage = [], ...laterStages] = Array.from(groupsByStage, (groups = []) =>
+    packTransactions(groups, NESTED_TXN_LIMIT),
+  );
   const finalStage = packTransactions([[...lastSteps]], NESTED_TXN_LIMIT);
 
   const createSteps = objectSteps.filter(({ action }) => action === "create");
   const mayNeedOwner = (step: UndoStep): boolean => createSteps.some((other) => other !== step);
   const ownerSteps = new Set([...owners.values()].flat());
-  const isSingleTxnWithoutChains = firstStage.length <= 1 && !ownerChainDepths.values().some((depth) => depth > 0);
+  const isSingleTxnWithoutChains =
+    firstStage.length <= 1 && !ownerChainDepths.values().some((depth) => depth > 0);
   const isSafeSecret = (step: UndoStep): boolean =>
     step.object!.path === "secrets" &&
     !ownerSteps.has(step) &&
     (isInMissingNamespace(step) ? finalStage.length === 1 : isSingleTxnWithoutChains);
   return {
-    stages: [[...packTransactions(nonKubernetesGroups, FLAT_TXN_LIMIT), ...firstStage], ...laterStages, finalStage].filter(
-      (stage) => stage.length > 0,
-    ),
+    stages: [
+      [...packTransactions(nonKubernetesGroups, FLAT_TXN_LIMIT), ...firstStage],
+      ...laterStages,
+      finalStage,
+    ].filter((stage) => stage.length > 0),
     owners,
     unsafe: {
       encrypted: encryptedSteps.filter((step) => mayNeedOwner(step) && !isSafeSecret(step)),
@@ -107,17 +148,28 @@ export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
   };
 }
 
-/** Returns the sort rank of a family (an owner with its dependants). Lower ranks are written first. Objects that a controller may need precede the controller, especially volume claims, which the controller would otherwise replace. */
+/**
+ * Returns the sort rank of a family (an owner with its dependants). Lower ranks are written first. Objects
+ * that a controller may need precede the controller, especially volume claims, which the controller would
+ * otherwise replace.
+ */
 function familySortRank(family: readonly UndoStep[]): number {
   const paths = family.map(({ object }) => object!.path);
-  // Namespaces and service accounts come first. A namespace that is being deleted must lose its `deletionTimestamp`, and Kubernetes deletes a token whose service account is missing.
+  // Namespaces and service accounts come first. A namespace that is being deleted must lose its
+  // `deletionTimestamp`, and Kubernetes deletes a token whose service account is missing.
   if (paths.includes("namespaces") || paths.includes("serviceaccounts")) return 0;
   if (paths.every((path) => PASSIVE_RESOURCES.includes(path))) return 1;
   return paths.includes("persistentvolumeclaims") ? 2 : 3;
 }
 
-/** Groups Kubernetes objects that are linked by ownership into families. Within a family, each object follows its owners, and volume claims come as early as possible. */
-function groupByOwnership(objects: readonly UndoStep[], owners: ReadonlyMap<UndoStep, UndoStep[]>): UndoStep[][] {
+/**
+ * Groups Kubernetes objects that are linked by ownership into families. Within a family, each object follows
+ * its owners, and volume claims come as early as possible.
+ */
+function groupByOwnership(
+  objects: readonly UndoStep[],
+  owners: ReadonlyMap<UndoStep, UndoStep[]>,
+): UndoStep[][] {
   const unionFindParents = new Map(objects.map((step) => [step, step]));
   const findRoot = (step: UndoStep): UndoStep => {
     let root = step;
@@ -159,16 +211,22 @@ function packTransactions(groups: readonly (readonly UndoStep[])[], limit: TxnLi
     const size = group.reduce((sum, step) => sum + estimateStepBytes(step), 0);
     if (size <= limit.bytes && group.length <= limit.keys) appendSteps(group, size);
     else {
-      currentTxnBytes = Infinity; // start a new transaction, so that the group's first part is as large as possible
+      // Start a new transaction, so that the group's first part is as large as possible.
+      currentTxnBytes = Infinity;
       for (const step of group) appendSteps([step], estimateStepBytes(step));
     }
   }
   return transactions;
 }
 
-/** Estimates the bytes that an undo step adds to a transaction request. A Kubernetes object counts three conditions: on itself, on its owner, and on its owner's owner. */
+/**
+ * Estimates the bytes that an undo step adds to a transaction request. A Kubernetes object counts three
+ * conditions: on itself, on its owner, and on its owner's owner.
+ */
 function estimateStepBytes({ past, object }: UndoStep): number {
   return (
-    past.key.length + past.value.length + (object === undefined ? 1 : 3) * (past.key.length + CONDITION_OVERHEAD_BYTES)
+    past.key.length +
+    past.value.length +
+    (object === undefined ? 1 : 3) * (past.key.length + CONDITION_OVERHEAD_BYTES)
   );
 }

@@ -22,9 +22,9 @@ export function authCommand(): Command {
       ),
     )
     .addCommand(
-      authChangeCommand("replace-token-key", "Token key replaced", (auth) => auth.replaceTokenKey()).description(
-        "sign tokens with a new key; all tokens become invalid, and clients log in again",
-      ),
+      authChangeCommand("replace-token-key", "Token key replaced", (auth) =>
+        auth.replaceTokenKey(),
+      ).description("sign tokens with a new key; all tokens become invalid, and clients log in again"),
     )
     .addCommand(
       clusterCommand("status")
@@ -51,7 +51,10 @@ function authChangeCommand(
   });
 }
 
-/** Enables authentication. If that fails only because the user `root` lacks the role `root`, grants the role and tries again, as etcdctl does. */
+/**
+ * Enables authentication. If that fails only because the user `root` lacks the role `root`, grants the role
+ * and tries again, as etcdctl does.
+ */
 async function enableAuth(auth: ClusterAuth): Promise<void> {
   try {
     return await auth.enable();

@@ -151,7 +151,10 @@ export function rangeText({ start, end }: KeyRange): string {
   return isOpenEnded(end) ? `[${key}, <open ended>` : `[${key}, ${Buffer.from(end).toString()})`;
 }
 
-/** Formats the key range of a permission. Control characters are escaped. The exception is the zero byte that starts the range of all keys, because etcdctl prints that byte raw, and it is not user input. */
+/**
+ * Formats the key range of a permission. Control characters are escaped. The exception is the zero byte that
+ * starts the range of all keys, because etcdctl prints that byte raw, and it is not user input.
+ */
 function permissionLine(range: KeyRange): string {
   const text = rangeText(range) + prefixAnnotation(range);
   return text === "[\0, <open ended>" ? text : printable(text);

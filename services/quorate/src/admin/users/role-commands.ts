@@ -67,7 +67,13 @@ function grantPermissionCommand(dialect: Dialect): Command {
   )
     .option("--all", "with the key '' and --prefix: confirm that the role may use every key")
     .action(
-      async (role: string, accessText: string, key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags) => {
+      async (
+        role: string,
+        accessText: string,
+        key: Uint8Array,
+        end: Uint8Array | undefined,
+        flags: RangeFlags,
+      ) => {
         const access = parseAccess(accessText);
         if (dialect === "quorate" && key.length === 0 && flags.all !== true)
           throw usageError("The key is empty. To grant every key, give '' --prefix --all.");
@@ -105,7 +111,10 @@ function parseAccess(text: string): KeyAccess {
   throw usageError(`"${text}" is not one of ${ACCESS_TYPES.join(", ")}.`);
 }
 
-/** Returns the key range that a permission covers. As in etcdctl, an empty key means the key `\0`. With `--prefix` or `--from-key`, an empty key means all keys. */
+/**
+ * Returns the key range that a permission covers. As in etcdctl, an empty key means the key `\0`. With
+ * `--prefix` or `--from-key`, an empty key means all keys.
+ */
 function permittedRange(key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags): KeyRange {
   if (end !== undefined) return keyRange(key.length === 0 ? "\0" : key, flags, end);
   if (key.length > 0) return keyRange(key, flags);

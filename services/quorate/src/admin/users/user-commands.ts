@@ -68,8 +68,12 @@ function addUserCommand(): Command {
     readonly newUserPassword?: string;
     readonly noPassword?: boolean;
   }
-  const noPasswordOption = new Option("--no-password", "the user can log in only with a client certificate (mTLS)");
-  // Commander would treat `--no-password` as the negation of `--password`. But `--password` is unrelated: it is the password of the user who runs the command.
+  const noPasswordOption = new Option(
+    "--no-password",
+    "the user can log in only with a client certificate (mTLS)",
+  );
+  // Commander would treat `--no-password` as the negation of `--password`. But `--password` is unrelated: it
+  // is the password of the user who runs the command.
   noPasswordOption.negate = false;
   return interactiveOption(clusterCommand("add"))
     .description("add a user; the password is asked for if it is missing")
@@ -91,7 +95,8 @@ function addUserCommand(): Command {
     if (newUserPassword) return { user: userArgument, password: newUserPassword };
     const colonIndex = userArgument.indexOf(":");
     if (colonIndex === 0) throw usageError("There is no name before the colon.");
-    if (colonIndex > 0) return { user: userArgument.slice(0, colonIndex), password: userArgument.slice(colonIndex + 1) };
+    if (colonIndex > 0)
+      return { user: userArgument.slice(0, colonIndex), password: userArgument.slice(colonIndex + 1) };
     return { user: userArgument, password: await readNewPassword(userArgument, interactive) };
   }
 }
@@ -144,7 +149,8 @@ function interactiveOption(command: Command): Command {
 }
 
 /**
- * Reads the new password of a user. In interactive mode the password is typed twice. Otherwise it is the first line of standard input.
+ * Reads the new password of a user. In interactive mode the password is typed twice. Otherwise it is the
+ * first line of standard input.
  *
  * @throws {CommandError} The password is empty, the two typed passwords differ, or there is no terminal.
  */

@@ -6,13 +6,22 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { withClient } from "../../connection/connection";
 import { parseOutputFormat, textLines } from "../../output/output-format";
 
-/** The timeout for setting, moving or removing the witness. Testing the witness's new object store may take a minute. */
+/**
+ * The timeout for setting, moving or removing the witness. Testing the witness's new object store may take a
+ * minute.
+ */
 const CHANGE_TIMEOUT_MS = 90_000;
-/** How long the command waits for a witness change to take effect. The voters need only a few round trips to learn of the change and to read the witness's object in the new store. */
+/**
+ * How long the command waits for a witness change to take effect. The voters need only a few round trips to
+ * learn of the change and to read the witness's object in the new store.
+ */
 const EFFECT_TIMEOUT_MS = 5000;
 const POLL_INTERVAL_MS = 100;
 
-/** Builds `quorate witness`, which shows, sets, moves and removes the witness (an object store that breaks ties between two halves of the voters). */
+/**
+ * Builds `quorate witness`, which shows, sets, moves and removes the witness (an object store that breaks
+ * ties between two halves of the voters).
+ */
 export function witnessCommand(): Command {
   return (
     new Command("witness")

@@ -98,7 +98,11 @@ export function planNewCluster(
   if (request.updatesPeerUrls === true) {
     const update = { kind: "update", id: member.id, peerUrls: member.peerUrls } as const;
     entries.push(
-      createNextEntry(newClusterEntry, "configuration", encodeMembershipEntry({ changeId: 0n, change: update })),
+      createNextEntry(
+        newClusterEntry,
+        "configuration",
+        encodeMembershipEntry({ changeId: 0n, change: update }),
+      ),
     );
   }
   if (tokenKey !== undefined)

@@ -33,8 +33,17 @@ export async function stageInitialBackup(
   const memberId = givenIds?.memberId ?? members.find((initialMember) => initialMember.name === name)!.id;
   const identity: Identity = { name, memberId, clusterId, cluster, peers, origin: "founder", hasRun: true };
   await using backup = await openBackup(location, (text) => logger.warn(text));
-  const revisionToJumpAbove = options.keepRevisions === true ? undefined : highestRevisionIn(backup.manifests);
-  const restoredCluster = { cluster, clusterId, members, source, formerIds: [], bumpRevision: 0, jumpAbove: revisionToJumpAbove };
+  const revisionToJumpAbove =
+    options.keepRevisions === true ? undefined : highestRevisionIn(backup.manifests);
+  const restoredCluster = {
+    cluster,
+    clusterId,
+    members,
+    source,
+    formerIds: [],
+    bumpRevision: 0,
+    jumpAbove: revisionToJumpAbove,
+  };
   logger.warn("the new cluster begins with a backup, which this member restores now", { backup: id });
   await rm(directory, { recursive: true, force: true });
   const { hash } = await restoreMembers({

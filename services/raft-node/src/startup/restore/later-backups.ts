@@ -59,9 +59,15 @@ export async function checkInitialPlan(
   });
   if (areAllBackupsIgnored({ kind: "listed", last: lastBackup, listedAt: Date.now() }, ignoreBackupsUntil))
     return "allowed";
-  const refusal = { kind: "old-initial-backup", backupId: listedIdOf(plan.point), last: lastBackup! } as const;
+  const refusal = {
+    kind: "old-initial-backup",
+    backupId: listedIdOf(plan.point),
+    last: lastBackup!,
+  } as const;
   if (newestRestore instanceof NoSuchBackupError) return { ...refusal, doubt: newestRestore.message };
-  return isSameState(newestRestore.plan, plan) ? "allowed" : { ...refusal, newest: listedIdOf(newestRestore.plan.point) };
+  return isSameState(newestRestore.plan, plan)
+    ? "allowed"
+    : { ...refusal, newest: listedIdOf(newestRestore.plan.point) };
 }
 
 function isSameState(a: RestorePlan, b: RestorePlan): boolean {

@@ -40,7 +40,15 @@ export async function createLogAfterState(
   ]);
   using anchor = SlottedAnchor.open(new AnchorFile(join(directory, ANCHOR_FILE)));
   const { incarnation } = log.start;
-  anchor.write({ clusterId, memberId, incarnation, term: lastEntry.term, vote: undefined, last: lastEntry, chain: seed });
+  anchor.write({
+    clusterId,
+    memberId,
+    incarnation,
+    term: lastEntry.term,
+    vote: undefined,
+    last: lastEntry,
+    chain: seed,
+  });
   log.markAnchored();
 }
 
@@ -65,7 +73,16 @@ export interface ContinuedCluster {
 
 /** Creates the log and the record of a member whose state is in `directory` already. */
 export async function continueCluster(directory: string, continuedCluster: ContinuedCluster): Promise<void> {
-  const { cluster, clusterId, memberName, directoryId, directories, configuration, at: lastAppliedEntry, seed } = continuedCluster;
+  const {
+    cluster,
+    clusterId,
+    memberName,
+    directoryId,
+    directories,
+    configuration,
+    at: lastAppliedEntry,
+    seed,
+  } = continuedCluster;
   const memberId = continuedCluster.memberId as MemberId;
   const identity = { clusterId, clusterName: cluster, memberId, memberName, directoryId };
   await createLogAfterState(directory, { identity, configuration, at: lastAppliedEntry, seed });

@@ -128,7 +128,9 @@ export function readCopyContents(
     fromRevision: fromIndex === undefined ? undefined : estimateFirstRevision(fromIndex, log, position),
     position,
     membership,
-    isLearner: [committedMembership, membership].every((candidateMembership) => isLearner(candidateMembership, log.start.identity.memberId)),
+    isLearner: [committedMembership, membership].every((candidateMembership) =>
+      isLearner(candidateMembership, log.start.identity.memberId),
+    ),
     isLogShort: lastLogPosition(log.start).at.index < position.index,
     ...(fork && { sinceFork: findWritesSinceFork(fork, log) }),
     recentChanges: () => hashRecentChanges(state.store, position),
@@ -155,7 +157,9 @@ async function copyDatabase(from: string, to: string): Promise<void> {
   await mkdir(to, { recursive: true, mode: 0o700 });
   for (const name of await readdir(from)) {
     const paths = [join(from, name), join(to, name)] as const;
-    await (IMMUTABLE_FILE_PATTERN.test(name) ? link(...paths).catch(() => copyFile(...paths)) : copyFile(...paths));
+    await (IMMUTABLE_FILE_PATTERN.test(name)
+      ? link(...paths).catch(() => copyFile(...paths))
+      : copyFile(...paths));
   }
 }
 
@@ -189,7 +193,10 @@ function findWritesSinceFork(fork: LogEnd, log: LogStorage): WritesSinceFork {
   let writes: WritesSinceFork["writes"];
   let lastWrite: LogEnd | undefined;
   for (let to = lastIndex; to > compacted.index; to = (to - READ_BATCH_ENTRIES) as LogIndex)
-    for (const entry of readEntries(Math.max(compacted.index, to - READ_BATCH_ENTRIES) + 1, to).toReversed()) {
+    for (const entry of readEntries(
+      Math.max(compacted.index, to - READ_BATCH_ENTRIES) + 1,
+      to,
+    ).toReversed()) {
       if (compareLogEnds(entry, fork) <= 0) return { lacksFork, writes, lastWrite };
       for (const { kind } of decodeCommittedEntry(entry).commands.filter(isClientWrite)) {
         lastWrite ??= { term: entry.term, index: entry.index };

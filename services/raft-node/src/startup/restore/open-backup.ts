@@ -84,7 +84,8 @@ async function findBackup(id: string, store: BlobStore, key: BackupKey | undefin
         throw error;
     }
     const lastBackupId = [...chainLinksById(manifests).keys()].at(-1);
-    if (lastBackupId !== undefined) newestBackupHints.push(`The newest one of ${cluster} is ${lastBackupId}.`);
+    if (lastBackupId !== undefined)
+      newestBackupHints.push(`The newest one of ${cluster} is ${lastBackupId}.`);
   }
   // A segment of a continuous backup that was merged into a larger one is identified only by its time in
   // seconds and its revision. A backup of another cluster may match these too.
