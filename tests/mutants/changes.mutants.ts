@@ -18,7 +18,7 @@ export const CHANGES_MUTANTS: readonly Mutant[] = [
     name: "changes-undo-blames-old-manager",
     breaks: "nobody is named for a write that brings old managedFields back",
     file: "libs/kubernetes/src/comparing/writer.ts",
-    find: "(entryTime(entry) ?? Infinity) >= notBefore",
+    find: "(entryTime(entry) ?? Infinity) >= earliestWriteTime",
     replace: "entry !== null",
     ...LIBRARY,
   },

@@ -24,8 +24,8 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     name: "lease-not-refreshed-by-new-leader",
     breaks: "a new leader gives every lease its full time and an election timeout",
     file: "libs/lease/src/lessor.ts",
-    find: "ordered.map((record) => startTime + secondsLeft(record) * 1000),",
-    replace: "ordered.map((record) => startTime + secondsLeft(record) * 100),",
+    find: "recordsByTimeLeft.map((record) => startTime + secondsLeft(record) * 1000),",
+    replace: "recordsByTimeLeft.map((record) => startTime + secondsLeft(record) * 100),",
     suites: LEASE,
   },
   {
@@ -49,7 +49,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     name: "keepalive-by-deposed-leader",
     breaks: "a leader confirms a renewal only after a quorum has confirmed that it leads",
     file: "services/raft-node/src/consensus/raft-actor.ts",
-    find: 'raft.step({ kind: "read-index", id: this.#reads.openConfirmation(settled) });',
+    find: 'raft.step({ kind: "read-index", id: this.#reads.registerReadIndexRequest(settled) });',
     replace: "settled(status.commit);",
     suites: ["simulation", "unit:raft-node/raft-actor"],
   },
@@ -90,9 +90,9 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     name: "lease-keys-in-many-revisions",
     breaks: "the keys of a lease vanish at one revision",
     file: "libs/state-machine/src/lease-commands.ts",
-    find: "for (const names of leases.detachAllKeys(id)) session.deleteKeys(names);",
+    find: "for (const keyPage of leases.detachAllKeys(id)) session.deleteKeys(keyPage);",
     replace:
-      "for (const key of [...leases.detachAllKeys(id)].flat()) {\n    session.deleteKeys([key]);\n    session.end();\n  }",
+      "for (const key of [...leases.detachAllKeys(id)].flat()) {\n    session.deleteKeys([key]);\n    session.endCommand();\n  }",
     suites: ["simulation", "unit:state-machine/lease-commands"],
   },
   {

@@ -5,26 +5,27 @@ const VARIANTS: readonly Mutant[] = [
     name: "missing-object-is-open",
     breaks: "a missing object grants nothing",
     file: "libs/raft/src/member/witness.ts",
-    find: "if (tracked === undefined) return false;",
+    find: "if (witnessObject === undefined) return false;",
     replace:
-      'if (tracked === undefined) return false; if (state.kind === "missing") state = { kind: "claimed", half: [this.options.memberId] };',
+      'if (witnessObject === undefined) return false; if (state.kind === "missing") state = { kind: "claimed", half: [this.options.memberId] };',
     suites: ["simulation", "search"],
   },
   {
     name: "unanswered-claim-is-won",
     breaks: "only the store confirms a claim",
     file: "libs/raft/src/member/witness.ts",
-    find: "if (tracked === undefined) return false;",
+    find: "if (witnessObject === undefined) return false;",
     replace:
-      'if (tracked === undefined) return false; if (state.kind === "unknown") state = { kind: "claimed", half: [this.options.memberId] };',
+      'if (witnessObject === undefined) return false; if (state.kind === "unknown") state = { kind: "claimed", half: [this.options.memberId] };',
     suites: ["simulation", "search"],
   },
   {
     name: "reads-while-claiming",
     breaks: "a leader confirms no read while it waits for its claim",
     file: "libs/raft/src/roles/leader.ts",
-    find: "this.#reads.confirm(this.#tracker.quorumRound());",
-    replace: "this.#reads.confirm(this.witnessPolicy?.awaitsClaim ? Infinity : this.#tracker.quorumRound());",
+    find: "this.#readIndexQueue.confirm(this.#tracker.quorumRound());",
+    replace:
+      "this.#readIndexQueue.confirm(this.witnessPolicy?.awaitsClaim ? Infinity : this.#tracker.quorumRound());",
     suites: ["simulation", "search"],
   },
   {
@@ -33,7 +34,7 @@ const VARIANTS: readonly Mutant[] = [
     file: "libs/raft/src/configuration/change.ts",
     find: 'if (oldWitnessKey === newWitnessKey) return failure("object-in-use");',
     replace:
-      'if (change.kind === "switch") return withWitnessKeys({ ...next, outgoing: [] }, newWitnessKey);',
+      'if (change.kind === "switch") return withWitnessKeys({ ...nextConfiguration, outgoing: [] }, newWitnessKey);',
     suites: ["simulation", "core-random"],
   },
   {
@@ -42,7 +43,7 @@ const VARIANTS: readonly Mutant[] = [
     file: "libs/raft/src/configuration/change.ts",
     find: 'if (oldWitnessKey === newWitnessKey) return failure("object-in-use");',
     replace:
-      'if (change.kind === "add-voter" || change.kind === "promote") return withWitnessKeys(next, newWitnessKey);',
+      'if (change.kind === "add-voter" || change.kind === "promote") return withWitnessKeys(nextConfiguration, newWitnessKey);',
     suites: ["simulation", "core-random"],
   },
   {
@@ -68,22 +69,23 @@ const VARIANTS: readonly Mutant[] = [
     file: "libs/raft/src/member/witness.ts",
     find: "for (const { object: witnessKey, voters } of voterSetsOf(this.member.configuration)) {",
     replace:
-      "const { incomingObject, outgoingObject } = this.member.configuration;\n      if (outgoingObject && this.#claims.has(incomingObject)) this.#claims.set(outgoingObject, this.#claims.get(incomingObject));\n      for (const { object: witnessKey, voters } of voterSetsOf(this.member.configuration).slice(-1)) {",
+      "const { incomingObject, outgoingObject } = this.member.configuration;\n      if (outgoingObject && this.#confirmedClaims.has(incomingObject)) this.#confirmedClaims.set(outgoingObject, this.#confirmedClaims.get(incomingObject));\n      for (const { object: witnessKey, voters } of voterSetsOf(this.member.configuration).slice(-1)) {",
     suites: ["simulation"],
   },
   {
     name: "any-half-counts",
     breaks: "only the half that has claimed is a quorum",
     file: "libs/quorum/src/quorum.ts",
-    find: "const votes = half.map((member) => voteOf(member));",
-    replace: 'if (voters.filter(voteOf).length >= half.length) return "won"; const votes = half.map(voteOf);',
+    find: "const votes = claimingHalf.map((member) => voteOf(member));",
+    replace:
+      'if (voters.filter(voteOf).length >= claimingHalf.length) return "won"; const votes = claimingHalf.map(voteOf);',
     suites: ["simulation", "search"],
   },
   {
     name: "odd-set-has-object",
     breaks: "an odd set leaves the witness idle",
     file: "libs/raft/src/configuration/change.ts",
-    find: "next.incoming.length % 2 === 0 ? witnessKey : undefined",
+    find: "nextConfiguration.incoming.length % 2 === 0 ? witnessKey : undefined",
     replace: "witnessKey",
     suites: ["unit:raft/change.spec"],
     unsimulated: "a leader requests no object for an odd set, so this second guard is never reached",
@@ -92,8 +94,8 @@ const VARIANTS: readonly Mutant[] = [
     name: "odd-set-gets-object",
     breaks: "an odd set has no object to claim",
     file: "libs/raft/src/configuration/change.ts",
-    find: "next.incoming.length % 2 === 0 ? witnessKey : undefined",
-    replace: 'next.incoming.length % 2 === 0 ? witnessKey : oldWitnessKey?.concat("-odd")',
+    find: "nextConfiguration.incoming.length % 2 === 0 ? witnessKey : undefined",
+    replace: 'nextConfiguration.incoming.length % 2 === 0 ? witnessKey : oldWitnessKey?.concat("-odd")',
     suites: ["simulation"],
   },
   {
@@ -108,7 +110,7 @@ const VARIANTS: readonly Mutant[] = [
     name: "commit-of-change-not-durable",
     breaks: "no member starts with voters that it has left behind",
     file: "libs/raft/src/log/raft-log.ts",
-    find: "if (change !== undefined) this.#persistence.persistCommit(change);",
+    find: "if (configurationIndex !== undefined) this.#persistence.persistCommit(configurationIndex);",
     replace: "",
     suites: ["simulation", "core-random"],
   },
@@ -116,8 +118,8 @@ const VARIANTS: readonly Mutant[] = [
     name: "claims-in-outdated-configuration",
     breaks: "no member claims the object of voters that are two changes old",
     file: "libs/raft/src/member/member.ts",
-    find: "return this.mayLead && this.#knowsVoters;",
-    replace: "return this.mayLead && (this.#knowsVoters || this.witness.isInUse);",
+    find: "return this.mayLead && this.#hasRecentConfiguration;",
+    replace: "return this.mayLead && (this.#hasRecentConfiguration || this.witness.isInUse);",
     suites: ["simulation", "core-random"],
   },
   {
@@ -185,7 +187,7 @@ const VARIANTS: readonly Mutant[] = [
     file: "services/raft-node/src/witness/witness-changes.ts",
     find: "const isRequestedMove = address !== this.address;",
     replace:
-      'const isRequestedMove = address !== this.address;\n      if (!needsTest && needsObject) {\n        const reopen = (store, name) => store.delete(name).then(() => store.create(name));\n        return await this.dependencies.stores.useObject(membership().configuration.incomingObject, reopen).then(() => "done");\n      }',
+      'const isRequestedMove = address !== this.address;\n      if (!needsStoreTest && needsObject) {\n        const reopen = (store, name) => store.delete(name).then(() => store.create(name));\n        return await this.dependencies.stores.useObject(membership().configuration.incomingObject, reopen).then(() => "done");\n      }',
     suites: ["simulation"],
   },
 ];
