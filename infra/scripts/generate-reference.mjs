@@ -300,7 +300,7 @@ function nodeMetrics() {
   const self = memberId(1);
   const peer = memberId(2);
   const traffic = new PeerTraffic();
-  traffic.of(peer);
+  traffic.countsFor(peer);
   const meters = new ThreadMeters();
   meters.keysCounted({ keyCount: 1, liveBytes: 1 });
   const clock = new VirtualTime();

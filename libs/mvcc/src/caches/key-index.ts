@@ -47,7 +47,7 @@ export class KeyIndex {
   /** The length of the common prefix of the two keys in the last comparison. */
   #commonPrefixLength = 0;
 
-  /** @param pageKeysMax The maximum number of keys in a page. At least 4. */
+  /** @param pageKeys The maximum number of keys in a page. At least 4. */
   constructor(
     private readonly slabs: Slabs,
     private readonly pageKeys: number,

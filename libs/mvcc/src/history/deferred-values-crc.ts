@@ -55,7 +55,7 @@ export class DeferredValuesCrc implements Disposable {
 
   /**
    * True if the maximum number of large values is waiting to be read. The caller must then call
-   * `processPendingChunk` until `hasPendingChunks` is false.
+   * `catchUp` until `hasPendingChunks` is false.
    */
   get isFull(): boolean {
     return this.#chunks.length >= this.chunksMax;

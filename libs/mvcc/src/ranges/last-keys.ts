@@ -25,7 +25,7 @@ export function lastKeys(
   return { revision: currentRevision, kvs, more: count > request.limit, count };
 }
 
-/** Like {@link readLastKeys}, but doesn't read large values. */
+/** Like {@link lastKeys}, but doesn't read large values. */
 export function lastVersions(
   view: ReadView,
   request: RangeRequest,

@@ -114,7 +114,7 @@ function formatAncestorsTag(ancestors: readonly Ancestor[]): string {
   return `.after-${ancestors.map(({ clusterId }) => hexId(clusterId)).join("_")}.forks1-${details.join("_")}.`;
 }
 
-/** The reverse of `ancestorsTag`. */
+/** The reverse of `formatAncestorsTag`. */
 function parseAncestorsTag(serverName: string): Ancestor[] {
   const [, ids, details = ""] = ANCESTORS_TAG.exec(serverName) ?? [];
   return (ids?.split("_") ?? []).map((id, position) => {
