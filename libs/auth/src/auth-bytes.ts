@@ -9,11 +9,14 @@ import type { Access, KeyPermission, Role, User } from "./types";
 interface StoredAuth {
   readonly format: number;
   readonly enabled: boolean;
+  /** The auth revision, which counts the changes of users and roles. */
   readonly revision: number;
+  /** The key with which gateways sign tokens, in hexadecimal. */
   readonly tokenKey: string;
   readonly users: readonly User[];
   readonly roles: readonly {
     readonly name: string;
+    /** Each permission is a tuple of the access, the key and, for a range of keys, the range end. */
     readonly permissions: readonly (readonly [Access, string] | readonly [Access, string, string])[];
   }[];
 }

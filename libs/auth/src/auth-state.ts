@@ -16,10 +16,7 @@ import {
  */
 export interface AuthState {
   readonly isEnabled: boolean;
-  /**
-   * The auth revision. It grows with each change of users and roles, when authentication is turned off, and
-   * when the token key is replaced.
-   */
+  /** The auth revision. It grows when a user or role changes, when authentication is turned off, and when the token key is replaced. */
   readonly revision: number;
   /**
    * The key, in hexadecimal, with which gateways sign tokens. The key is empty until authentication is first
@@ -118,8 +115,7 @@ function setTokenKey(
 ): AuthChange {
   if (!state.isEnabled) return undefined;
   if (!replaces) return state.tokenKey === "" ? { tokenKey } : undefined;
-  // Members reject a token that is older than its user's `since` revision or than the auth revision. Raising
-  // both invalidates old tokens, even at gateways that still have the old signing key.
+  // Members reject a token that is older than the auth revision, or older than its user's `since` (the revision from which the user's tokens are valid). Raising both revisions invalidates the old tokens, even at gateways that still have the old signing key.
   const revision = state.revision + 1;
   const users = [...state.users].map(([name, user]) => [name, { ...user, since: revision }] as const);
   return { tokenKey, revision, users: new Map(users) };
@@ -182,7 +178,7 @@ function changeRole(
   if (role === undefined) return "role-not-found";
   switch (command.action) {
     case "role-delete": {
-      const users = [...state.users].map(([key, user]) => [key, withoutRole(user, name)] as const);
+      const users = [...state.users].map(([userName, user]) => [userName, withoutRole(user, name)] as const);
       return {
         revision: state.revision + 1,
         roles: copyWithoutEntry(state.roles, name),
@@ -220,7 +216,7 @@ function withoutRole(user: User, role: string): User {
 }
 
 function copyWithoutEntry<Entry>(map: ReadonlyMap<string, Entry>, name: string): ReadonlyMap<string, Entry> {
-  return new Map([...map].filter(([other]) => other !== name));
+  return new Map([...map].filter(([entryName]) => entryName !== name));
 }
 
 function sortedByName<Entry>(map: ReadonlyMap<string, Entry>): ReadonlyMap<string, Entry> {

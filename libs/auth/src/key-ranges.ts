@@ -32,8 +32,8 @@ export class KeyRanges {
       if (compareBytes(this.#intervals[middle]!.start, requestedInterval.start) <= 0) low = middle + 1;
       else high = middle;
     }
-    const candidate = this.#intervals[low - 1];
-    return candidate !== undefined && compareEnds(requestedInterval.end, candidate.end) <= 0;
+    const precedingInterval = this.#intervals[low - 1];
+    return precedingInterval !== undefined && compareEnds(requestedInterval.end, precedingInterval.end) <= 0;
   }
 }
 

@@ -12,10 +12,7 @@ interface WatchLogin {
    * `undefined` if a client certificate identifies the user.
    */
   readonly since: number | undefined;
-  /**
-   * The auth revision at the last permission check. `undefined` for etcd's "simple" tokens: such a token is
-   * tied to the password, so a password change ends its watches.
-   */
+  /** The auth revision at the last permission check. It is `undefined` for etcd's "simple" tokens. Such a token is tied to the password, so a password change ends its watches. */
   readonly checkedRevision: number | undefined;
 }
 
@@ -25,6 +22,7 @@ interface WatchLogin {
  * the read permission.
  */
 export class WatchRights {
+  /** The login that was recorded for the stream's watches. `undefined` until a watch is checked while authentication is on. */
   #login: WatchLogin | undefined;
 
   /**
@@ -43,20 +41,17 @@ export class WatchRights {
     return typeof caller === "string" ? undefined : caller.user;
   }
 
-  /**
-   * Checks that the sender may start to watch all of these ranges, and returns the error code if not.
-   * `access` must be as fresh as a linearizable read.
-   */
+  /** Checks that the stream's caller may start to watch all of these ranges, and returns the error code if not. The users and roles in `access` must be as up to date as a linearizable read. */
   checkNewWatch(access: AccessControl, ranges: readonly KeyRange[]): AccessErrorCode | undefined {
     const { state } = access;
     if (!state.isEnabled) return undefined;
     const caller = this.identifyCaller(access);
     if (typeof caller === "string") return caller;
     const usesCertificate = caller.since === undefined && caller.revision === undefined;
-    const since = usesCertificate ? undefined : state.users.get(caller.user)?.since;
+    const passwordRevision = usesCertificate ? undefined : state.users.get(caller.user)?.since;
     this.#login = {
       user: caller.user,
-      since,
+      since: passwordRevision,
       checkedRevision: caller.since === undefined ? state.revision : undefined,
     };
     return checkReadRanges(access, caller, ranges);

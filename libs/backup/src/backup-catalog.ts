@@ -11,6 +11,7 @@ type BackupProblem = RepositoryProblem<BackupRecord>;
 interface CatalogEntry {
   /** The backup's metadata, or `undefined` if its manifest can't be read. */
   readonly record: BackupRecord | undefined;
+  /** Why the backup can't be used, if it has a problem. */
   readonly problem?: BackupProblem | undefined;
   /**
    * A fingerprint of the backup's blobs in the last listing. `undefined` for a backup that this process wrote
@@ -24,10 +25,13 @@ interface CatalogEntry {
 /** The views that are computed from the catalog's entries, and cached until an entry changes. */
 interface CatalogViews {
   readonly histories: readonly History<BackupRecord>[];
+  /** Like `histories`, but including the backups that are encrypted with other keys. Computed on first use. */
   historiesIncludingOtherKeys?: readonly History<BackupRecord>[];
+  /** The backup history of the cluster that this agent backs up. */
   readonly ownHistory: History<BackupRecord> | undefined;
   readonly backups: readonly BackupRecord[];
   readonly newestRestorable: BackupRecord | undefined;
+  /** The segments that a merged backup has replaced. */
   readonly mergedSegments: ReadonlySet<BackupRecord>;
   readonly problems: readonly BackupProblem[];
 }
@@ -42,6 +46,7 @@ export class BackupCatalog {
   #runningCluster: RunningCluster | undefined;
   #isLoaded = false;
   #cachedViews: CatalogViews | undefined;
+  /** Settles when the most recently queued refresh has ended. The next refresh waits for this promise. */
   #lastRefresh: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly dependencies: { readonly repository: BackupRepository }) {}
@@ -60,11 +65,7 @@ export class BackupCatalog {
     return this.#views.histories;
   }
 
-  /**
-   * Like `histories`, but includes the backups that are encrypted with other keys. Such backups can reveal
-   * that an unrelated cluster uses the same target, or that the cluster was rolled back before a key
-   * rotation.
-   */
+  /** Like `histories`, but includes the backups that are encrypted with other keys. Such backups can reveal that an unrelated cluster uses the same target. They can also reveal a rollback of this cluster that happened before the encryption key was rotated. */
   get historiesIncludingOtherKeys(): readonly History<BackupRecord>[] {
     const views = this.#views;
     const backupsWithOtherKeys = views.problems.flatMap(({ unverified }) => unverified ?? []);
@@ -115,8 +116,7 @@ export class BackupCatalog {
   /**
    * Lists the backup target, to find backups that other processes have added, changed or removed.
    *
-   * @param retriesUnreadable Whether to reread the backups that the store refused to deliver before. A
-   *   listing may not show that the cause is gone.
+   * @param retriesUnreadable Whether to read again the backups that the store refused to deliver. The cause of a refusal may be gone even though the listing looks the same.
    * @returns The problems that are new.
    * @throws {BlobStoreError}
    */
@@ -167,8 +167,7 @@ export class BackupCatalog {
   }
 
   async #refresh(retriesUnreadable: boolean): Promise<readonly BackupProblem[]> {
-    // Only backups known before the listing may be dropped. A backup that this process adds during the
-    // listing may be missing from it.
+    // Remember which backups are known before the listing starts. Only these may be dropped if the listing lacks them. A backup that this process adds during the listing may be missing from the listing, but still exists.
     const idsBeforeListing = [...this.#entries.keys()];
     const isCachedAndUnchanged = (id: string, listedBackup: ListedBackup): boolean => {
       const entry = this.#entries.get(id);

@@ -79,10 +79,10 @@ export class BackupKey {
       .map((line) => Buffer.from(line, "hex"));
     if (currentKeyBytes === undefined) {
       const fileKind = detectFileKind(content);
-      const verbPhrase = fileKind === undefined ? "holds" : `is ${fileKind}, and holds`;
+      const startOfComplaint = fileKind === undefined ? "holds" : `is ${fileKind}, and holds`;
       throw new KeyFileError(
         path,
-        `it ${verbPhrase} neither 32 bytes nor a line of 64 hexadecimal digits: openssl rand -hex 32 makes one`,
+        `it ${startOfComplaint} neither 32 bytes nor a line of 64 hexadecimal digits: openssl rand -hex 32 makes one`,
       );
     }
     // Malformed lines are errors. If a mistyped new key in the first line were skipped, new backups would

@@ -29,10 +29,7 @@ export interface ListedBackup
 /** A directory with segments of a continuous backup, as a listing shows it. See `segment-directories.ts`. */
 export interface ListedDirectory {
   readonly name: string;
-  /**
-   * The directory's marker blobs. The markers that flag the directory as open come first, followed by the
-   * floor markers, which record its lowest sequence number.
-   */
+  /** The directory's marker blobs, whose names carry information. First come the "open" markers, which say that the directory may hold backups. Then come the "floor" markers, which record the lowest sequence number still in use. */
   readonly markers: readonly BlobInfo[];
   /** The lowest sequence number that a backup in this directory can still have. */
   readonly floor: number;
@@ -60,8 +57,7 @@ export async function listCluster(store: BlobStore, cluster: string): Promise<Cl
     getOrCreateMarkerList(refusal.blob),
   ))
     getOrCreateMarkerList(blob.name).push(blob);
-  // In a store without delete markers a full listing is cheap, and finds a directory even if its marker blobs
-  // are lost.
+  // Some stores keep no delete markers (S3's tombstones for deleted objects). There a listing of all segments is cheap. Such a listing also finds a segment directory whose "open" marker blobs are lost.
   if (store.hasNoDeleteMarkers === true)
     for await (const { name } of store.list(`${cluster}/${SEGMENTS_DIRECTORY}/`, (refusal) =>
       getOrCreateMarkerList(refusal.blob),
@@ -161,7 +157,7 @@ export async function listClusterNames(
   onSkipped: (reason: string) => void = () => undefined,
 ): Promise<readonly string[]> {
   const clusters = new Set<string>();
-  const unlistedDirectories = new Set<string>();
+  const directoriesToList = new Set<string>();
   const unreadableErrors: BlobUnreadableError[] = [];
   const onUnreadable = (error: BlobUnreadableError): void => {
     const { blob } = error;
@@ -170,13 +166,13 @@ export async function listClusterNames(
     else if (!blob.includes("/")) unreadableErrors.push(error);
   };
   for await (const { name } of store.list("", onUnreadable, {
-    onDirectory: (directory) => unlistedDirectories.add(directory),
+    onDirectory: (directory) => directoriesToList.add(directory),
   })) {
     const parsedName = parseBackupName(name);
     if (parsedName?.part === "manifest") clusters.add(parsedName.cluster);
   }
   await inParallel(
-    [...unlistedDirectories].filter((directory) => CLUSTER_NAME_PATTERN.test(directory)),
+    [...directoriesToList].filter((directory) => CLUSTER_NAME_PATTERN.test(directory)),
     async (directory) => {
       const { backups } = await listCluster(store, directory);
       if (backups.values().some(({ manifest }) => manifest !== undefined)) clusters.add(directory);

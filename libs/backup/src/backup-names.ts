@@ -1,10 +1,10 @@
 /**
- * The names of a cluster's blobs. `segment-directories.ts` explains the directories.
+ * The names of a cluster's blobs. FOLDER is a directory of segments (see `segment-directories.ts`), and NNNN is a sequence number in that directory.
  *
- *   CLUSTER/ID/PART                     a backup that stays until retention removes it
- *   CLUSTER/pieces/FOLDER/NNNN-ID/PART  a backup that waits for a merge
- *   CLUSTER/pieces/FOLDER/floor-NNNN    the directory has no backup with a lower number any more
- *   CLUSTER/open/FOLDER/1 and 2         the directory may have backups
+ * - `CLUSTER/ID/PART`: a blob of a backup that stays until retention removes it.
+ * - `CLUSTER/pieces/FOLDER/NNNN-ID/PART`: a blob of a backup that waits for a merge.
+ * - `CLUSTER/pieces/FOLDER/floor-NNNN`: a marker that says that FOLDER has no backup below NNNN any more.
+ * - `CLUSTER/open/FOLDER/1` and `2`: markers that say that FOLDER may have backups.
  */
 import { isBackupId } from "./manifest";
 
@@ -17,8 +17,10 @@ export type BackupPart = (typeof BACKUP_PARTS)[number];
  * permanent backups, and skips the directory `pieces` with the continuous-backup segments.
  */
 export const BACKUP_ID_PREFIXES = ["1", "2"];
+/** The directory of the "open" marker blobs. Each marker names a segment directory that may hold backups. */
 export const OPEN_MARKERS_DIRECTORY = "open";
 export const SEGMENTS_DIRECTORY = "pieces";
+/** Begins the name of a marker blob that records the lowest sequence number still in use in a segment directory. */
 export const FLOOR_MARKER_PREFIX = "floor-";
 
 const SEQUENCE_NUMBER_DIGITS = 4;
@@ -32,6 +34,7 @@ export interface BackupName {
   readonly path: string;
   /** The backup's sequence number, if the backup is in a directory of continuous-backup segments. */
   readonly number: number | undefined;
+  /** Which blob of the backup the name refers to. `undefined` for the name of the backup's directory. */
   readonly part: BackupPart | undefined;
 }
 

@@ -4,6 +4,7 @@ import type { BackupRecord } from "./manifest";
 export interface ClockJump<B> {
   /** The backup that was made first, but has the later timestamp. */
   readonly before: B;
+  /** The backup that was made second, but has the earlier timestamp. */
   readonly after: B;
 }
 

@@ -77,19 +77,13 @@ export interface RepositoryContents {
    * or has lost its manifest.
    */
   readonly unfinished: readonly string[];
-  /**
-   * The directories for continuous-backup segments that have an "open" marker blob, but show no sign of ever
-   * having held a segment.
-   */
+  /** The names of segment directories that seem never to have held a segment, although a marker blob lists them as open (possibly holding segments). */
   readonly emptyDirectories?: readonly string[] | undefined;
 }
 
 /** Options for storing a backup. */
 export interface StorageOptions {
-  /**
-   * Skips reading a small backup back, so that it takes only two requests. The caller must verify it later.
-   * Implies `awaitsMerge`.
-   */
+  /** Set if the backup must be stored quickly. A small backup is then not read back for verification, so storing it takes only two requests. The caller must verify the backup later. Implies `awaitsMerge`. */
   readonly isUrgent?: boolean;
   /**
    * The backup will soon be merged and removed, so it goes into a directory for continuous-backup segments.
@@ -108,10 +102,7 @@ interface LoadResult {
   readonly problem?: RepositoryProblem | undefined;
 }
 
-/**
- * Urgent backups normally skip verification by reading back. An urgent backup above this size is verified all
- * the same, because it is late anyway.
- */
+/** The maximum size of an urgent backup that is stored without being read back for verification. A larger urgent backup is verified, because it is late anyway. */
 const URGENT_BYTES_MAX = 16 * 1024 * 1024;
 /** Progress is reported each time this many bytes of rows have been processed. */
 const PROGRESS_INTERVAL_BYTES = 1024 * 1024;
@@ -154,18 +145,18 @@ export class BackupRepository {
    * @throws {BackupCorruptError} The data that was read back differs.
    */
   async write(
-    { awaitsMerge, ...head }: BackupHead & StorageOptions,
+    { awaitsMerge, ...initialFields }: BackupHead & StorageOptions,
     chunks: AsyncIterable<Uint8Array>,
     getFinalFields: () => Promise<BackupEnd> | BackupEnd,
     onProgress: (progress: RepositoryProgress) => void = () => undefined,
   ): Promise<Manifest> {
-    const { id } = head;
+    const { id } = initialFields;
     if (!BACKUP_ID_PREFIXES.includes(id[0]!))
       throw new BackupCorruptError(id, "the clock is past the year 2999");
-    if (!(awaitsMerge ?? head.isUrgent))
-      return await this.#write({ ...head, path: undefined }, chunks, getFinalFields, onProgress);
-    return await this.#segmentDirectories.add(head, (path) =>
-      this.#write({ ...head, path }, chunks, getFinalFields, onProgress).catch((error: unknown) => {
+    if (!(awaitsMerge ?? initialFields.isUrgent))
+      return await this.#write({ ...initialFields, path: undefined }, chunks, getFinalFields, onProgress);
+    return await this.#segmentDirectories.add(initialFields, (path) =>
+      this.#write({ ...initialFields, path }, chunks, getFinalFields, onProgress).catch((error: unknown) => {
         this.#lastFailedWrite = { id, path };
         throw error;
       }),
@@ -173,13 +164,13 @@ export class BackupRepository {
   }
 
   async #write(
-    { isUrgent = false, encryption, ...head }: BackupHead & StorageOptions & BackupRef,
+    { isUrgent = false, encryption, ...initialFields }: BackupHead & StorageOptions & BackupRef,
     chunks: AsyncIterable<Uint8Array>,
     getFinalFields: () => Promise<BackupEnd> | BackupEnd,
     onProgress: (progress: RepositoryProgress) => void,
   ): Promise<Manifest> {
     const { store } = this.dependencies;
-    const { id, path } = head;
+    const { id, path } = initialFields;
     const key = keyOfBackup({ id, encryption }, this.key);
     const reportWritten = (): void => onProgress({ phase: "write", bytes: hashingStream.bytes });
     // With a low rate limit, minutes can pass until the first frames are stored. Progress is therefore also
@@ -188,9 +179,9 @@ export class BackupRepository {
       encodeData({ id, key }, withProgress(chunks, reportWritten)),
       reportWritten,
     );
-    await store.write(this.#blobName(head, "data"), hashingStream, { isUrgent });
+    await store.write(this.#blobName(initialFields, "data"), hashingStream, { isUrgent });
     const manifest: Manifest = {
-      ...head,
+      ...initialFields,
       ...(await getFinalFields()),
       formatVersion: BACKUP_FORMAT,
       path,
@@ -205,7 +196,7 @@ export class BackupRepository {
     decodeManifest(id, encodedManifest, key);
     if (!isUrgent || hashingStream.bytes > URGENT_BYTES_MAX)
       await this.verify(manifest, (bytes) => onProgress({ phase: "verify", bytes }));
-    await store.write(this.#blobName(head, "manifest"), toAsyncIterable([encodedManifest]), { isUrgent });
+    await store.write(this.#blobName(initialFields, "manifest"), toAsyncIterable([encodedManifest]), { isUrgent });
     return manifest;
   }
 
@@ -260,28 +251,27 @@ export class BackupRepository {
    */
   async loadAll(
     wantsTimestamps: WantsTimestamps,
-    isKnown: (id: string, listed: ListedBackup) => boolean = () => false,
+    isKnown: (id: string, listedBackup: ListedBackup) => boolean = () => false,
   ): Promise<RepositoryContents & { readonly listing: ReadonlyMap<string, ListedBackup> }> {
     const loadResults = new Array<LoadResult>();
     const attemptedIds = new Set<string>();
     for (;;) {
       const { backups: listing, directories } = await this.#segmentDirectories.list();
-      const emptyDirectories = directories.flatMap(({ name, floor, backups }) =>
-        floor + backups.length === 0 ? name : [],
+      const emptyDirectories = directories.flatMap(({ name, floor: lowestSequenceNumber, backups }) =>
+        lowestSequenceNumber + backups.length === 0 ? name : [],
       );
       const unfinishedIds = [...listing].flatMap(([id, { manifest, listingError }]) =>
         manifest || listingError ? [] : id,
       );
       for (const id of unfinishedIds) listing.delete(id);
       const backupsToLoad = [...listing].filter(
-        ([id, listed]) => !attemptedIds.has(id) && !isKnown(id, listed),
+        ([id, listedBackup]) => !attemptedIds.has(id) && !isKnown(id, listedBackup),
       );
       for (const [id] of backupsToLoad) attemptedIds.add(id);
       let failureCount = 0;
-      const results = await inParallel(backupsToLoad, ([id, listed]) =>
-        this.#load(listed, wantsTimestamps).catch((error: unknown): LoadResult => {
-          // A server may fail for only one object. The next listing shows whether the rest of the store
-          // works.
+      const results = await inParallel(backupsToLoad, ([id, listedBackup]) =>
+        this.#load(listedBackup, wantsTimestamps).catch((error: unknown): LoadResult => {
+          // A server may fail for only one object. So a failure is recorded as a problem of this backup, unless many requests fail. The store is then listed again, which shows whether the rest of it works.
           if (!(error instanceof BlobStoreError) || (failureCount += 1) >= CONCURRENT_REQUESTS_MAX)
             throw error;
           return { problem: { id, error: new BackupUnreadableError(id, error.message, error) } };
@@ -389,8 +379,8 @@ export class BackupRepository {
    *
    * @throws As {@link read}.
    */
-  async verify(manifest: BackupRecord, progress?: (bytes: number) => void): Promise<void> {
-    for await (const _chunk of this.read(manifest, progress));
+  async verify(manifest: BackupRecord, onProgress?: (bytes: number) => void): Promise<void> {
+    for await (const _chunk of this.read(manifest, onProgress));
   }
 
   /** Removes a backup. The manifest is deleted first, so that the backup stops existing at once. */
@@ -428,7 +418,7 @@ export class BackupRepository {
       [data ?? [], lineage ?? [], manifest ?? []].flat();
     // The store's clock and this process's clock may differ. Data counts as old only if it is old by both
     // clocks.
-    const earlierOfBothClocks = Math.min(
+    const nowByEarlierClock = Math.min(
       now,
       maxOf([0, ...listing.flatMap(existingBlobs).map(({ modifiedAt }) => modifiedAt)]),
     );
@@ -438,26 +428,25 @@ export class BackupRepository {
       (name) => parseBackupName(name)?.cluster === cluster,
     );
     for (const { name, modifiedAt } of listing.filter(({ manifest }) => !manifest).flatMap(existingBlobs)) {
-      if (earlierOfBothClocks - modifiedAt < ORPHAN_DATA_AGE_MS) continue;
+      if (nowByEarlierClock - modifiedAt < ORPHAN_DATA_AGE_MS) continue;
       await store.delete(name);
       deletedCount += 1;
     }
-    await this.#segmentDirectories.updateMarkers(earlierOfBothClocks);
+    await this.#segmentDirectories.updateMarkers(nowByEarlierClock);
     return deletedCount;
   }
 
-  async #load(listed: ListedBackup, wantsTimestamps: WantsTimestamps): Promise<LoadResult> {
-    const { id, path, listingError } = listed;
+  async #load(listedBackup: ListedBackup, wantsTimestamps: WantsTimestamps): Promise<LoadResult> {
+    const { id, path, listingError } = listedBackup;
     if (listingError)
       return { problem: { id, error: new BackupUnreadableError(id, listingError.why, listingError) } };
     let manifest: Manifest | undefined;
     try {
-      manifest = await this.#readManifest(listed, wantsTimestamps);
-      // A listing is not atomic, so it may have missed the blobs that were written just before the manifest.
-      // In that case the backup is listed again.
+      manifest = await this.#readManifest(listedBackup, wantsTimestamps);
+      // A listing is not atomic. It may show the manifest, but miss the data blob that was written just before. So if the listing lacks a data blob of the expected size, the backup's directory is listed again.
       const [confirmedListing] =
-        listed.data?.bytes === manifest.data.bytes
-          ? [listed]
+        listedBackup.data?.bytes === manifest.data.bytes
+          ? [listedBackup]
           : await listBackups(this.dependencies.store, `${this.options.cluster}/${path}`);
       if (confirmedListing?.manifest === undefined) return {};
       const lineage = await this.#readLineageBlob(manifest, confirmedListing);
@@ -468,8 +457,8 @@ export class BackupRepository {
       if (error instanceof BlobMissingError || error instanceof BackupRemovedError) return {};
       if (!isBackupProblem(error)) throw error;
       if (error instanceof BackupKeyError && this.key !== undefined) {
-        const keyless = new BackupRepository({ ...this.options, key: undefined }, this.dependencies);
-        return { problem: { id, error, unverified: (await keyless.#load(listed, () => false)).manifest } };
+        const repositoryWithoutKey = new BackupRepository({ ...this.options, key: undefined }, this.dependencies);
+        return { problem: { id, error, unverified: (await repositoryWithoutKey.#load(listedBackup, () => false)).manifest } };
       }
       return { ...(manifest && { manifest }), problem: { id, error, manifest } };
     }
@@ -481,11 +470,11 @@ export class BackupRepository {
    */
   async #readLineageBlob(
     manifest: Manifest,
-    listed: ListedBackup,
+    listedBackup: ListedBackup,
   ): Promise<{ readonly found?: BackupLineage; readonly problem?: RepositoryProblem }> {
     const { id } = manifest;
     try {
-      return listed.lineage && manifest.formatVersion <= 2
+      return listedBackup.lineage && manifest.formatVersion <= 2
         ? {
             found: decodeLineageBlob(
               manifest,
@@ -568,12 +557,15 @@ export class BackupRepository {
 class HashingStream implements AsyncIterable<Uint8Array> {
   readonly #hash = createHash("sha256");
   #digest: string | undefined;
+  /** The number of bytes that have passed through so far. */
   bytes = 0;
 
   constructor(
     private readonly content: AsyncIterable<Uint8Array>,
+    /** Called after each chunk with the number of bytes so far. */
     private readonly progress: (bytes: number) => void,
     private readonly bytesMax = Infinity,
+    /** The id of the backup, for error messages. */
     private readonly id = "",
   ) {}
 

@@ -25,15 +25,9 @@ export interface BackupChain<B extends BackupRecord = Manifest> {
   readonly chain: readonly B[];
   /** The revision at which the restore stops. The last backup may go further. */
   readonly revision: number;
-  /**
-   * The log index at which the restore ends. It is the last index of the final backup. If that backup was
-   * merged from continuous-backup segments, it is the last index of the chosen segment.
-   */
+  /** The Raft log index at which the restore ends. Normally it is the last index of the chain's final backup. If that backup was merged from segments, it is the last index of the segment at which the restore stops. */
   readonly index: number;
-  /**
-   * An id that selects the same final backup or continuous-backup segment again, even after the segment has
-   * been merged.
-   */
+  /** The id of the backup or segment at which the restore stops. The id can be given to a later restore to select the same point, even after the segment has been merged. */
   readonly id: string;
   /** When the final backup or segment was made, in milliseconds since 1970. */
   readonly createdAt: number;
@@ -58,22 +52,18 @@ export interface RestorePoint extends BackupChain {
 
 /** A state at which a restore can end: the end of a backup, or of one segment of a merged backup. */
 export interface RestorableEnd<B extends BackupRecord> extends SegmentEnd {
+  /** The backup in which the state lies, linked to the earlier backups that a restore needs. */
   readonly link: BackupLink<B>;
 }
 
-/**
- * The tolerance when a backup id is matched to a merged segment of a continuous backup by its time. A
- * tolerance is needed because the agent's next segment may replace a manual backup, whose id must still
- * select a segment.
- */
+/** The maximum time difference when a backup id is looked up among the segments of a merged backup. The times need not be equal, because the agent's next segment may replace a manual backup. The id of the manual backup must then select that segment. */
 export const SEGMENT_MATCH_TOLERANCE_MS = 60_000;
 
 /** The maximum number of revision ranges in an error message. The newest ones are shown. */
 const REVISION_RANGES_SHOWN_MAX = 8;
 
 /**
- * Finds the chain of backups that restores a target revision or time. Users, roles and leases have no
- * history, so the chain ends with the backup that is nearest to the target.
+ * Finds the chain of backups that restores a target revision or time. Users, roles and leases can only be restored as they were at the end of a backup, because they have no old revisions. So the chain ends with the backup that is nearest to the target.
  *
  * @param manifests The manifests of one cluster history, oldest first. `planRestore` chooses the history.
  * @throws {NoSuchBackupError} There is no such chain. The message lists the available revisions.
@@ -144,7 +134,7 @@ function chainToMergedSegment<B extends BackupRecord>(
     links.filter(({ oldestBase }) => oldestBase !== undefined),
     revision,
   )
-    .filter((end) => timeDistanceMs(end) <= SEGMENT_MATCH_TOLERANCE_MS)
+    .filter((segmentEnd) => timeDistanceMs(segmentEnd) <= SEGMENT_MATCH_TOLERANCE_MS)
     .reverse()
     .sort((a, b) => timeDistanceMs(a) - timeDistanceMs(b));
   const segmentEnd =
@@ -180,27 +170,27 @@ function findEndsContainingRevision<B extends BackupRecord>(
   return links.flatMap((link) => {
     const { backup } = link;
     if (revision > backup.revision || revision < Math.min(baseRevisionOf(link), backup.revision)) return [];
-    const ends = restorableEndsOfLink(link);
+    const restorePoints = restorableEndsOfLink(link);
     // The last revision of a backup can always be restored. A full backup also has all earlier revisions that
     // weren't compacted.
-    return ends.filter(
+    return restorePoints.filter(
       (end, position) =>
         end.revision === revision ||
-        (end.revision > revision && revision > (ends[position - 1]?.revision ?? baseRevisionOf(link))),
+        (end.revision > revision && revision > (restorePoints[position - 1]?.revision ?? baseRevisionOf(link))),
     );
   });
 }
 
 /**
- * Returns the chain of backups that restores `revision`. `end` is the end of the backup or segment that
+ * Returns the chain of backups that restores `revision`. `restorePoint` is the end of the backup or segment that
  * contains the revision.
  */
 export function chainToEnd<B extends BackupRecord>(
   backups: readonly B[],
-  end: RestorableEnd<B>,
+  restorePoint: RestorableEnd<B>,
   revision: number,
 ): BackupChain<B> {
-  const { link, index, time: createdAt } = end;
+  const { link, index, time: createdAt } = restorePoint;
   const { backup } = link;
   if (link.oldestBase === undefined)
     return { chain: linkToChain(link), revision, index, createdAt, id: backup.id };
@@ -209,23 +199,17 @@ export function chainToEnd<B extends BackupRecord>(
     revision,
     index,
     createdAt,
-    id: idOfEnd({ ...end, revision }),
+    id: idOfEnd({ ...restorePoint, revision }),
   };
 }
 
-/**
- * Returns the id under which the backup list shows the end of this chain. A restore point in the middle of a
- * backup doesn't appear in the list, so its own id is returned.
- */
+/** Returns the id by which the list of backups refers to the end of this chain. If the chain stops at the end of its final backup, that is the backup's id. If it stops in the middle of that backup, the list has no such entry, so the chain's own id is returned. */
 export function listedIdOf({ chain, id }: BackupChain<BackupRecord>): string {
   const finalBackup = chain.at(-1)!;
   return id === idOfEnd(endOf(finalBackup)) ? finalBackup.id : id;
 }
 
-/**
- * Returns a chain link for each backup that has a complete chain back to a full backup. The map is keyed by
- * backup id, and has the order of `backups`.
- */
+/** Returns a link for each backup that has a complete chain back to a full backup. A link is a node of a linked list: it holds a backup and points to the previous link of the chain. The map is keyed by backup id, and has the order of `backups`. */
 export function chainLinksById<B extends BackupRecord>(
   backups: readonly B[],
 ): ReadonlyMap<string, BackupLink<B>> {
@@ -233,16 +217,16 @@ export function chainLinksById<B extends BackupRecord>(
   const links = new Map<string, BackupLink<B> | undefined>();
   for (const link of groupByStream(backups).flatMap(linksInStream)) links.set(link.backup.id, link);
   for (const backup of backups.filter((candidate) => !isInStream(candidate))) {
-    const unlinkedAncestry: B[] = [];
+    const ancestorsWithoutLink: B[] = [];
     for (
       let current: B | undefined = backup;
       current !== undefined && !links.has(current.id);
       current = findParent(backupsById, current)
     ) {
-      links.set(current.id, undefined); // stops at a cycle, which never leads to a full backup
-      unlinkedAncestry.push(current);
+      links.set(current.id, undefined); // marks the backup as visited, so that the loop ends if the parents form a cycle
+      ancestorsWithoutLink.push(current);
     }
-    for (const chainBackup of unlinkedAncestry.toReversed()) {
+    for (const chainBackup of ancestorsWithoutLink.toReversed()) {
       const parentLink = links.get(findParent(backupsById, chainBackup)?.id ?? "");
       if (chainBackup.parent === undefined || parentLink !== undefined)
         links.set(chainBackup.id, {
@@ -286,24 +270,24 @@ function nearestChain(
   revision: number,
   time = Infinity,
 ): BackupChain {
-  const ends = findEndsContainingRevision(links, revision);
+  const restorePoints = findEndsContainingRevision(links, revision);
   // Use the backups of only one cluster. A restored or recovered cluster shares revisions with the cluster
   // that it came from, but has other users and leases.
-  const newestClusterId = ends.at(-1)?.link.backup.clusterId;
-  const clusterEnds = ends
+  const newestClusterId = restorePoints.at(-1)?.link.backup.clusterId;
+  const pointsOfNewestCluster = restorePoints
     .filter(({ link }) => link.backup.clusterId === newestClusterId)
     .sort((a, b) => a.revision - b.revision || a.index - b.index);
-  const nearestEnd =
-    clusterEnds.findLast((end) => end.revision === revision && end.time <= time) ?? clusterEnds[0];
-  const [endWithShortestChain] = clusterEnds
-    .filter((end) => end.revision === nearestEnd?.revision && end.index === nearestEnd.index)
+  const nearestPoint =
+    pointsOfNewestCluster.findLast((end) => end.revision === revision && end.time <= time) ?? pointsOfNewestCluster[0];
+  const [pointWithShortestChain] = pointsOfNewestCluster
+    .filter((end) => end.revision === nearestPoint?.revision && end.index === nearestPoint.index)
     .toReversed()
     .toSorted((a, b) => a.link.length - b.link.length);
-  if (endWithShortestChain === undefined)
+  if (pointWithShortestChain === undefined)
     throw new NoSuchBackupError(`No backup has revision ${revision}. ${describeAvailableRevisions(links)}`);
   return chainToEnd(
     links.map(({ backup }) => backup),
-    endWithShortestChain,
+    pointWithShortestChain,
     revision,
   );
 }
@@ -344,15 +328,15 @@ function baseRevisionOf({ backup, oldestBase }: BackupLink<BackupRecord>): numbe
  */
 function describeAvailableRevisions(links: readonly BackupLink<Manifest>[]): string {
   const revisionRanges: { from: number; to: number }[] = [];
-  for (const span of links
+  for (const rangeOfBackup of links
     .map((link) => ({
       from: Math.min(baseRevisionOf(link) + 1, link.backup.revision),
       to: link.backup.revision,
     }))
     .toSorted((a, b) => a.from - b.from)) {
     const lastRange = revisionRanges.at(-1);
-    if (lastRange === undefined || span.from > lastRange.to + 1) revisionRanges.push(span);
-    else lastRange.to = Math.max(lastRange.to, span.to);
+    if (lastRange === undefined || rangeOfBackup.from > lastRange.to + 1) revisionRanges.push(rangeOfBackup);
+    else lastRange.to = Math.max(lastRange.to, rangeOfBackup.to);
   }
   const rangeTexts = revisionRanges
     .slice(-REVISION_RANGES_SHOWN_MAX)

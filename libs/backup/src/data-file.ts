@@ -5,21 +5,19 @@ import type { BackupKey } from "./backup-key";
 import { BackupCorruptError, BackupFormatError, BackupKeyError } from "./errors";
 import { mapAhead } from "./map-ahead";
 
-/*
- * The format of a backup's data. Numbers are big endian.
+/**
+ * The format of a backup's data file. The file has a header, frames of rows, and an end frame. Numbers are big endian. Sizes in bytes are in parentheses.
  *
- *   head    "QRTBACKUP" (9), format (1), encrypted: 1 or not: 0 (1), salt (32), length of the id (1), id
- *   frames  kind: rows 1, end 2 (1), plain bytes (4), sealed bytes (4), sealed, chain (32)
- *   end     the frame of kind end: frames before it (8), bytes of chunks in them (8); nothing follows
+ * - Header: "QRTBACKUP" (9), format version (1), 1 if encrypted or else 0 (1), salt (32), length of the backup id (1), backup id.
+ * - Frame: kind (1), uncompressed size (4), sealed size (4), sealed payload, chain hash (32). The kind is 1 for rows and 2 for the end frame.
+ * - Payload of a frame of rows: chunks of rows, each after its length (4).
+ * - Payload of the end frame: the number of earlier frames (8), and the total size of their chunks (8). Nothing follows this frame.
  *
- * The plain bytes of a frame of rows are chunks, each after its length (4). They are compressed with zstd, and encrypted if there
- * is a key. The result is the field "sealed".
+ * "Sealed" means compressed with zstd, and then encrypted if there is a key.
  *
- * Encryption is AES-256-GCM with a key derived from the salt, and the number of the frame as nonce. The hash of the head, the
- * number and the kind are authenticated too.
+ * Encryption is AES-256-GCM with a key derived from the salt. The nonce is the frame's number. The hash of the header, the frame's number and its kind are authenticated too.
  *
- * The chain is SHA-256 over the chain before it (at first the hash of the head), kind, sizes and sealed bytes. So frames can't be
- * changed, dropped, repeated, reordered, or taken from another backup.
+ * The chain hash is SHA-256 over the previous chain hash, the kind, the sizes and the sealed payload. The first frame uses the header's hash as the previous hash. So frames can't be changed, dropped, repeated, reordered, or taken from another backup.
  */
 const MAGIC = Buffer.from("QRTBACKUP", "latin1");
 const DATA_FORMAT_VERSION = 1;
@@ -27,7 +25,7 @@ const SALT_BYTES = 32;
 const HASH_BYTES = 32;
 const AUTH_TAG_BYTES = 16;
 const FRAME_HEAD_BYTES = 9;
-const END_FRAME_BYTES = 16;
+const END_FRAME_PAYLOAD_BYTES = 16;
 const FRAME_KIND_ROWS = 1;
 const FRAME_KIND_END = 2;
 /** Chunks are collected up to this size and compressed together. */
@@ -42,15 +40,16 @@ const COMPRESSION_LEVEL = 3;
 /** How many frames the thread pool compresses or decompresses ahead of the one being used. */
 const FRAMES_AHEAD = 2;
 /** The minimum `chunkSize` of `node:zlib`. */
-const CHUNK_SIZE_MIN = 64;
+const ZLIB_CHUNK_SIZE_MIN = 64;
 
 /** The maximum size of incompressible input after zstd compression, with a margin. */
-const compressedBytesMax = (plainBytes: number): number => plainBytes + (plainBytes >> 7) + 1024;
+const compressedBytesMax = (uncompressedSize: number): number => uncompressedSize + (uncompressedSize >> 7) + 1024;
 
 const compress = promisify(zstdCompress);
 const decompress = promisify(zstdDecompress);
 
 interface Frame {
+  /** `FRAME_KIND_ROWS` or `FRAME_KIND_END`. */
   readonly kind: number;
   readonly uncompressed: Buffer;
 }
@@ -58,6 +57,7 @@ interface Frame {
 /** A frame that is compressed, but not encrypted. */
 interface CompressedFrame {
   readonly kind: number;
+  /** The size of the frame's payload before compression, in bytes. */
   readonly plainBytes: number;
   readonly compressed: Uint8Array;
 }
@@ -79,9 +79,9 @@ export async function* encodeData(
   chunks: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
   const salt = key === undefined ? Buffer.alloc(SALT_BYTES) : randomBytes(SALT_BYTES);
-  const head = encodeHead(id, key !== undefined, salt);
-  yield head;
-  const frameCipher = new FrameCipher(head, key?.derive("data", salt));
+  const fileHeader = encodeHead(id, key !== undefined, salt);
+  yield fileHeader;
+  const frameCipher = new FrameCipher(fileHeader, key?.derive("data", salt));
   for await (const frame of mapAhead(toFrames(chunks), compressFrame, FRAMES_AHEAD))
     yield frameCipher.seal(frame);
 }
@@ -106,7 +106,7 @@ async function* toFrames(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Fram
     yield { kind: FRAME_KIND_ROWS, uncompressed: Buffer.concat(buffered) };
     frameCount += 1;
   }
-  const endFramePayload = Buffer.alloc(END_FRAME_BYTES);
+  const endFramePayload = Buffer.alloc(END_FRAME_PAYLOAD_BYTES);
   endFramePayload.writeBigUInt64BE(BigInt(frameCount), 0);
   endFramePayload.writeBigUInt64BE(BigInt(totalChunkBytes), 8);
   yield { kind: FRAME_KIND_END, uncompressed: endFramePayload };
@@ -131,7 +131,7 @@ async function decompressFrame(
       maxOutputLength: Math.max(1, plainBytes),
       // The output buffer has one spare byte, because zlib allocates another buffer as soon as this one is
       // full.
-      chunkSize: Math.max(CHUNK_SIZE_MIN, Math.min(plainBytes + 1, 2 * FRAME_BYTES)),
+      chunkSize: Math.max(ZLIB_CHUNK_SIZE_MIN, Math.min(plainBytes + 1, 2 * FRAME_BYTES)),
     });
     if (uncompressed.length === plainBytes) return { kind, uncompressed };
   } catch (error) {
@@ -154,13 +154,13 @@ export async function* decodeData(
 ): AsyncGenerator<Uint8Array> {
   const { id, key } = options;
   await using reader = new ExactReader(content);
-  const readExactly = async (bytes: number): Promise<Buffer> => {
-    const bytesRead = await reader.take(bytes);
-    if (bytesRead === undefined) throw new BackupCorruptError(id, "its data are cut short");
-    return bytesRead;
+  const readExactly = async (byteCount: number): Promise<Buffer> => {
+    const data = await reader.take(byteCount);
+    if (data === undefined) throw new BackupCorruptError(id, "its data are cut short");
+    return data;
   };
-  const { head, salt } = await readHead(options, readExactly);
-  const frameCipher = new FrameCipher(head, key?.derive("data", salt));
+  const { head: fileHeader, salt } = await readHead(options, readExactly);
+  const frameCipher = new FrameCipher(fileHeader, key?.derive("data", salt));
   let frameCount = 0n;
   let totalChunkBytes = 0n;
   for await (const frame of mapAhead(
@@ -171,7 +171,7 @@ export async function* decodeData(
     if (frame.kind === FRAME_KIND_END) {
       const { uncompressed } = frame;
       const totalsMatch =
-        uncompressed.length === END_FRAME_BYTES &&
+        uncompressed.length === END_FRAME_PAYLOAD_BYTES &&
         uncompressed.readBigUInt64BE(0) === frameCount &&
         uncompressed.readBigUInt64BE(8) === totalChunkBytes;
       if (!totalsMatch) throw new BackupCorruptError(id, "its data do not hold what their end says");
@@ -231,23 +231,25 @@ async function readHead(
  * order.
  */
 class FrameCipher {
-  readonly #headHash: Buffer;
+  readonly #fileHeaderHash: Buffer;
+  /** The running SHA-256 hash over the file header and all frames so far. */
   #chainHash: Buffer;
   #frameNumber = 0n;
 
   constructor(
-    head: Uint8Array,
+    fileHeader: Uint8Array,
     private readonly key: Uint8Array | undefined,
   ) {
-    this.#headHash = createHash("sha256").update(head).digest();
-    this.#chainHash = this.#headHash;
+    this.#fileHeaderHash = createHash("sha256").update(fileHeader).digest();
+    this.#chainHash = this.#fileHeaderHash;
   }
 
+  /** Returns a frame as it is stored: its header, its payload (encrypted if there is a key) and its chain hash. */
   seal({ kind, plainBytes, compressed }: CompressedFrame): Uint8Array {
-    const sealed = this.key === undefined ? compressed : this.#encrypt(this.key, kind, compressed);
-    const head = frameHead(kind, plainBytes, sealed.length);
-    this.#advanceHashChain(head, sealed);
-    return Buffer.concat([head, sealed, this.#chainHash]);
+    const storedPayload = this.key === undefined ? compressed : this.#encrypt(this.key, kind, compressed);
+    const frameHeader = encodeFrameHeader(kind, plainBytes, storedPayload.length);
+    this.#advanceHashChain(frameHeader, storedPayload);
+    return Buffer.concat([frameHeader, storedPayload, this.#chainHash]);
   }
 
   /** Verifies and decrypts all frames, up to and including the end frame. */
@@ -260,31 +262,31 @@ class FrameCipher {
   }
 
   async #readFrame(id: string, readExactly: (bytes: number) => Promise<Buffer>): Promise<CompressedFrame> {
-    const head = await readExactly(FRAME_HEAD_BYTES);
-    const kind = head[0]!;
-    const plainBytes = head.readUInt32BE(1);
-    const sealedBytes = head.readUInt32BE(5);
-    // Compression makes incompressible data a little larger, so the stored (sealed) size has a higher limit
+    const frameHeader = await readExactly(FRAME_HEAD_BYTES);
+    const kind = frameHeader[0]!;
+    const plainBytes = frameHeader.readUInt32BE(1);
+    const storedSize = frameHeader.readUInt32BE(5);
+    // Compression makes incompressible data a little larger, so the stored size has a higher limit
     // than the uncompressed size.
     if (
       (kind !== FRAME_KIND_ROWS && kind !== FRAME_KIND_END) ||
       plainBytes > UNCOMPRESSED_FRAME_BYTES_MAX ||
-      sealedBytes > compressedBytesMax(plainBytes)
+      storedSize > compressedBytesMax(plainBytes)
     )
       throw new BackupCorruptError(id, "a frame of its data is invalid");
-    const sealed = await readExactly(sealedBytes);
+    const storedPayload = await readExactly(storedSize);
     const storedChainHash = await readExactly(HASH_BYTES);
     const frameNumber = this.#frameNumber;
-    this.#advanceHashChain(head, sealed);
+    this.#advanceHashChain(frameHeader, storedPayload);
     if (!timingSafeEqual(storedChainHash, this.#chainHash))
       throw new BackupCorruptError(id, "its data were changed");
     const compressed =
-      this.key === undefined ? sealed : this.#decrypt(id, this.key, kind, sealed, frameNumber);
+      this.key === undefined ? storedPayload : this.#decrypt(id, this.key, kind, storedPayload, frameNumber);
     return { kind, plainBytes, compressed };
   }
 
-  #advanceHashChain(head: Uint8Array, sealed: Uint8Array): void {
-    this.#chainHash = createHash("sha256").update(this.#chainHash).update(head).update(sealed).digest();
+  #advanceHashChain(frameHeader: Uint8Array, storedPayload: Uint8Array): void {
+    this.#chainHash = createHash("sha256").update(this.#chainHash).update(frameHeader).update(storedPayload).digest();
     this.#frameNumber += 1n;
   }
 
@@ -294,16 +296,16 @@ class FrameCipher {
     return Buffer.concat([cipher.update(compressed), cipher.final(), cipher.getAuthTag()]);
   }
 
-  #decrypt(id: string, key: Uint8Array, kind: number, sealed: Uint8Array, frameNumber: bigint): Buffer {
-    if (sealed.length < AUTH_TAG_BYTES) throw new BackupCorruptError(id, "a frame of its data is invalid");
+  #decrypt(id: string, key: Uint8Array, kind: number, encryptedPayload: Uint8Array, frameNumber: bigint): Buffer {
+    if (encryptedPayload.length < AUTH_TAG_BYTES) throw new BackupCorruptError(id, "a frame of its data is invalid");
     const decipher = createDecipheriv("aes-256-gcm", key, nonce(frameNumber), {
       authTagLength: AUTH_TAG_BYTES,
     });
     decipher.setAAD(this.#additionalData(kind, frameNumber));
-    decipher.setAuthTag(sealed.subarray(sealed.length - AUTH_TAG_BYTES));
+    decipher.setAuthTag(encryptedPayload.subarray(encryptedPayload.length - AUTH_TAG_BYTES));
     try {
       return Buffer.concat([
-        decipher.update(sealed.subarray(0, sealed.length - AUTH_TAG_BYTES)),
+        decipher.update(encryptedPayload.subarray(0, encryptedPayload.length - AUTH_TAG_BYTES)),
         decipher.final(),
       ]);
     } catch {
@@ -315,7 +317,7 @@ class FrameCipher {
   }
 
   #additionalData(kind: number, frameNumber: bigint): Buffer {
-    return Buffer.concat([this.#headHash, nonce(frameNumber), Buffer.from([kind])]);
+    return Buffer.concat([this.#fileHeaderHash, nonce(frameNumber), Buffer.from([kind])]);
   }
 }
 
@@ -329,8 +331,8 @@ function nonce(frameNumber: bigint): Buffer {
   return bytes;
 }
 
-function frameHead(kind: number, plainBytes: number, sealedBytes: number): Buffer {
-  return Buffer.concat([Buffer.from([kind]), uint32(plainBytes), uint32(sealedBytes)]);
+function encodeFrameHeader(kind: number, uncompressedSize: number, storedSize: number): Buffer {
+  return Buffer.concat([Buffer.from([kind]), uint32(uncompressedSize), uint32(storedSize)]);
 }
 
 function uint32(value: number): Buffer {

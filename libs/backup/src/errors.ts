@@ -4,6 +4,7 @@ export class BackupCorruptError extends Error {
   readonly code = "backup-damaged";
 
   constructor(
+    /** The id of the backup. */
     readonly backup: string,
     readonly why: string,
     cause?: unknown,
@@ -18,6 +19,7 @@ export class BackupUnreadableError extends Error {
   readonly code = "backup-unreadable";
 
   constructor(
+    /** The id of the backup. */
     readonly backup: string,
     readonly why: string,
     cause?: unknown,
@@ -32,6 +34,7 @@ export class BackupKeyError extends Error {
   readonly code = "backup-key";
 
   constructor(
+    /** The id of the backup. */
     readonly backup: string,
     readonly why: string,
   ) {
@@ -55,6 +58,7 @@ export class BackupFormatError extends Error {
   readonly code = "backup-format";
 
   constructor(
+    /** The id of the backup. */
     readonly backup: string,
     readonly format: number,
   ) {

@@ -43,10 +43,7 @@ export interface History<B extends BackupRecord> {
    */
   readonly id: string;
   readonly lineage: Lineage;
-  /**
-   * The period between two rollbacks that this history covers. `branch.since` is `Infinity` before the first
-   * backup.
-   */
+  /** The period between two rollbacks that this history covers. `branch.since` is the time of the period's first backup, or `Infinity` if there is no backup yet. */
   readonly branch: Branch;
   /**
    * The backups that this cluster made itself since its last rollback, oldest first. Inherited backups are
@@ -55,10 +52,7 @@ export interface History<B extends BackupRecord> {
   readonly ownBackups: readonly B[];
   /** The backups inherited from the source history, followed by this history's own backups. */
   readonly backups: readonly B[];
-  /**
-   * The history that this history began from by a rollback, a recovery or a restore, and the last revision
-   * that both are known to share.
-   */
+  /** Where this history began, if it began with a rollback, a recovery or a restore. `history` is the earlier history, and `revision` is the last revision that both histories are known to share. */
   readonly source: { readonly history: History<B>; readonly revision: number } | undefined;
   /** The earlier histories that this history replaced or was meant to replace, directly or indirectly. */
   readonly predecessors: ReadonlySet<History<B>>;
@@ -85,17 +79,12 @@ type MutableHistory<B extends BackupRecord> = { -readonly [field in keyof Histor
 /** The branch of a cluster that has never been rolled back, and has no backup yet. */
 export const FIRST_BRANCH: Branch = { rollbacks: 0, since: Infinity, forks: [] };
 
-/**
- * Groups backups into histories, one for each cluster and rollback. The last history in the result is the one
- * to restore. A history is sorted after the histories that it replaced, even if those have newer backups: the
- * agent of an abandoned site may go on making backups. Otherwise the time of the last backup decides the
- * order.
- */
+/** Groups backups into histories. A cluster has one history, plus one more for each rollback. The result is sorted so that the last history is the one to restore. A history comes after the histories that it replaced, even if those have newer backups, because the agent of an abandoned site may go on making backups. Other histories are sorted by the time of their last backup. */
 export function groupIntoHistories<B extends BackupRecord>(
   backups: readonly B[],
-  running?: RunningCluster,
+  runningCluster?: RunningCluster,
 ): History<B>[] {
-  const histories = groupByBranch(backups.toSorted(compareByAge), running);
+  const histories = groupByBranch(backups.toSorted(compareByAge), runningCluster);
   const visitedHistories = new Set<MutableHistory<B>>();
   for (const history of histories) inheritFromSource(history, histories, visitedHistories);
   const lastBackupTimes = new Map(histories.map((history) => [history, lastBackupTime(history)]));
@@ -153,32 +142,32 @@ export function lastBackupTime({ ownBackups }: History<BackupRecord>): number {
 
 function groupByBranch<B extends BackupRecord>(
   sortedBackups: readonly B[],
-  running?: RunningCluster,
+  runningCluster?: RunningCluster,
 ): MutableHistory<B>[] {
-  const historyKeyOf = historyKeyResolver(sortedBackups, running);
+  const historyKeyOf = historyKeyResolver(sortedBackups, runningCluster);
   const backupsByHistoryId = Map.groupBy(sortedBackups, (backup) =>
     formatHistoryId(backup.clusterId, historyKeyOf(backup)),
   );
   const histories = [...backupsByHistoryId].map(([id, ownBackups]) => {
     const { clusterId, createdAt } = ownBackups[0]!;
-    const { mark, branch } = historyKeyOf(ownBackups.find((backup) => backup.branch) ?? ownBackups[0]!);
+    const { mark: clusterNonce, branch } = historyKeyOf(ownBackups.find((backup) => backup.branch) ?? ownBackups[0]!);
     const newestLineage = ownBackups.findLast(({ lineage }) => lineage !== undefined)?.lineage;
-    const lineage = { clusterId, ancestors: [], ...newestLineage, mark, origin: findFirstOrigin(ownBackups) };
+    const lineage = { clusterId, ancestors: [], ...newestLineage, mark: clusterNonce, origin: findFirstOrigin(ownBackups) };
     const firstBackupTime = Math.min(
       ownBackups.findLast((backup) => backup.branch)?.branch?.since ?? Infinity,
       createdAt,
     );
     return newHistory(id, { lineage, branch: { ...branch, since: firstBackupTime } }, ownBackups);
   });
-  if (running === undefined) return histories;
-  const { lineage, branch } = running;
+  if (runningCluster === undefined) return histories;
+  const { lineage, branch } = runningCluster;
   const runningHistory = branchesOf(histories, lineage).findLast(
-    (draft) => draft.branch.rollbacks === branch.rollbacks,
+    (history) => history.branch.rollbacks === branch.rollbacks,
   );
   if (runningHistory === undefined)
     return [
       ...histories,
-      newHistory(formatHistoryId(lineage.clusterId, { mark: lineage.mark, branch }), running, []),
+      newHistory(formatHistoryId(lineage.clusterId, { mark: lineage.mark, branch }), runningCluster, []),
     ];
   runningHistory.lineage = {
     ...lineage,
@@ -189,23 +178,20 @@ function groupByBranch<B extends BackupRecord>(
 }
 
 interface HistoryKey {
+  /** The cluster's random nonce, which tells apart clusters with the same id. */
   readonly mark: number | undefined;
   readonly branch: Branch;
 }
 
-/**
- * Returns a function that finds the history to which a backup belongs. If the backup's `lineage` blob is
- * lost, the function uses the manifest's label, or the other backups of the same chain. Failing that, it
- * assumes that the cluster was never rolled back.
- */
+/** Returns a function that finds the history to which a backup belongs. An old backup stores that information in its `lineage` blob, which may be lost. The function then uses the history label in the manifest, or the other backups of the same chain. If those don't help either, it assumes that the cluster was never rolled back. */
 function historyKeyResolver(
   sortedBackups: readonly BackupRecord[],
-  running?: RunningCluster,
+  runningCluster?: RunningCluster,
 ): (backup: BackupRecord) => HistoryKey {
   const chainIdsByBackupId = new Map<string, string>();
   const noncesByChain = new Map<string, number>();
   const branchesByChain = new Map<string, Branch>();
-  const oldestNonces = oldestNoncesByCluster(sortedBackups, running?.lineage);
+  const oldestNonces = oldestNoncesByCluster(sortedBackups, runningCluster?.lineage);
   for (const { id, stream, parent, lineage, branch } of sortedBackups) {
     const chainId =
       stream?.id ?? (parent === undefined ? id : (chainIdsByBackupId.get(parent.id) ?? parent.id));
@@ -249,11 +235,9 @@ function newHistory<B extends BackupRecord>(
 }
 
 /**
- * Links a history to the history that it began from (its source), and adds the backups that it inherits from
- * there.
+ * Links a history to the history that it began from (its source), and adds the backups that it inherits from there.
  *
- * @param visited The histories that were processed already. This also ends a cycle, which occurs if each of
- *   two clusters was once kept in place of the other.
+ * @param visited The histories that were processed already. The set also ends the recursion if two histories name each other as their source. That happens if each of two clusters was once kept in place of the other.
  */
 function inheritFromSource<B extends BackupRecord>(
   history: MutableHistory<B>,
@@ -288,11 +272,11 @@ function* findSourceCandidates<B extends BackupRecord>(
   allHistories: MutableHistory<B>[],
 ): Generator<readonly [MutableHistory<B>, Omit<ForkPoint, "rollbacks">]> {
   const { origin, ancestors } = lineage;
-  const forks = [
+  const forkPoints = [
     ...branch.forks.map((fork) => ({ ...fork, clusterId: lineage.clusterId, mark: lineage.mark })),
     ...(origin === undefined ? [] : [origin]),
   ];
-  for (const fork of forks) {
+  for (const fork of forkPoints) {
     const source = branchesOf(allHistories, fork).findLast(
       (candidate) => candidate.branch.rollbacks === (fork.rollbacks ?? candidate.branch.rollbacks),
     );

@@ -23,6 +23,7 @@ export const BACKUP_FORMAT = 4;
  * writes. See `stream.ts`.
  */
 export interface StreamPosition {
+  /** The id of the stream, which all of its backups share. */
   readonly id: string;
   /**
    * An incremental backup has the log entries after this index, up to its `appliedIndex`. The value is 0 in a
@@ -42,6 +43,7 @@ export interface BackupHead extends Pick<BackupLineage, "lineage" | "branch" | "
    * that a continuous backup writes have no parent.
    */
   readonly parent: { readonly id: string; readonly sha256: string } | undefined;
+  /** The backup's position in the series of a continuous backup. Missing for other backups. */
   readonly stream?: StreamPosition | undefined;
   readonly cluster: string;
   readonly clusterId: bigint;
@@ -63,6 +65,7 @@ export interface BackupEnd extends Pick<BackupLineage, "endDigest" | "keyCount">
   readonly compactRevision: number;
   readonly appliedIndex: number;
   readonly appliedTerm: number;
+  /** The number of database rows in the backup. */
   readonly rows: number;
   /** Bytes of all keys and values. */
   readonly rowBytes: number;
@@ -96,22 +99,17 @@ export interface Manifest extends BackupHead, BackupEnd {
   readonly path?: string | undefined;
 }
 
-/**
- * Decides whether all `count` timestamps of a manifest are decoded. The manifest that is passed in has only a
- * few timestamps (see {@link coarseTimestamps}).
- */
+/** Decides whether all timestamps of a manifest are decoded. `count` is their total number. The `manifest` argument holds only a sample of them (see {@link coarseTimestamps}). */
 export type WantsTimestamps = (manifest: Manifest, count: number) => boolean;
 
-/**
- * The part of a manifest that an agent keeps in memory for all backups. The many timestamps stay in the
- * store.
- */
+/** A manifest without its timestamps and its member list. An agent keeps such a record of every backup in memory. The timestamps are left out because there are many of them. */
 export type BackupRecord = Omit<Manifest, "marks" | "members">;
 
 export const CLUSTER_NAME_PATTERN = /^[A-Za-z0-9_-]{1,64}$/;
 /** The size limit of a manifest: far more than a day's timestamps need, at one per second. */
 export const MANIFEST_BYTES_MAX = 8 * 1024 * 1024;
 const MEMBERS_MAX = 1000;
+/** The maximum number of timestamps in one manifest. */
 export const TIMESTAMPS_MAX = 100_000;
 
 const backupIdSchema = z.string().regex(/^\d{8}t\d{6}z-\d{1,16}-(full|incr)-[0-9a-f]{8}$/);
@@ -208,11 +206,11 @@ export function isBackupId(text: string): boolean {
  */
 export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): Uint8Array {
   const { label: _label, path: _path, lineage, marks, ...otherFields } = manifest;
-  const { mark, ancestors, outlived, origin } = lineage ?? {};
+  const { mark: clusterNonce, ancestors, outlived, origin } = lineage ?? {};
   const body = JSON.stringify(
     {
       ...otherFields,
-      lineage: lineage && { mark, ancestors, outlived, origin },
+      lineage: lineage && { mark: clusterNonce, ancestors, outlived, origin },
       marks: packTimestamps(marks),
     },
     (_, value: unknown) => (typeof value === "bigint" ? hexId(value) : value),
@@ -258,20 +256,20 @@ export function decodeManifest(
 
 /**
  * Returns the key with which a backup was encrypted. It is the current key or one of the former keys in
- * `keys`.
+ * `keyWithFormerKeys`.
  *
  * @throws {BackupKeyError} The backup was encrypted with none of these keys.
  */
 export function keyOfBackup(
   { id, encryption }: Pick<Manifest, "id" | "encryption">,
-  keys: BackupKey | undefined,
+  keyWithFormerKeys: BackupKey | undefined,
 ): BackupKey | undefined {
-  if (encryption === undefined || keys === undefined) return keys;
-  const key = keys.findById(encryption.keyId);
+  if (encryption === undefined || keyWithFormerKeys === undefined) return keyWithFormerKeys;
+  const key = keyWithFormerKeys.findById(encryption.keyId);
   if (key !== undefined) return key;
   throw new BackupKeyError(
     id,
-    `it is encrypted with another key (${encryption.keyId}, and the key file has ${keys.ids.join(", ")}). Add that key as a line of the file`,
+    `it is encrypted with another key (${encryption.keyId}, and the key file has ${keyWithFormerKeys.ids.join(", ")}). Add that key as a line of the file`,
   );
 }
 

@@ -1,10 +1,7 @@
 import type { BackupRecord } from "./manifest";
 import { incrementalsOf, groupByStream, type InStream } from "./stream";
 
-/**
- * A continuous backup's segments are merged in two levels. These are the numbers of segments per merged
- * backup: about a minute of writes, and then an hour.
- */
+/** The segments of a continuous backup are merged in two levels. A merged backup of the first level has 60 segments, about a minute of writes. A merged backup of the second level has 3600 segments, about an hour. */
 const SEGMENTS_PER_LEVEL = [60, 3600];
 /**
  * A backup with this many bytes of rows is not merged any further. The size is limited because a restore must
@@ -56,14 +53,14 @@ function findFirstMergeableRun<B extends InStream<BackupRecord>>(
   let runSegmentCount = 0;
   let runBytes = 0;
   for (const backup of incrementalBackups) {
-    const isLarge = reachesMergeSize(backup.stream.pieces, backup.rowBytes);
-    if (isLarge || backup.stream.sinceIndex > (run.at(-1)?.appliedIndex ?? Infinity)) {
+    const isTooLargeToMerge = reachesMergeSize(backup.stream.pieces, backup.rowBytes);
+    if (isTooLargeToMerge || backup.stream.sinceIndex > (run.at(-1)?.appliedIndex ?? Infinity)) {
       if (run.length > 1) return run;
       run = [];
       runSegmentCount = 0;
       runBytes = 0;
     }
-    if (isLarge) continue;
+    if (isTooLargeToMerge) continue;
     run.push(backup);
     runSegmentCount += backup.stream.pieces;
     runBytes += backup.rowBytes;

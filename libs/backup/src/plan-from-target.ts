@@ -40,10 +40,10 @@ export async function planFromTarget(
   const idsNeedingTimestamps = new Set<string>();
   let unfinishedIdsBeforePause: readonly string[] | undefined;
   for (;;) {
-    const idsWithCoarseTimestamps = new Set<string>();
-    const listing = await repository.list(({ id }, count) => {
-      if (count > COARSE_TIMESTAMPS_MAX && !idsNeedingTimestamps.has(id)) idsWithCoarseTimestamps.add(id);
-      return !idsWithCoarseTimestamps.has(id);
+    const idsWithSampledTimestamps = new Set<string>();
+    const listing = await repository.list(({ id }, timestampCount) => {
+      if (timestampCount > COARSE_TIMESTAMPS_MAX && !idsNeedingTimestamps.has(id)) idsWithSampledTimestamps.add(id);
+      return !idsWithSampledTimestamps.has(id);
     });
     const unfinishedIds = listing.unfinished.filter((id) => unfinishedIdsBeforePause?.includes(id) ?? true);
     const contents = { ...listing, unfinished: unfinishedIds };
@@ -54,7 +54,7 @@ export async function planFromTarget(
       rememberedBackups,
       async (neededManifests) => {
         const manifestsLackingTimestamps = neededManifests.filter(({ id }) =>
-          idsWithCoarseTimestamps.delete(id),
+          idsWithSampledTimestamps.delete(id),
         );
         for (const { id } of manifestsLackingTimestamps) idsNeedingTimestamps.add(id);
         return manifestsLackingTimestamps.length === 0
@@ -105,6 +105,7 @@ export async function readWithFallback<T>(
   }
 }
 
+/** The outcome of loading the missing timestamps: "none" were missing, they were "added", or loading them "failed". */
 type TimestampLoadResult = "none" | "added" | "failed";
 
 /**
@@ -117,7 +118,7 @@ async function planWithTimestamps(
   contents: ListedTarget,
   request: RestoreRequest,
   rememberedBackups: readonly RememberedBackup[],
-  loadMissingTimestamps: (needed: readonly Manifest[]) => Promise<TimestampLoadResult>,
+  loadMissingTimestamps: (neededManifests: readonly Manifest[]) => Promise<TimestampLoadResult>,
 ): Promise<RestorePlan | Error | undefined> {
   for (;;) {
     const planOrError = await Promise.try(planRestore, contents, request, rememberedBackups).catch(asError);

@@ -13,6 +13,7 @@ const PREFETCH_BYTES_MAX = 8 * 1024 * 1024;
  * restore would wait for the store once for each of hundreds of backups.
  */
 export class Prefetcher implements Pick<BackupRepository, "read"> {
+  /** The position of each backup in the chain, by backup id. */
   readonly #positionsById: ReadonlyMap<string, number>;
   readonly #prefetchedData = new Map<BackupRecord, Promise<readonly Uint8Array[]>>();
 
@@ -34,10 +35,10 @@ export class Prefetcher implements Pick<BackupRepository, "read"> {
 
   #prefetchBackupsAfter(position: number): void {
     const upcomingBackups: BackupRecord[] = [];
-    let bytes = 0;
+    let upcomingBytes = 0;
     for (const backup of this.chain.slice(position + 1, position + 1 + CONCURRENT_REQUESTS_MAX)) {
-      bytes += backup.data.bytes;
-      if (bytes > PREFETCH_BYTES_MAX) break;
+      upcomingBytes += backup.data.bytes;
+      if (upcomingBytes > PREFETCH_BYTES_MAX) break;
       upcomingBackups.push(backup);
     }
     for (const backup of this.#prefetchedData.keys())

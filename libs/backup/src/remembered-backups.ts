@@ -8,17 +8,22 @@ import type { RememberedBackup } from "./restore-doubts";
 interface RecordedBackup {
   /** The address of the target. */
   readonly target?: string | undefined;
+  /** The name of the backup agent that made the backup. */
   readonly agent?: string | undefined;
   readonly cluster?: string | undefined;
   readonly revision?: number | undefined;
+  /** The id of the backup history that the backup belongs to. */
   readonly history?: string | undefined;
 }
 
 /** The part of a backup agent's status that describes its target. */
 interface AgentTargetStatus {
   readonly targetAddress?: string | undefined;
+  /** The agent that currently makes the backups. */
   readonly active: { readonly name: string };
+  /** `own` is the id of the backup history of the running cluster. */
   readonly histories?: { readonly own?: string | undefined } | undefined;
+  /** The last backup that the agent has made. */
   readonly last?: { readonly revision: number; readonly createdAt: number } | undefined;
 }
 
@@ -49,11 +54,7 @@ export function rememberedBackupsAt(
   ];
 }
 
-/**
- * Converts a member's record of its last backup into up to two remembered backups. The first has no history
- * id, so it applies to whichever history a command reads. That is needed because the target may lack the
- * recorded history altogether.
- */
+/** Converts a member's record of its last backup into up to two remembered backups. One has the recorded history id. The other has no history id, so it applies to whichever history a command reads. That second form is needed because the target may lack the recorded history altogether. */
 export function toRememberedBackups({
   agent,
   cluster,

@@ -8,12 +8,7 @@ import { lastBackupTime, type History } from "./histories";
 import type { BackupRecord } from "./manifest";
 import { planRetention, type RetentionPolicy } from "./retention";
 
-/**
- * A cluster that was restored or started from an old disk is a copy, and the original cluster may still be
- * running. After the copy has run this long, the original is assumed to be gone. A running original makes a
- * backup within minutes of seeing the copy's backups. The rest of the time allows for an outage of the
- * original's agent.
- */
+/** The time after which the original of a copied cluster is assumed to be gone. A cluster that was restored or started from an old disk is such a copy, and its original may still be running. A running original makes a backup within minutes of seeing the copy's backups. The rest of this time allows for an outage of the original's agent. */
 const SOURCE_GONE_AFTER_MS = 24 * 60 * 60 * 1000;
 
 /** The backups that a listing has found in a backup target. */
@@ -64,11 +59,11 @@ export function planExpiry<B extends BackupRecord>(
  */
 export function planDiscard<B extends BackupRecord>(
   contents: TargetContents<B>,
-  discarded: readonly History<B>[],
+  discardedHistories: readonly History<B>[],
 ): B[] {
-  const remainingHistories = contents.histories.filter((history) => !discarded.includes(history));
+  const remainingHistories = contents.histories.filter((history) => !discardedHistories.includes(history));
   const backupsOfRemainingHistories = new Set(remainingHistories.flatMap(({ backups }) => backups));
-  const candidates = discarded.flatMap((history) => history.ownBackups);
+  const candidates = discardedHistories.flatMap((history) => history.ownBackups);
   return withoutNeededParents(
     contents,
     new Set(candidates.filter((backup) => !backupsOfRemainingHistories.has(backup))),
@@ -90,19 +85,18 @@ function protectionPredicate<B extends BackupRecord>(
   // Walk through the clusters that this cluster began from. Only a recovery proves that the earlier cluster
   // is gone. After a restore or a start from an old disk, the earlier cluster may still be running, and just
   // have made no backup yet.
-  for (let current = ownHistory; current.source !== undefined; current = current.source.history) {
-    const { lineage, ownBackups: sourceBackups } = current.source.history;
+  for (let descendant = ownHistory; descendant.source !== undefined; descendant = descendant.source.history) {
+    const { lineage: sourceLineage, ownBackups: sourceBackups } = descendant.source.history;
     const isSourceGone =
-      supersedes(current.lineage, lineage) ||
-      lastBackupTime(ownHistory) - current.branch.since > SOURCE_GONE_AFTER_MS;
+      supersedes(descendant.lineage, sourceLineage) ||
+      lastBackupTime(ownHistory) - descendant.branch.since > SOURCE_GONE_AFTER_MS;
     if (!isSourceGone || ownHistory.ownBackups.length === 0)
-      for (const backup of current.source.history.backups) protectedBackups.add(backup);
-    if (isSameCluster(current.lineage, lineage)) continue;
-    // Protect the backups that the earlier cluster made after it was replaced. If that cluster still runs
-    // idle, it would back up the same state again after each removal.
+      for (const backup of descendant.source.history.backups) protectedBackups.add(backup);
+    if (isSameCluster(descendant.lineage, sourceLineage)) continue;
+    // Protect the backups that the earlier cluster made after it was replaced. That cluster may still be running without any writes. It would then back up the same state again each time that backup is removed.
     for (const backup of sourceBackups)
-      if (backup.createdAt > current.branch.since) protectedBackups.add(backup);
-    if (supersedes(current.lineage, lineage)) continue;
+      if (backup.createdAt > descendant.branch.since) protectedBackups.add(backup);
+    if (supersedes(descendant.lineage, sourceLineage)) continue;
     const lastRestorableLink = [
       ...chainLinksById(sourceBackups.filter(({ id }) => !unusableIds.has(id))).values(),
     ].at(-1);

@@ -29,11 +29,9 @@ export interface RememberedBackup {
   /** The cluster name under which the backup is stored, if known. */
   readonly cluster?: string | undefined;
   readonly revision: number;
+  /** The id of the backup history that the backup belongs to, if known. */
   readonly history?: string | undefined;
-  /**
-   * When the backup was made. Only the running agent reports this time. So if the time is set, this is
-   * certainly the last complete backup.
-   */
+  /** When the backup was made. Only a running agent reports this time, and a member's record lacks it. So if the time is set, the information is current, and this backup is certainly the last complete one. */
   readonly createdAt?: number | undefined;
 }
 
@@ -73,8 +71,7 @@ export function findEvidenceOfLaterState(
   const listedBackups = histories.flatMap(({ ownBackups }) => ownBackups);
   const listedIds = new Set(listedBackups.map(({ id }) => id));
   const highestListedRevision = maxOf(listedBackups.map(({ revision }) => revision));
-  // A backup without a readable manifest may belong to any history, and is judged by the time and revision in
-  // its id. The revision counts too, because a clock may have been set back.
+  // A backup without a readable manifest may belong to any history. Whether it is later than the restore point is judged from its id, which has a time and a revision. The time alone is not enough, because a clock may have been set back.
   const pointTimeFlooredToSecond = Math.floor(point.createdAt / 1000) * 1000;
   const mayBeLater = (id: string): boolean => {
     const { time, revision } = parseBackupId(id)!;
@@ -181,7 +178,7 @@ export function findMissingBackup(
   rememberedBackups: readonly RememberedBackup[],
   onlyHistory?: History<Manifest>,
 ): RestoreDoubt | undefined {
-  const unusableBackups = problems.map(({ id }) => parseBackupId(id)!);
+  const parsedIdsOfUnusableBackups = problems.map(({ id }) => parseBackupId(id)!);
   const missingBackup = rememberedBackups.find(({ revision, history, createdAt = 0 }) => {
     if (
       onlyHistory !== undefined &&
@@ -191,8 +188,7 @@ export function findMissingBackup(
     const backups = histories
       .filter(({ id }) => id === (history ?? id))
       .flatMap((candidate) => candidate.ownBackups);
-    // An unreadable backup may be the remembered backup. But if it is older than the history's last listed
-    // backup, it must belong to another history.
+    // A backup that can't be read may be the remembered backup. But an unreadable backup that is older than the history's last listed backup must belong to another history, so it doesn't count.
     const earliestMatchingTime = Math.max(
       createdAt,
       history === undefined ? 0 : (backups.at(-1)?.createdAt ?? 0),
@@ -202,7 +198,7 @@ export function findMissingBackup(
         (backup) =>
           backup.revision > revision || (backup.revision === revision && backup.createdAt >= createdAt),
       ) &&
-      !unusableBackups.some(
+      !parsedIdsOfUnusableBackups.some(
         (unreadable) => unreadable.revision >= revision && unreadable.time > earliestMatchingTime - 1000,
       )
     );
@@ -210,7 +206,7 @@ export function findMissingBackup(
   if (missingBackup === undefined) return undefined;
   const { agent, revision } = missingBackup;
   const why = `The agent ${agent} has backed up revision ${revision}, but this target lacks that backup. Look on the machine of that agent, or mount the share`;
-  // The agent may have made more backups since its last report to a member.
+  // If the record comes from a member (it has no `createdAt`), the agent may have made more backups since it last reported to that member. The highest revision is then unknown.
   return { why, highestRevision: missingBackup.createdAt === undefined ? Infinity : revision };
 }
 
@@ -231,12 +227,12 @@ export function explainTimeAmbiguity(
   );
   if (clockJump !== undefined)
     return `A clock was set back between the backups ${clockJump.before.id} and ${clockJump.after.id}, so ${targetTime} may mean two states`;
-  const { revision, next, isLeaderless } = point;
-  if (next === undefined)
+  const { revision, next: nextKnownRevision, isLeaderless } = point;
+  if (nextKnownRevision === undefined)
     return `No backup covers ${targetTime}: the backups know nothing after ${formatTime(point.time)}`;
-  if (next.revision === revision || (time - point.time <= TIME_PRECISION_MS && isLeaderless !== true))
+  if (nextKnownRevision.revision === revision || (time - point.time <= TIME_PRECISION_MS && isLeaderless !== true))
     return undefined;
-  return `The backups have a gap at ${targetTime}: the revision rose from ${revision} to ${next.revision} between ${formatTime(point.time)} and ${formatTime(next.time)}`;
+  return `The backups have a gap at ${targetTime}: the revision rose from ${revision} to ${nextKnownRevision.revision} between ${formatTime(point.time)} and ${formatTime(nextKnownRevision.time)}`;
 }
 
 /**

@@ -66,6 +66,7 @@ export class PointUnavailableError extends NoSuchBackupError {
   constructor(
     why: string,
     readonly alternatives: readonly RestorePlan[],
+    /** The evidence that a later state exists, if that is the reason for the error. */
     readonly doubt?: RestoreDoubt,
   ) {
     super(why);
@@ -108,17 +109,17 @@ export function planRestore(
     throw new NoSuchBackupError(
       appendHints(isBackupNamed ? `There is no backup ${target.backup}` : "There are no backups"),
     );
-  const candidates = histories
+  const candidateHistories = histories
     .filter(
       (history) =>
         !isHistoryExplicit || history === selectedHistory || selectedHistory.predecessors.has(history),
     )
     .toSorted((a, b) => Number(a === selectedHistory) - Number(b === selectedHistory))
     .reverse();
-  if (isBackupNamed) return avoidUnusableBackups(contents, planNamedBackup(candidates, target.backup));
-  if (target === "newest") return planNewest(contents, candidates, isHistoryExplicit, rememberedBackups);
+  if (isBackupNamed) return avoidUnusableBackups(contents, planNamedBackup(candidateHistories, target.backup));
+  if (target === "newest") return planNewest(contents, candidateHistories, isHistoryExplicit, rememberedBackups);
   try {
-    return planPointInTimeRestore(contents, candidates, isHistoryExplicit, target);
+    return planPointInTimeRestore(contents, candidateHistories, isHistoryExplicit, target);
   } catch (error) {
     if (!(error instanceof NoSuchBackupError) || error instanceof HistoryChoiceError) throw error;
     if (request.revisionAtTime !== undefined)
@@ -130,10 +131,10 @@ export function planRestore(
     const alternatives =
       error instanceof PointUnavailableError
         ? error.alternatives
-        : findNearestRestorablePlans(contents, candidates, target);
+        : findNearestRestorablePlans(contents, candidateHistories, target);
     throw new PointUnavailableError(
       appendHints(error.message),
-      alternatives.length > 0 ? alternatives : planNewestUsable(contents, candidates, Infinity),
+      alternatives.length > 0 ? alternatives : planNewestUsable(contents, candidateHistories, Infinity),
     );
   }
 }
@@ -205,11 +206,11 @@ function planPointInTimeRestore(
   const plan = avoidUnusableBackups(contents, { point, history });
   const ambiguityReason = explainTimeAmbiguity(history.ownBackups, point, target.time);
   if (ambiguityReason === undefined) return plan;
-  const { next } = point;
+  const { next: nextKnownRevision } = point;
   const planForNextRevision =
-    next &&
+    nextKnownRevision &&
     undefinedIfNoSuchBackup(() =>
-      planPointInTimeRestore(contents, [history], true, { revision: next.revision }),
+      planPointInTimeRestore(contents, [history], true, { revision: nextKnownRevision.revision }),
     );
   throw new PointUnavailableError(
     ambiguityReason,
@@ -252,10 +253,10 @@ function findNearestRestorablePlans(
   const { backups } =
     "time" in target ? findHistoryActiveAt(candidateHistories, target.time) : candidateHistories[0]!;
   const usableBackups = backups.filter(({ id }) => !unusableIds.has(id));
-  const ends = restorableEnds(usableBackups);
-  const isAfter = (end: (typeof ends)[number]): boolean =>
+  const restorePoints = restorableEnds(usableBackups);
+  const isAfterTarget = (end: (typeof restorePoints)[number]): boolean =>
     "time" in target ? end.time > target.time : end.revision > target.revision;
-  return [ends.findLast((end) => !isAfter(end)), ends.find(isAfter)].flatMap((end) => {
+  return [restorePoints.findLast((end) => !isAfterTarget(end)), restorePoints.find(isAfterTarget)].flatMap((end) => {
     if (end === undefined) return [];
     const point = { ...chainToEnd(usableBackups, end, end.revision), time: end.time, next: undefined };
     return { point, history: historyOfPoint(contents.histories, point) };
@@ -378,11 +379,7 @@ function startTimeOf({ branch, ownBackups, lineage }: History<Manifest>): number
   return Math.min(branch.since, ownBackups[0]?.marks[0]?.time ?? Infinity, recoveryTime ?? Infinity);
 }
 
-/**
- * Finds the restore point for a time. If the time lies before the history's first timestamp, the point comes
- * from the history that it began from. The point is then capped at the last revision that both share, because
- * the earlier cluster's later writes never reached this cluster.
- */
+/** Finds the restore point for a time. If the time lies before this history's first timestamp, the point comes from the earlier history that this one began from. The point is then capped at the last revision that both histories share, because the earlier cluster's later writes never reached this cluster. */
 function findRestorePointForTime(
   { ownBackups, source }: History<Manifest>,
   target: Extract<RestoreTarget, { time: number }>,
@@ -417,7 +414,7 @@ function avoidUnusableBackups(
   if (unusableBackup === undefined) return plan;
   const usableBackups = history.ownBackups.filter(({ id }) => !unusableIds.has(id));
   const restorableLinks = chainLinksById(usableBackups);
-  const strategies = [
+  const chainSearches = [
     () => findChain(usableBackups, point.id),
     () => findChainToTarget(usableBackups, { revision: point.revision }),
     () =>
@@ -428,8 +425,8 @@ function avoidUnusableBackups(
         )?.id ?? "",
       ),
   ];
-  for (const attempt of strategies) {
-    const alternativeChain = undefinedIfNoSuchBackup(attempt);
+  for (const searchChain of chainSearches) {
+    const alternativeChain = undefinedIfNoSuchBackup(searchChain);
     if (alternativeChain?.index === point.index)
       return { history, point: { ...point, chain: alternativeChain.chain } };
   }

@@ -11,10 +11,7 @@ export interface RetentionPolicy {
    * The number of newest backups to keep, however old they are. A merged backup counts as all its segments.
    */
   readonly last: number;
-  /**
-   * The number of hours for which an hourly backup is kept. A continuous backup keeps all its segments of
-   * these hours.
-   */
+  /** The number of hours for which one backup per hour is kept. For a continuous backup, all segments of these hours are kept. */
   readonly hourly: number;
   readonly daily: number;
   /** Weeks begin on Monday. */
@@ -22,11 +19,19 @@ export interface RetentionPolicy {
   readonly monthly: number;
 }
 
+/**
+ * Why a backup is kept. It is the name of a rule of the policy, or one of these:
+ *
+ * - "newest": it is the newest backup or the newest full backup.
+ * - "needed": a backup that is kept is based on it.
+ * - "future": its time lies in the future.
+ * - "continuous": it is a part of a continuous backup that is needed for the last `hourly` hours.
+ */
 export type RetentionReason = keyof RetentionPolicy | "newest" | "needed" | "future" | "continuous";
 
 export interface RetentionPlan<B extends BackupRecord> {
   readonly keep: readonly { readonly backup: B; readonly because: readonly RetentionReason[] }[];
-  /** Oldest first. Remove them in the opposite order, so that no backup ever loses its parent. */
+  /** The backups to remove, oldest first. Remove them in the opposite order, so that no backup ever loses its parent. */
   readonly drop: readonly B[];
 }
 
@@ -35,6 +40,7 @@ const DAY_MS = 24 * HOUR_MS;
 /** The offset of the first Monday from the epoch, which began on a Thursday. */
 const FIRST_MONDAY_OFFSET_MS = 4 * DAY_MS;
 
+/** For each kind of period, a function that returns the same text for all times within one period. */
 const PERIOD_KEY_FUNCTIONS: Record<Exclude<keyof RetentionPolicy, "last">, (time: number) => string> = {
   hourly: (time) => new Date(time).toISOString().slice(0, 13),
   daily: (time) => new Date(time).toISOString().slice(0, 10),
@@ -82,8 +88,8 @@ export function planRetention<B extends BackupRecord>(
     if (segmentCount < policy.last) keep(backup, "last");
     segmentCount += backup.stream?.pieces ?? 1;
   }
-  const windowStart = (pastBackups[0]?.createdAt ?? -Infinity) - policy.hourly * HOUR_MS;
-  for (const backup of continuousBackupsNeededSince(backups, windowStart)) keep(backup, "continuous");
+  const continuousRetentionStart = (pastBackups[0]?.createdAt ?? -Infinity) - policy.hourly * HOUR_MS;
+  for (const backup of continuousBackupsNeededSince(backups, continuousRetentionStart)) keep(backup, "continuous");
   const fullBackups = pastBackups.filter(({ kind }) => kind === "full");
   for (const [period, toPeriodKey] of Object.entries(PERIOD_KEY_FUNCTIONS) as [
     keyof typeof PERIOD_KEY_FUNCTIONS,
@@ -94,8 +100,7 @@ export function planRetention<B extends BackupRecord>(
       const periodKey = toPeriodKey(backup.createdAt);
       if (keptPeriodKeys.has(periodKey) || keptPeriodKeys.size >= policy[period]) continue;
       keptPeriodKeys.add(periodKey);
-      // For a continuous backup, prefer to keep the period's full backup, if it has one. The segments after
-      // that full backup may be just as large in total, and would slow down each listing.
+      // A continuous backup has many parts in a period. Keep the period's full backup, if it has one, instead of its last segment. Keeping that segment would also keep all segments since the full backup. They may be as large in total as a full backup, and would slow down each listing.
       const fullBackupOfPeriod =
         backup.stream &&
         fullBackups.find((candidate) => candidate.stream && toPeriodKey(candidate.createdAt) === periodKey);
@@ -117,15 +122,15 @@ export function planRetention<B extends BackupRecord>(
 }
 
 /**
- * Returns the parts of continuous backups that a restore to any time since `start` needs. Backups after a gap
+ * Returns the parts of continuous backups that a restore to any time since `sinceTime` needs. Backups after a gap
  * in the chain are included too: a listing may have missed a backup, and the newest segments may still be
  * waiting for their full backup.
  */
-function continuousBackupsNeededSince<B extends BackupRecord>(backups: readonly B[], start: number): B[] {
+function continuousBackupsNeededSince<B extends BackupRecord>(backups: readonly B[], sinceTime: number): B[] {
   return groupByStream(backups).flatMap((stream) => {
-    if (stream.every(({ createdAt }) => createdAt < start)) return [];
+    if (stream.every(({ createdAt }) => createdAt < sinceTime)) return [];
     const fullBackups = stream.filter(({ kind }) => kind === "full");
-    const baseFullBackup = fullBackups.findLast(({ createdAt }) => createdAt <= start) ?? fullBackups[0];
+    const baseFullBackup = fullBackups.findLast(({ createdAt }) => createdAt <= sinceTime) ?? fullBackups[0];
     if (baseFullBackup === undefined) return stream.some(({ id }) => id === backups.at(-1)?.id) ? stream : [];
     return stream.filter(
       (backup) => backup === baseFullBackup || backup.appliedIndex > baseFullBackup.appliedIndex,

@@ -39,6 +39,7 @@ type DirectoryKind = "single" | "merged";
 /** A directory into which this process writes. */
 interface OwnDirectory {
   readonly name: string;
+  /** True if the marker blobs that make listings look into this directory have been written. */
   isOpen: boolean;
   /** The sequence number that the next backup in this directory gets. */
   nextNumber: number;
@@ -47,38 +48,28 @@ interface OwnDirectory {
 }
 
 const SEGMENTS_PER_DIRECTORY = 3600;
-/**
- * After a failed write, the writer switches to a new directory if the current directory has at least this
- * many segments. The unfinished data may stay for a day, and listings of that directory could not skip
- * anything after it.
- */
+/** After a failed write, the writer switches to a new directory if the current directory has at least this many segments. The reason is that the data of the failed write may stay for a day. Until then, each listing of that directory must scan all later segments, including the removed ones. */
 const ABANDON_SEGMENTS_MIN = 60;
 /**
  * The names of the marker blobs that flag a segment directory as open. There are two, so that the loss of one
  * marker hides no backup.
  */
 const OPEN_MARKERS = ["1", "2"];
-/**
- * An empty segment directory is closed when it has been unchanged for `ms`, and `rounds` calls of
- * `updateMarkers` have seen it idle. Agents make that call at most once a minute, so by then the directory's
- * writer has seen it empty and stopped using it. Time alone is not enough, because clocks jump.
- */
+/** When an empty segment directory is closed, so that it is no longer listed. It must have been unchanged for `ms` milliseconds, and `rounds` calls of `updateMarkers` must have found it idle. Agents make that call at most once a minute. So by then the directory's writer has seen that it is empty, and has stopped using it. Time alone is not enough, because clocks jump. */
 const CLOSE_EMPTY_DIRECTORY_AFTER = { ms: 60 * 60 * 1000, rounds: 4 };
 
 export class SegmentDirectories {
+  /** The directories into which this process currently writes: one for single segments, and one for merged backups. */
   readonly #writeDirectories = new Map<DirectoryKind, OwnDirectory>();
   /** The directories in which a backup is being written. */
   readonly #directoriesBeingWritten = new Set<string>();
-  /**
-   * The segment directories from the last listing, by name. `remaining` has the paths of each directory's
-   * backups that this process hasn't removed since.
-   */
+  /** The segment directories from the last listing, by name. `remaining` has the paths of the directory's backups that this process hasn't removed since. `floor` is the sequence number at which listings of the directory start. */
   #listedDirectories = new Map<
     string,
     { readonly directory: ListedDirectory; readonly remaining: Set<string>; floor: number }
   >();
   /** For each directory, the number of `updateMarkers` calls that have found it empty and idle. */
-  readonly #idleRounds = new Map<string, number>();
+  readonly #idleCheckCounts = new Map<string, number>();
 
   constructor(
     private readonly cluster: string,
@@ -101,7 +92,7 @@ export class SegmentDirectories {
         { directory, remaining: new Set(directory.backups.map(({ path }) => path)), floor: directory.floor },
       ]),
     );
-    // Another agent may have closed a directory that never got a segment.
+    // Another agent may have closed one of this process's directories (deleted its marker blobs) because the directory never got a segment. The next write must then open it again.
     for (const ownDirectory of this.#writeDirectories.values())
       ownDirectory.isOpen &&= this.#listedDirectories.has(ownDirectory.name);
     for (const { name } of directoriesWithSegments)
@@ -115,8 +106,8 @@ export class SegmentDirectories {
    * @throws {BlobStoreError}
    */
   async add<T>({ id, stream }: BackupHead, write: (path: string) => Promise<T>): Promise<T> {
-    const segments = stream?.pieces ?? 1;
-    const directory = this.#chooseWriteDirectory(segments === 1 ? "single" : "merged", id);
+    const segmentsInBackup = stream?.pieces ?? 1;
+    const directory = this.#chooseWriteDirectory(segmentsInBackup === 1 ? "single" : "merged", id);
     const { name } = directory;
     this.#directoriesBeingWritten.add(name);
     try {
@@ -128,7 +119,7 @@ export class SegmentDirectories {
       const writeResult = await write(
         `${segmentDirectoryPath(name)}${formatSequenceNumber(directory.nextNumber++)}-${id}`,
       );
-      directory.segmentCount += segments;
+      directory.segmentCount += segmentsInBackup;
       return writeResult;
     } catch (error) {
       if (directory.segmentCount >= ABANDON_SEGMENTS_MIN) this.#stopWritingTo(name);
@@ -163,14 +154,14 @@ export class SegmentDirectories {
         now - lastModifiedTime(directory) >= CLOSE_EMPTY_DIRECTORY_AFTER.ms
       )
         return await this.#closeIfDue(directory);
-      this.#idleRounds.delete(directory.name);
+      this.#idleCheckCounts.delete(directory.name);
       if (lastListedBackup === undefined) return;
-      const floor = firstRemainingBackup?.number ?? lastListedBackup.number! + 1;
-      if (floor <= listedDirectory.floor) return;
+      const lowestNumberInUse = firstRemainingBackup?.number ?? lastListedBackup.number! + 1;
+      if (lowestNumberInUse <= listedDirectory.floor) return;
       await this.#writeMarker(
-        `${segmentDirectoryPath(directory.name)}${FLOOR_MARKER_PREFIX}${formatSequenceNumber(floor)}`,
+        `${segmentDirectoryPath(directory.name)}${FLOOR_MARKER_PREFIX}${formatSequenceNumber(lowestNumberInUse)}`,
       );
-      listedDirectory.floor = floor;
+      listedDirectory.floor = lowestNumberInUse;
     });
   }
 
@@ -205,10 +196,10 @@ export class SegmentDirectories {
 
   async #closeIfDue({ name, markers }: ListedDirectory): Promise<void> {
     this.#stopWritingTo(name);
-    const rounds = (this.#idleRounds.get(name) ?? 0) + 1;
-    this.#idleRounds.set(name, rounds);
-    if (rounds < CLOSE_EMPTY_DIRECTORY_AFTER.rounds) return;
-    this.#idleRounds.delete(name);
+    const idleCheckCount = (this.#idleCheckCounts.get(name) ?? 0) + 1;
+    this.#idleCheckCounts.set(name, idleCheckCount);
+    if (idleCheckCount < CLOSE_EMPTY_DIRECTORY_AFTER.rounds) return;
+    this.#idleCheckCounts.delete(name);
     if (
       this.#directoriesBeingWritten.has(name) ||
       (await listSegmentDirectory(this.store, this.cluster, name)).backups.length > 0

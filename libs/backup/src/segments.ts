@@ -32,25 +32,25 @@ interface SegmentChunk {
 type ChunkFilter = (chunks: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
 
 /**
- * Writes one merged backup with the content of all `parts`. The parts are not removed.
+ * Writes one merged backup with the content of all `backupsToMerge`, which are not removed.
  *
- * @param parts Consecutive backups, as `planMerge` returns them.
+ * @param backupsToMerge Consecutive backups, as `planMerge` returns them.
  * @param randomSuffix 8 hexadecimal digits for the new backup's id.
- * @throws {BackupCorruptError} A part is corrupt.
+ * @throws {BackupCorruptError} One of the backups is corrupt.
  * @throws The errors of {@link BackupRepository.write}.
  */
 export async function mergeBackups(
   repository: BackupRepository,
-  parts: readonly InStream<BackupRecord>[],
+  backupsToMerge: readonly InStream<BackupRecord>[],
   randomSuffix: string,
   filterChunks: ChunkFilter = (chunks) => chunks,
 ): Promise<Manifest> {
-  const manifests = await inParallel(parts, (part) => repository.find(part));
-  const firstPart = parts[0]!;
+  const manifests = await inParallel(backupsToMerge, (part) => repository.find(part));
+  const firstPart = backupsToMerge[0]!;
   const lastManifest = manifests.at(-1)!;
   const timestamps = mergeTimestamps(manifests);
   const segmentCount = timestamps.filter(({ index }) => index !== undefined).length;
-  const sum = (field: "rows" | "rowBytes"): number => parts.reduce((total, part) => total + part[field], 0);
+  const sum = (field: "rows" | "rowBytes"): number => backupsToMerge.reduce((total, part) => total + part[field], 0);
   const mergedManifest = {
     ...lastManifest,
     id: backupId("incremental", lastManifest.createdAt, lastManifest.revision, randomSuffix),
@@ -67,7 +67,7 @@ export async function mergeBackups(
   };
   return await repository.write(
     { ...mergedManifest, ...storageOptions },
-    filterChunks(concatenateSegments(repository, parts)),
+    filterChunks(concatenateSegments(repository, backupsToMerge)),
     () => mergedManifest,
   );
 }
@@ -79,8 +79,7 @@ function mergeTimestamps(manifests: readonly Manifest[]): RevisionTimestamp[] {
       manifest.stream?.pieces === 1 ? [...manifest.marks, endOf(manifest)] : manifest.marks;
     return ownTimestamps.filter(({ index = Infinity }) => index > previousAppliedIndex);
   });
-  // The limit is exceeded only after the backup target was unreachable for days. Every second timestamp is
-  // then dropped, except for the segment ends.
+  // The timestamps exceed the limit only if the backup target was unreachable for days. Every other timestamp is then dropped, except for those that mark the end of a segment.
   while (timestamps.length > TIMESTAMPS_MAX)
     timestamps = timestamps.filter(({ index }, position) => index !== undefined || position % 2 === 1);
   return timestamps;
@@ -88,16 +87,16 @@ function mergeTimestamps(manifests: readonly Manifest[]): RevisionTimestamp[] {
 
 async function* concatenateSegments(
   repository: BackupRepository,
-  parts: readonly BackupRecord[],
+  backupsToMerge: readonly BackupRecord[],
 ): AsyncGenerator<Uint8Array> {
-  let currentSegmentIndex: number | undefined;
-  for (const [position, part] of parts.entries())
+  let lastLogIndexOfSegment: number | undefined;
+  for (const [position, part] of backupsToMerge.entries())
     for await (const { index, chunk } of readSegmentChunks(repository, part)) {
-      if (index <= (parts[position - 1]?.appliedIndex ?? 0)) continue;
-      if (index !== currentSegmentIndex) {
-        if (currentSegmentIndex !== undefined) yield EMPTY_BYTES;
+      if (index <= (backupsToMerge[position - 1]?.appliedIndex ?? 0)) continue;
+      if (index !== lastLogIndexOfSegment) {
+        if (lastLogIndexOfSegment !== undefined) yield EMPTY_BYTES;
         const segmentHeader = new Uint8Array(LOG_INDEX_BYTES);
-        currentSegmentIndex = index;
+        lastLogIndexOfSegment = index;
         writeUint64(segmentHeader, 0, index);
         yield segmentHeader;
       }
@@ -111,13 +110,13 @@ async function* readSegmentChunks(
   backup: BackupRecord,
 ): AsyncGenerator<SegmentChunk> {
   const isMerged = (backup.stream?.pieces ?? 1) > 1;
-  let index = isMerged ? undefined : backup.appliedIndex;
+  let lastLogIndexOfSegment = isMerged ? undefined : backup.appliedIndex;
   for await (const chunk of repository.read(backup)) {
-    if (index === undefined && chunk.length !== LOG_INDEX_BYTES)
+    if (lastLogIndexOfSegment === undefined && chunk.length !== LOG_INDEX_BYTES)
       throw new BackupCorruptError(backup.id, "a piece of it doesn't say where it ends");
-    if (index === undefined) index = readUint64(chunk, 0);
-    else if (chunk.length > 0) yield { index, chunk };
-    else if (isMerged) index = undefined;
+    if (lastLogIndexOfSegment === undefined) lastLogIndexOfSegment = readUint64(chunk, 0);
+    else if (chunk.length > 0) yield { index: lastLogIndexOfSegment, chunk };
+    else if (isMerged) lastLogIndexOfSegment = undefined;
   }
 }
 
@@ -168,11 +167,11 @@ async function* readSegments(
   upToIndex: number,
 ): AsyncGenerator<Uint8Array> {
   let backups = chain;
-  let currentIndex = afterIndex;
+  let reachedLogIndex = afterIndex;
   let prefetcher = new Prefetcher(repository, backups);
   const removalErrorsById = new Map<string, BackupRemovedError>();
-  while (currentIndex < upToIndex) {
-    const indexBeforeBackup = currentIndex;
+  while (reachedLogIndex < upToIndex) {
+    const indexBeforeBackup = reachedLogIndex;
     const nextBackup = backups.find(
       ({ id, stream, appliedIndex }) =>
         stream!.sinceIndex <= indexBeforeBackup &&
@@ -184,15 +183,15 @@ async function* readSegments(
     try {
       // The backup is always read to its end, because its hash is checked only then.
       for await (const { index, chunk } of readSegmentChunks(prefetcher, nextBackup)) {
-        if (index <= indexBeforeBackup || (index > currentIndex && currentIndex >= upToIndex)) continue;
-        if (index > currentIndex && currentIndex > afterIndex) yield EMPTY_BYTES;
-        currentIndex = index;
+        if (index <= indexBeforeBackup || (index > reachedLogIndex && reachedLogIndex >= upToIndex)) continue;
+        if (index > reachedLogIndex && reachedLogIndex > afterIndex) yield EMPTY_BYTES;
+        reachedLogIndex = index;
         yield chunk;
       }
-      if (currentIndex === indexBeforeBackup)
+      if (reachedLogIndex === indexBeforeBackup)
         throw new BackupCorruptError(nextBackup.id, "its last piece is missing");
     } catch (error) {
-      if (!(error instanceof BackupRemovedError) || currentIndex > indexBeforeBackup) throw error;
+      if (!(error instanceof BackupRemovedError) || reachedLogIndex > indexBeforeBackup) throw error;
       removalErrorsById.set(nextBackup.id, error);
       backups = incrementalsOf((await repository.list(() => false)).manifests).filter((backup) =>
         isSameStream(backup, nextBackup),

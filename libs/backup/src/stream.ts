@@ -31,11 +31,7 @@ export interface BackupLink<B extends BackupRecord> {
   readonly previous: BackupLink<B> | undefined;
   /** The number of backups that a restore needs. */
   readonly length: number;
-  /**
-   * For a part of a continuous backup: the oldest full backup from which this backup can be reached. A newer
-   * full backup may have been taken in the middle of a merged backup. The merged backup's earlier segments
-   * then still need this older full backup.
-   */
+  /** For a part of a continuous backup: the oldest full backup from which a restore can reach this backup. The chain (`previous`) may begin at a newer full backup, which was taken while this backup's segments were being written. A restore to one of the earlier segments needs the older full backup. */
   readonly oldestBase?: B;
 }
 
@@ -71,13 +67,13 @@ export function findCoveredBackups<B extends BackupRecord>(
   const coveredBackups = new Set<B>();
   for (const stream of groupByStream(backups)) {
     let highestCoveredIndex = 0;
-    const widestFirst = incrementalsOf(stream).sort(
+    const backupsByStartIndex = incrementalsOf(stream).sort(
       (a, b) =>
         a.stream.sinceIndex - b.stream.sinceIndex ||
         b.appliedIndex - a.appliedIndex ||
         (a.id < b.id ? -1 : 1),
     );
-    for (const backup of widestFirst) {
+    for (const backup of backupsByStartIndex) {
       if (backup.appliedIndex <= highestCoveredIndex) coveredBackups.add(backup);
       else if (!unusableIds.has(backup.id)) highestCoveredIndex = backup.appliedIndex;
     }
@@ -97,7 +93,7 @@ export function incrementalsOf<B extends BackupRecord>(stream: readonly B[]): B[
 export function linksInStream<B extends BackupRecord>(stream: readonly InStream<B>[]): BackupLink<B>[] {
   const fullBackups = stream.filter(({ kind }) => kind === "full");
   const links: BackupLink<B>[] = fullBackups.map((backup) => ({ backup, previous: undefined, length: 1 }));
-  let previous: BackupLink<B> | undefined;
+  let previousLink: BackupLink<B> | undefined;
   for (const backup of incrementalsOf(stream)) {
     const { sinceIndex } = backup.stream;
     const firstBasePosition = fullBackups.findIndex(({ appliedIndex }) => appliedIndex >= sinceIndex);
@@ -105,16 +101,16 @@ export function linksInStream<B extends BackupRecord>(stream: readonly InStream<
       ({ appliedIndex }) => appliedIndex <= backup.appliedIndex,
     );
     const hasFullBackupAsBase = firstBasePosition >= 0 && firstBasePosition <= lastBasePosition;
-    if (previous !== undefined && previous.backup.appliedIndex < sinceIndex) previous = undefined;
-    const parentLink = hasFullBackupAsBase ? links[lastBasePosition] : previous;
+    if (previousLink !== undefined && previousLink.backup.appliedIndex < sinceIndex) previousLink = undefined;
+    const parentLink = hasFullBackupAsBase ? links[lastBasePosition] : previousLink;
     if (parentLink === undefined) continue;
-    previous = {
+    previousLink = {
       backup,
       previous: parentLink,
       length: parentLink.length + 1,
-      oldestBase: previous?.oldestBase ?? fullBackups[firstBasePosition]!,
+      oldestBase: previousLink?.oldestBase ?? fullBackups[firstBasePosition]!,
     };
-    links.push(previous);
+    links.push(previousLink);
   }
   return links;
 }
@@ -128,22 +124,22 @@ export function linksInStream<B extends BackupRecord>(stream: readonly InStream<
 export function chainInStream<B extends BackupRecord>(
   backups: readonly B[],
   anyBackupOfStream: B,
-  index: number,
+  logIndex: number,
 ): B[] | undefined {
   const [stream = []] = groupByStream(backups.filter((backup) => isSameStream(backup, anyBackupOfStream)));
-  const fullBackup = stream.findLast(({ kind, appliedIndex }) => kind === "full" && appliedIndex <= index);
+  const fullBackup = stream.findLast(({ kind, appliedIndex }) => kind === "full" && appliedIndex <= logIndex);
   if (fullBackup === undefined) return undefined;
   const chain: B[] = [fullBackup];
   for (const backup of incrementalsOf(stream)) {
     const reachedIndex = chain.at(-1)!.appliedIndex;
     if (
-      reachedIndex < index &&
+      reachedIndex < logIndex &&
       backup.stream.sinceIndex <= reachedIndex &&
       backup.appliedIndex > reachedIndex
     )
       chain.push(backup);
   }
-  return chain.at(-1)!.appliedIndex >= index ? chain : undefined;
+  return chain.at(-1)!.appliedIndex >= logIndex ? chain : undefined;
 }
 
 export function isSameStream(first: BackupRecord, second: BackupRecord): boolean {
@@ -156,10 +152,10 @@ export function isSameStream(first: BackupRecord, second: BackupRecord): boolean
 
 /** Returns the ends of all segments of a backup. A backup that was not merged is a single segment. */
 export function segmentEndsOf(backup: BackupRecord & Partial<Pick<Manifest, "marks">>): SegmentEnd[] {
-  const ends = (backup.marks ?? []).filter(
+  const segmentEnds = (backup.marks ?? []).filter(
     (timestamp): timestamp is SegmentEnd => timestamp.index !== undefined,
   );
-  return ends.length > 0 ? ends : [endOf(backup)];
+  return segmentEnds.length > 0 ? segmentEnds : [endOf(backup)];
 }
 
 export function endOf({ createdAt, revision, appliedIndex }: BackupRecord): SegmentEnd {

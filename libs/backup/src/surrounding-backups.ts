@@ -25,62 +25,58 @@ export function findSurroundingBackups(
   { history, point }: RestorePlan,
   { target }: RestoreRequest,
 ): SurroundingBackups | undefined {
-  const { revision, index, next } = point;
+  const { revision, index, next: nextTimestamp } = point;
   const time = typeof target === "object" && "time" in target ? target.time : undefined;
   // Search both the history and the restore chain. The restore point may lie in an inherited backup, or may
   // have been compacted away in the history's own backups.
   const backups = [...new Set([...history.backups, ...point.chain])];
-  const ends = restorableEnds(backups);
-  const endContainingPoint = ends.findLast((end) => end.index === index && end.revision >= revision)!;
+  const restorableStates = restorableEnds(backups);
+  const stateContainingPoint = restorableStates.findLast((end) => end.index === index && end.revision >= revision)!;
   const isPointAtBackupEnd =
-    endContainingPoint.revision === revision && endContainingPoint.time <= (time ?? Infinity);
+    stateContainingPoint.revision === revision && stateContainingPoint.time <= (time ?? Infinity);
   // Several backups may end at the same revision and still have different users, because auth changes don't
   // increase the revision.
-  const firstEndAtRevision = ends.find((end) => end.revision === revision && end.index < index);
+  const firstStateAtRevision = restorableStates.find((end) => end.revision === revision && end.index < index);
   if (
     typeof target === "object" &&
     "revision" in target &&
     isPointAtBackupEnd &&
-    firstEndAtRevision !== undefined
+    firstStateAtRevision !== undefined
   )
     return {
-      earlier: chainToEnd(backups, firstEndAtRevision, revision),
-      later: chainToEnd(backups, endContainingPoint, revision),
+      earlier: chainToEnd(backups, firstStateAtRevision, revision),
+      later: chainToEnd(backups, stateContainingPoint, revision),
     };
-  if (isPointAtBackupEnd && (time === undefined || time - endContainingPoint.time <= TIME_PRECISION_MS))
+  if (isPointAtBackupEnd && (time === undefined || time - stateContainingPoint.time <= TIME_PRECISION_MS))
     return undefined;
-  const earlier = isPointAtBackupEnd
-    ? endContainingPoint
-    : ends.findLast((end) => end.index < index && end.revision <= revision);
+  const earlierState = isPointAtBackupEnd
+    ? stateContainingPoint
+    : restorableStates.findLast((end) => end.index < index && end.revision <= revision);
   const lastIndexByTime = time === undefined ? 0 : lastIndexWithRevisionByTime(backups, { revision, time });
-  const later = isPointAtBackupEnd
-    ? ends.find((end) => end.index > index)
-    : (ends.findLast((end) => index < end.index && end.index <= lastIndexByTime) ?? endContainingPoint);
-  if (later === undefined) return undefined;
+  const laterState = isPointAtBackupEnd
+    ? restorableStates.find((end) => end.index > index)
+    : (restorableStates.findLast((end) => index < end.index && end.index <= lastIndexByTime) ?? stateContainingPoint);
+  if (laterState === undefined) return undefined;
   // A continuous backup stores each change at once, and records no timestamp while a change is still waiting
   // to be stored. So a later timestamp with the same revision proves that nothing had changed by then.
-  const wasSeenUnchanged = next?.revision === revision && next.time < later.time;
+  const wasSeenUnchanged = nextTimestamp?.revision === revision && nextTimestamp.time < laterState.time;
   // Check that the later backup directly follows the restore point, because continuous-backup segments in
   // between may have expired or been lost.
-  const { kind, stream } = later.link.backup;
+  const { kind, stream } = laterState.link.backup;
   const isNextSegment = kind === "incremental" && stream !== undefined && stream.sinceIndex <= index;
   if (isPointAtBackupEnd && wasSeenUnchanged && isNextSegment) return undefined;
   return {
-    earlier: earlier && chainToEnd(backups, earlier, earlier.revision),
-    later: chainToEnd(backups, later, later.revision),
+    earlier: earlierState && chainToEnd(backups, earlierState, earlierState.revision),
+    later: chainToEnd(backups, laterState, laterState.revision),
   };
 }
 
-/**
- * Returns the last log index of the last backup or segment that recorded this revision at or before this
- * time. Normally that is the first backup with the revision. After a clock was set back, the time may also
- * match a later backup, which may have other users.
- */
+/** Finds the last backup or segment that recorded this revision at or before this time, and returns its last log index. Normally that is the first backup with the revision. But after a clock was set back, the time may also match a later backup, which may have other users. */
 function lastIndexWithRevisionByTime(
   backups: readonly Manifest[],
   { revision, time }: RevisionTimestamp,
 ): number {
-  const indexes = backups.map(({ marks, appliedIndex }) => {
+  const logIndexPerBackup = backups.map(({ marks, appliedIndex }) => {
     const position = marks.findLastIndex(
       (timestamp) => timestamp.revision === revision && timestamp.time <= time,
     );
@@ -88,5 +84,5 @@ function lastIndexWithRevisionByTime(
       ? 0
       : (marks.slice(position).find(({ index }) => index !== undefined)?.index ?? appliedIndex);
   });
-  return maxOf(indexes);
+  return maxOf(logIndexPerBackup);
 }

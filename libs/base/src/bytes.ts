@@ -57,15 +57,15 @@ export function decodeUtf8(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("utf8");
 }
 
-/** Up to this length, making a `Buffer` takes longer than converting the bytes one by one. */
-const SHORT_BYTES_MAX = 40;
+/** Byte arrays up to this length are converted to a string byte by byte, which is faster than creating a `Buffer` for them. */
+const BYTEWISE_CONVERSION_LENGTH_MAX = 40;
 
 /**
  * Converts bytes to a string with one character (0 to 255) per byte. Such strings are ordered like the bytes
  * under `<`, can be keys of a `Map`, and need a quarter of the memory of a small `Uint8Array`.
  */
 export function binaryString(bytes: Uint8Array): string {
-  if (bytes.length <= SHORT_BYTES_MAX) return String.fromCharCode.apply(null, bytes as unknown as number[]);
+  if (bytes.length <= BYTEWISE_CONVERSION_LENGTH_MAX) return String.fromCharCode.apply(null, bytes as unknown as number[]);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 }
 
@@ -88,20 +88,16 @@ const SMALL_CHUNK_BYTES = 1024;
  */
 const GROWABLE_CHUNKS = new WeakSet<Uint8Array>();
 
-/**
- * Merges or copies the last of `chunks`, so that the chunk takes little memory while the rest of a message
- * arrives. This is needed because the sender controls the chunk sizes. A chunk may be a single byte, and
- * still keep a whole read buffer of the socket alive.
- */
+/** Reduces the memory that the last of `chunks` holds while the rest of a message arrives. A small chunk is merged with the chunk before it, or copied out of its much larger buffer. This is needed because the sender controls the chunk sizes. A chunk may be a single byte, and still keep a whole read buffer of the socket alive. */
 export function compactLastChunk(chunks: Uint8Array[]): void {
-  const previous = chunks.at(-2);
-  const last = chunks.at(-1);
-  if (last === undefined) return;
-  if (previous !== undefined && previous.length + last.length <= SMALL_CHUNK_BYTES) {
-    chunks.splice(-2, 2, mergeChunks(previous, last));
-  } else if (last.buffer.byteLength > 8 * last.length) {
-    const copy = Buffer.allocUnsafeSlow(last.length);
-    copy.set(last);
+  const previousChunk = chunks.at(-2);
+  const lastChunk = chunks.at(-1);
+  if (lastChunk === undefined) return;
+  if (previousChunk !== undefined && previousChunk.length + lastChunk.length <= SMALL_CHUNK_BYTES) {
+    chunks.splice(-2, 2, mergeChunks(previousChunk, lastChunk));
+  } else if (lastChunk.buffer.byteLength > 8 * lastChunk.length) {
+    const copy = Buffer.allocUnsafeSlow(lastChunk.length);
+    copy.set(lastChunk);
     chunks[chunks.length - 1] = copy;
   }
 }

@@ -7,11 +7,7 @@ export function crc32(bytes: Uint8Array, seed = 0): number {
   return slicedCrc(crc32Tables, bytes, seed);
 }
 
-/**
- * V8 keeps typed arrays up to this length inside its heap, and Node's native `crc32` would move them out of
- * the heap. That move can start a garbage collection in the middle of a V8 fast API call, after which V8 may
- * abort the process.
- */
+/** Arrays up to this length get their CRC in JavaScript. V8 keeps such small typed arrays inside its heap, and Node's native `crc32` would move them out of the heap. That move can start a garbage collection in the middle of a V8 fast API call, after which V8 may abort the process. */
 const HEAP_ARRAY_BYTES_MAX = 64;
 const IEEE_POLYNOMIAL = 0xedb88320;
 let crc32Tables: Int32Array | undefined;
@@ -46,17 +42,17 @@ export function joinCrc32c(firstCrc: number, secondCrc: number, secondChunkLengt
   return (crc ^ secondCrc) >>> 0;
 }
 
-/** The factors that shift a CRC by 1, 2, 4, 8… bytes, computed on demand. The highest bit stands for x^0. */
+/** The polynomials by which a CRC is multiplied to account for 1, 2, 4, 8… appended bytes. They are computed on demand. In each number, the highest bit stands for x^0. */
 const crcShiftFactors = [1 << (31 - 8)];
 
 /** Multiplies two polynomials modulo the polynomial of CRC-32C. */
 function multiplyPolynomials(left: number, right: number): number {
-  let sum = 0;
-  for (let bits = left | 0, term = right | 0; bits !== 0; bits <<= 1) {
-    sum ^= term & (bits >> 31);
-    term = (term >>> 1) ^ (CASTAGNOLI_POLYNOMIAL & -(term & 1));
+  let product = 0;
+  for (let remainingBitsOfLeft = left | 0, shiftedRight = right | 0; remainingBitsOfLeft !== 0; remainingBitsOfLeft <<= 1) {
+    product ^= shiftedRight & (remainingBitsOfLeft >> 31);
+    shiftedRight = (shiftedRight >>> 1) ^ (CASTAGNOLI_POLYNOMIAL & -(shiftedRight & 1));
   }
-  return sum;
+  return product;
 }
 
 /** Shorter inputs are processed byte by byte, because a `DataView` would cost more than it saves. */
@@ -70,15 +66,15 @@ function slicedCrc(tables: Int32Array, bytes: Uint8Array, seed: number): number 
   let crc = ~seed;
   let offset = 0;
   if (bytes.length >= SLICED_BYTES_MIN) {
-    const words = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    const wordView = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     for (const end = bytes.length - 15; offset < end; offset += 16)
       // Only one of the four words depends on the previous round's CRC. That word is looked up last, so that
       // the CPU can process the other three without waiting.
       crc =
-        lookUpWord(tables, 0x800, words.getInt32(offset + 4, true)) ^
-        lookUpWord(tables, 0x400, words.getInt32(offset + 8, true)) ^
-        lookUpWord(tables, 0, words.getInt32(offset + 12, true)) ^
-        lookUpWord(tables, 0xc00, crc ^ words.getInt32(offset, true));
+        lookUpWord(tables, 0x800, wordView.getInt32(offset + 4, true)) ^
+        lookUpWord(tables, 0x400, wordView.getInt32(offset + 8, true)) ^
+        lookUpWord(tables, 0, wordView.getInt32(offset + 12, true)) ^
+        lookUpWord(tables, 0xc00, crc ^ wordView.getInt32(offset, true));
   }
   for (; offset < bytes.length; offset += 1) crc = tables[(crc ^ bytes[offset]!) & 0xff]! ^ (crc >>> 8);
   return ~crc >>> 0;

@@ -25,10 +25,7 @@ const ERROR_CODES_BY_MESSAGE: Readonly<Record<string, string>> = {
   "Disk quota exceeded": "EDQUOT",
   "Input/output error": "EIO",
 };
-/**
- * The names of generic errors, such as Node's "fetch failed", whose message needs their cause appended. Our
- * own classes already include the cause in their message.
- */
+/** The names of generic errors, such as Node's "fetch failed". The message of such an error says little, so its cause is appended. Quorate's own error classes already include the cause in their message. */
 const GENERIC_ERROR_NAMES: readonly unknown[] = ["Error", "TypeError"];
 /**
  * The maximum depth to which nested errors are followed. The limit is needed because a chain of causes may be
@@ -69,11 +66,11 @@ export function asError(thrown: unknown): Error {
 function describeError(error: unknown, depth: number): string {
   if (!isObject(error) || typeof error.message !== "string") return String(error);
   if (depth > ERROR_NESTING_DEPTH_MAX) return error.message;
-  const nestedMessages = nestedErrors(error).map((part) => describeError(part, depth + 1));
+  const nestedMessages = nestedErrors(error).map((nestedError) => describeError(nestedError, depth + 1));
   if ("suppressed" in error) return joinMessages(nestedMessages, "; cleaning up failed, too: ");
   const ownMessage = error.message.replace(UNKNOWN_RM_ERROR_PATTERN, "Cannot remove: ");
-  const hasCause = GENERIC_ERROR_NAMES.includes(error.name) && error.cause !== undefined;
-  const nestedText = hasCause ? describeError(error.cause, depth + 1) : joinMessages(nestedMessages, "; ");
+  const shouldAppendCause = GENERIC_ERROR_NAMES.includes(error.name) && error.cause !== undefined;
+  const nestedText = shouldAppendCause ? describeError(error.cause, depth + 1) : joinMessages(nestedMessages, "; ");
   return joinMessages([ownMessage, nestedText], ": ") || String(error.code ?? error.name);
 }
 

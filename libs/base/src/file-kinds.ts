@@ -23,8 +23,8 @@ const MAGIC_NUMBERS: readonly (readonly [offset: number, magic: string, kind: st
  * Error messages include the description when a user has passed the wrong file.
  */
 export function detectFileKind(bytes: Uint8Array): string | undefined {
-  const head = binaryString(bytes.subarray(0, FILE_HEAD_BYTES));
-  return MAGIC_NUMBERS.find(([offset, magic]) => head.startsWith(magic, offset))?.[2];
+  const startOfFile = binaryString(bytes.subarray(0, FILE_HEAD_BYTES));
+  return MAGIC_NUMBERS.find(([offset, magic]) => startOfFile.startsWith(magic, offset))?.[2];
 }
 
 /**

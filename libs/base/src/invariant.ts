@@ -8,6 +8,7 @@ export class InvariantError extends Error {
 
   constructor(
     readonly rule: string,
+    /** Values that help to understand the failure. */
     readonly facts: Readonly<Record<string, unknown>> = {},
   ) {
     super(`Invariant broken: ${rule}${formatDetails(facts)}`);

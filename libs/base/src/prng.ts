@@ -1,7 +1,4 @@
-/**
- * A seeded pseudo-random number generator. The deterministic state machines ("pure cores") get all their
- * randomness from such a generator.
- */
+/** A seeded pseudo-random number generator. The deterministic state machines, such as the Raft core, get all their randomness from such a generator. */
 export interface Prng {
   /** The next 32 bits, 0 to 2^32-1. */
   next(): number;
@@ -12,16 +9,16 @@ export interface Prng {
  * statistical tests.
  */
 export function seededPrng(seed: number): Prng {
-  let a = seed >>> 0;
-  let b = Math.floor(seed / 0x1_0000_0000) >>> 0;
-  let c = 0x9e3779b9;
+  let stateA = seed >>> 0;
+  let stateB = Math.floor(seed / 0x1_0000_0000) >>> 0;
+  let stateC = 0x9e3779b9;
   let counter = 1;
   const next = (): number => {
-    const result = (a + b + counter) >>> 0;
+    const result = (stateA + stateB + counter) >>> 0;
     counter = (counter + 1) >>> 0;
-    a = (b ^ (b >>> 9)) >>> 0;
-    b = (c + (c << 3)) >>> 0;
-    c = ((((c << 21) | (c >>> 11)) >>> 0) + result) >>> 0;
+    stateA = (stateB ^ (stateB >>> 9)) >>> 0;
+    stateB = (stateC + (stateC << 3)) >>> 0;
+    stateC = ((((stateC << 21) | (stateC >>> 11)) >>> 0) + result) >>> 0;
     return result;
   };
   for (let round = 0; round < 12; round += 1) next(); // mixes the seed into all bits of the state

@@ -12,6 +12,7 @@ export interface Proxies {
 
 /** An IPv4 or IPv6 address. */
 interface IpAddress {
+  /** The width of the address: 32 for IPv4, and 128 for IPv6. */
   readonly bits: 32 | 128;
   readonly value: bigint;
 }
@@ -82,9 +83,9 @@ function isInDomain(name: string, domain: string): boolean {
  *   matches no address.
  */
 function isInRange({ bits, value }: IpAddress, range: string): boolean {
-  const [, from = "", prefixLength = bits, to = from] = /^([^/-]+)(?:\/(\d+)|-(.+))?$/.exec(range) ?? [];
-  const first = parseIpAddress(from);
-  const last = parseIpAddress(to);
+  const [, firstAddressText = "", prefixLength = bits, lastAddressText = firstAddressText] = /^([^/-]+)(?:\/(\d+)|-(.+))?$/.exec(range) ?? [];
+  const first = parseIpAddress(firstAddressText);
+  const last = parseIpAddress(lastAddressText);
   if (first?.bits !== bits || last?.bits !== bits || Number(prefixLength) > bits) return false;
   const hostBits = BigInt(bits - Number(prefixLength));
   return value >> hostBits >= first.value >> hostBits && value >> hostBits <= last.value >> hostBits;
@@ -95,9 +96,9 @@ function parseIpAddress(text: string): IpAddress | undefined {
   // The URL parser validates the address, and normalizes its spelling.
   const host = URL.parse(`http://${isV4 || text.startsWith("[") ? text : `[${text}]`}`)?.hostname;
   if (host === undefined) return undefined;
-  if (isV4) return { bits: 32, value: host.split(".").reduce((all, part) => all * 256n + BigInt(part), 0n) };
-  const [head = [], tail = []] = host.split("::").map((half) => half.match(/[\da-f]+/g) ?? []);
-  const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill("0"), ...tail];
+  if (isV4) return { bits: 32, value: host.split(".").reduce((addressSoFar, octet) => addressSoFar * 256n + BigInt(octet), 0n) };
+  const [groupsBeforeGap = [], groupsAfterGap = []] = host.split("::").map((half) => half.match(/[\da-f]+/g) ?? []);
+  const groups = [...groupsBeforeGap, ...Array<string>(8 - groupsBeforeGap.length - groupsAfterGap.length).fill("0"), ...groupsAfterGap];
   return { bits: 128, value: BigInt(`0x${groups.map((group) => group.padStart(4, "0")).join("")}`) };
 }
 

@@ -6,10 +6,7 @@ export interface BlobInfo {
   readonly bytes: number;
   /** When the blob was completed, in milliseconds since 1970 by the store's clock. */
   readonly modifiedAt: number;
-  /**
-   * Set if this process seems to lack permission for the blob, or it is in an archive storage class. Only a
-   * read can confirm that.
-   */
+  /** True if the blob may be unreadable: either this process seems to lack the permission, or the blob is in an archive storage class. Only a read can confirm that. */
   readonly mayBeUnreadable?: boolean;
 }
 
@@ -45,13 +42,10 @@ export interface BlobStore extends AsyncDisposable {
   /** The store's location for use in messages, without credentials. */
   readonly location: string;
 
-  /**
-   * The reason why a request that is still being retried has failed. `undefined` if no request is being
-   * retried.
-   */
+  /** If a request is being retried, the reason why its last attempt failed. Otherwise `undefined`. */
   readonly retryReason?: string | undefined;
 
-  /** True if deleted blobs leave no delete markers that a listing must scan. */
+  /** True if deleting a blob leaves no delete marker (a tombstone, as in a versioned S3 bucket). A listing has to scan such markers, which slows it down. */
   readonly hasNoDeleteMarkers?: boolean | undefined;
 
   /**
@@ -109,10 +103,7 @@ export interface UnopenedBlobStore {
    * settings. The address holds no credentials.
    */
   readonly address: string;
-  /**
-   * Why a request that is still being retried has failed. Unlike {@link BlobStore.retryReason}, this also
-   * covers the requests that `open` makes.
-   */
+  /** If a request is being retried, the reason why its last attempt failed. Unlike {@link BlobStore.retryReason}, this also covers the requests that `open` makes. */
   readonly retryReason?: string | undefined;
   /** @throws {BlobStoreError} The store can't be used now. */
   open(): Promise<BlobStore>;

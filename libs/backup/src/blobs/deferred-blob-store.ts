@@ -43,8 +43,8 @@ export class DeferredBlobStore implements BlobStore {
     yield* (await this.open()).read(name);
   }
 
-  async *list(...request: Parameters<BlobStore["list"]>): AsyncGenerator<BlobInfo> {
-    yield* (await this.open()).list(...request);
+  async *list(...listArguments: Parameters<BlobStore["list"]>): AsyncGenerator<BlobInfo> {
+    yield* (await this.open()).list(...listArguments);
   }
 
   async delete(name: string): Promise<void> {

@@ -158,8 +158,7 @@ export class DirectoryBlobStore implements BlobStore {
     await this.#withStoreError(async () => {
       await unlink(path).catch(ignoreMissing);
       await syncDirectories(dirname(path), dirname(path)).catch(ignoreDiskFull).catch(ignoreMissing);
-      // Remove the directories that have become empty. If the top directory is not the blob's own directory,
-      // it stays, because new blobs take their owner from it.
+      // Remove the parent directories that have become empty. The first directory of the blob's name is kept, because new blobs get the same owner as that directory. It is removed only if the blob was directly in it.
       let directory = dirname(name);
       while (
         (await removeIfEmpty(this.location, join(this.location, directory))) &&
@@ -233,9 +232,9 @@ export class DirectoryBlobStore implements BlobStore {
     );
     let bytes = 0;
     try {
-      for await (const part of content) {
-        await this.#withStoreError(() => file.writeFile(part));
-        bytes += part.length;
+      for await (const chunk of content) {
+        await this.#withStoreError(() => file.writeFile(chunk));
+        bytes += chunk.length;
       }
       await this.#withStoreError(() => file.sync());
       await this.#withStoreError(() => file.close());
@@ -371,8 +370,8 @@ async function makeDirectory(path: string): Promise<void> {
   } catch (error) {
     const { code, path: missingPath = path } = error as NodeJS.ErrnoException;
     if (code !== "ENOENT") throw error;
-    await mkdir(missingPath, { mode: 0o700 }).catch((reason: unknown) => {
-      if (errnoCodeOf(reason) !== "EEXIST") throw reason;
+    await mkdir(missingPath, { mode: 0o700 }).catch((mkdirError: unknown) => {
+      if (errnoCodeOf(mkdirError) !== "EEXIST") throw mkdirError;
     });
     throw error;
   }

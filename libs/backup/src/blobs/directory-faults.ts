@@ -10,10 +10,7 @@ const NON_FILE_ERROR_CODES: readonly unknown[] = [
   ...["ECONNABORTED", "ECONNREFUSED", "ECONNRESET"],
 ];
 
-/**
- * True if the error may concern only one file or directory. This is decided by excluding the general errors,
- * because file systems have too many error codes for corruption to list them all.
- */
+/** True if the error may concern only one file or directory. Every error code counts, except the codes that come from the process, the mount or the network. The check works by exclusion, because file systems report corruption with too many codes to list. */
 export function isFileSpecificError(error: unknown): boolean {
   return errnoCodeOf(error) !== undefined && !hasErrorCode(error, NON_FILE_ERROR_CODES);
 }

@@ -57,8 +57,8 @@ export class DirectoryListing {
   }
 
   #skipDirectoryOrThrow(directory: string, error: unknown): undefined {
-    const containsPrefix = directory === "" || this.prefix.startsWith(`${directory}/`);
-    if (containsPrefix || this.onSkipped === undefined || !isFileSpecificError(error))
+    const isAncestorOfPrefix = directory === "" || this.prefix.startsWith(`${directory}/`);
+    if (isAncestorOfPrefix || this.onSkipped === undefined || !isFileSpecificError(error))
       throw new BlobStoreError(this.root, messageOf(error), error);
     this.onSkipped(new BlobUnreadableError(this.root, directory, messageOf(error), error));
     return undefined;

@@ -33,8 +33,8 @@ export class BlobStoreError extends Error {
   override readonly name: string = "BlobStoreError";
   readonly code = "blob-store";
 
-  constructor(location: string, why: string, cause?: unknown) {
-    super(hideQuotedCredentials(`Cannot use ${location}: ${why}`), { cause });
+  constructor(location: string, reason: string, cause?: unknown) {
+    super(hideQuotedCredentials(`Cannot use ${location}: ${reason}`), { cause });
   }
 }
 

@@ -94,19 +94,19 @@ export class S3BlobStore implements BlobStore {
     if (!isUrgent && (await this.#stat(name)) !== undefined) throw new BlobExistsError(name);
     const parts = splitIntoParts(content);
     const firstPart = await parts.next();
-    const firstPartBytes = firstPart.done === true ? Buffer.alloc(0) : firstPart.value;
+    const firstPartContent = firstPart.done === true ? Buffer.alloc(0) : firstPart.value;
     const secondPart = await parts.next();
     if (secondPart.done === true) {
       const putCommand = new PutObjectCommand({
         ...this.bucket.objectParams(name),
-        ...bodyWithMd5(firstPartBytes),
+        ...bodyWithMd5(firstPartContent),
       });
       if (isUrgent) {
-        await this.bucket.sendHedged(putCommand, firstPartBytes.length);
-        return { name, bytes: firstPartBytes.length, modifiedAt: Date.now() };
+        await this.bucket.sendHedged(putCommand, firstPartContent.length);
+        return { name, bytes: firstPartContent.length, modifiedAt: Date.now() };
       }
       await this.bucket.send(putCommand);
-    } else await this.#uploadMultipart(name, [firstPartBytes, secondPart.value], parts);
+    } else await this.#uploadMultipart(name, [firstPartContent, secondPart.value], parts);
     const info = await this.#stat(name);
     if (info === undefined) throw new BlobStoreError(this.location, `${name} is missing after it was stored`);
     return info;
@@ -116,10 +116,10 @@ export class S3BlobStore implements BlobStore {
   async *read(name: string): AsyncGenerator<Uint8Array> {
     checkBlobName(name);
     let offset = 0;
-    let size = Infinity;
+    let blobSize = Infinity;
     let consecutiveFailures = 0;
     using retryStatus = this.bucket.retryTracker.trackRequest();
-    while (offset < size) {
+    while (offset < blobSize) {
       const command = new GetObjectCommand({
         ...this.bucket.objectParams(name),
         ...(offset > 0 && { Range: `bytes=${offset}-` }),
@@ -130,7 +130,7 @@ export class S3BlobStore implements BlobStore {
           throw await this.#toReadError(name, error as BlobStoreError);
         });
       const stream = Body as Readable;
-      if (offset === 0) size = ContentLength ?? Infinity;
+      if (offset === 0) blobSize = ContentLength ?? Infinity;
       else if ($metadata.httpStatusCode !== 206) {
         stream.destroy();
         throw new BlobStoreError(this.location, "the server can't continue a transfer that was interrupted");
@@ -144,7 +144,7 @@ export class S3BlobStore implements BlobStore {
         }
         return;
       } catch (error) {
-        if (offset < size)
+        if (offset < blobSize)
           await this.bucket.awaitRetry(error as Failure, (consecutiveFailures += 1), { retryStatus });
       }
     }
@@ -161,10 +161,10 @@ export class S3BlobStore implements BlobStore {
       ...(startAfter !== undefined && { StartAfter: this.bucket.objectParams(startAfter).Key }),
       ...(onDirectory && { Delimiter: "/" }),
     };
-    const usedTokens = new Set<string>();
-    for (let token: string | undefined; ;) {
+    const usedContinuationTokens = new Set<string>();
+    for (let continuationToken: string | undefined; ;) {
       const page = await this.bucket.send(
-        new ListObjectsV2Command({ Bucket, Prefix, ...listOptions, ContinuationToken: token }),
+        new ListObjectsV2Command({ Bucket, Prefix, ...listOptions, ContinuationToken: continuationToken }),
       );
       for (const directory of page.CommonPrefixes ?? [])
         if (directory.Prefix?.startsWith(Prefix) === true)
@@ -176,15 +176,15 @@ export class S3BlobStore implements BlobStore {
         yield ARCHIVE_CLASSES.includes(StorageClass) ? { ...blob, mayBeUnreadable: true } : blob;
       }
       if (page.IsTruncated !== true) return;
-      token = page.NextContinuationToken;
+      continuationToken = page.NextContinuationToken;
       // An incomplete listing must be an error. The remaining pages hold the newest backups, and without them
       // a restore would choose an old backup.
-      if (!token || usedTokens.has(token))
+      if (!continuationToken || usedContinuationTokens.has(continuationToken))
         throw new BlobStoreError(
           this.location,
           "the server truncates a listing, and gives no new continuation token",
         );
-      usedTokens.add(token);
+      usedContinuationTokens.add(continuationToken);
     }
   }
 
@@ -253,7 +253,7 @@ export class S3BlobStore implements BlobStore {
     );
     const upload = { ...this.bucket.objectParams(name), UploadId };
     const Parts: CompletedPart[] = [];
-    let bytes = 0;
+    let uploadedBytes = 0;
     const uploadPart = async (part: Buffer): Promise<void> => {
       const PartNumber = Parts.length + 1;
       if (PartNumber > UPLOAD_PARTS_MAX)
@@ -262,7 +262,7 @@ export class S3BlobStore implements BlobStore {
         new UploadPartCommand({ ...upload, PartNumber, ...bodyWithMd5(part) }),
       );
       Parts.push({ PartNumber, ETag });
-      bytes += part.length;
+      uploadedBytes += part.length;
     };
     try {
       for (const part of firstParts) await uploadPart(part);
@@ -270,9 +270,8 @@ export class S3BlobStore implements BlobStore {
       await this.bucket
         .send(new CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts } }))
         .catch(async (error: unknown) => {
-          // If the response to a successful completion was lost, the retry fails because the upload no longer
-          // exists. The blob didn't exist before, so a blob of the right size proves success.
-          if ((await this.#stat(name))?.bytes !== bytes) throw error;
+          // The request that completes the upload may succeed while its response is lost. The retry then fails, because the upload no longer exists. The blob didn't exist before, so a blob of the right size proves that the upload succeeded.
+          if ((await this.#stat(name))?.bytes !== uploadedBytes) throw error;
         });
     } catch (error) {
       // A failure of the abort is ignored, so that the original error is thrown. `sweep` aborts the upload
@@ -297,19 +296,19 @@ export class S3BlobStore implements BlobStore {
 
 /** Divides `content` into parts of the size for multipart uploads. The last part may be smaller. */
 async function* splitIntoParts(content: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
-  let slicesOfPart: Uint8Array[] = [];
-  let bytes = 0;
+  let buffersOfPart: Uint8Array[] = [];
+  let bytesInPart = 0;
   for await (const chunk of content) {
     for (let offset = 0; offset < chunk.length;) {
-      const slice = chunk.subarray(offset, offset + UPLOAD_PART_BYTES - bytes);
-      slicesOfPart.push(slice);
-      bytes += slice.length;
+      const slice = chunk.subarray(offset, offset + UPLOAD_PART_BYTES - bytesInPart);
+      buffersOfPart.push(slice);
+      bytesInPart += slice.length;
       offset += slice.length;
-      if (bytes < UPLOAD_PART_BYTES) continue;
-      yield Buffer.concat(slicesOfPart, bytes);
-      slicesOfPart = [];
-      bytes = 0;
+      if (bytesInPart < UPLOAD_PART_BYTES) continue;
+      yield Buffer.concat(buffersOfPart, bytesInPart);
+      buffersOfPart = [];
+      bytesInPart = 0;
     }
   }
-  if (bytes > 0) yield Buffer.concat(slicesOfPart, bytes);
+  if (bytesInPart > 0) yield Buffer.concat(buffersOfPart, bytesInPart);
 }

@@ -27,10 +27,7 @@ export interface S3Limits {
    * limit.
    */
   readonly idleMs: number;
-  /**
-   * The idle limit while a server completes a multipart upload, or scans delete markers for a listing. Either
-   * may take minutes without any traffic.
-   */
+  /** Replaces `idleMs` for requests that may take minutes without any traffic. Those are the completion of a multipart upload, and a listing for which the server must scan many delete markers. */
   readonly slowIdleMs: number;
   /** The backoff after the first failure, in milliseconds. Each further backoff is up to twice as long. */
   readonly firstPauseMs: number;
@@ -41,10 +38,7 @@ export interface S3Limits {
 }
 
 const DEFAULT_LIMITS: S3Limits = { idleMs: 30_000, slowIdleMs: 600_000, firstPauseMs: 250, hedgeMs: 1500 };
-/**
- * The extra delay per body byte before a request is hedged (sent a second time). It is the transfer time at
- * 500 KB/s. A duplicate request would only slow down a link that is still busy with the original.
- */
+/** A slow request is hedged (sent a second time). This is the extra wait before hedging, per byte of the body, and equals the transfer time at 500 KB/s. Without the wait, the duplicate would slow down a link that is still busy with the original. */
 const HEDGE_MS_PER_BYTE = 0.002;
 /**
  * The maximum number of attempts per request. With exponential backoff, a request survives a server outage of
@@ -80,6 +74,7 @@ export type Failure = S3ServiceException & { readonly code?: string; readonly ca
 
 /** Options for retrying a request. */
 export interface S3RetryOptions {
+  /** Records why the request is being retried, so that the store can report the reason. */
   readonly retryStatus: RetryStatus;
   readonly attemptsMax?: number;
   /** The idle limit of the request, only for the error message. */
@@ -139,8 +134,8 @@ export class S3Bucket implements AsyncDisposable {
     const config = await resolveS3Config(address, warn);
     const configWithEscapedPrefix = { ...config, prefix: config.escapedPrefix };
     const retryTracker = new S3RetryTracker();
-    const createOpenFunction = (target: S3Config) => (): Promise<S3Bucket> =>
-      S3Bucket.#openAt(target, { ...DEFAULT_LIMITS, ...limits }, retryTracker);
+    const createOpenFunction = (bucketConfig: S3Config) => (): Promise<S3Bucket> =>
+      S3Bucket.#openAt(bucketConfig, { ...DEFAULT_LIMITS, ...limits }, retryTracker);
     return {
       location: describeLocation(config),
       address: formatAddress(config),
@@ -243,9 +238,9 @@ export class S3Bucket implements AsyncDisposable {
     const clients = isSlow ? this.#slowRequestClients : this.#clients;
     const idleMs = isSlow ? this.limits.slowIdleMs : this.limits.idleMs;
     using retryStatus = this.retryTracker.trackRequest();
-    const attempt = (): Promise<Out> =>
+    const sendOnce = (): Promise<Out> =>
       this.#attempt(clients, command, signal ?? this.#closeController.signal);
-    return await this.#withRetries(attempt, { retryStatus, attemptsMax, idleMs });
+    return await this.#withRetries(sendOnce, { retryStatus, attemptsMax, idleMs });
   }
 
   /**
@@ -254,11 +249,11 @@ export class S3Bucket implements AsyncDisposable {
    * two fails, the other is awaited, because a server may refuse one of two concurrent writes to the same
    * key.
    *
-   * @param bytes The size of the request's body.
+   * @param bodyBytes The size of the request's body.
    */
   async sendHedged<In extends ServiceInputTypes, Out extends ServiceOutputTypes>(
     command: Command<In, Out>,
-    bytes: number,
+    bodyBytes: number,
   ): Promise<Out> {
     using retryStatus = this.retryTracker.trackRequest();
     const requestAbortController = new AbortController();
@@ -268,15 +263,15 @@ export class S3Bucket implements AsyncDisposable {
     this.#closeController.signal.addEventListener("abort", abort);
     if (this.#closeController.signal.aborted) abort();
     const retryOptions: S3RetryOptions = { retryStatus, signal: requestAbortController.signal };
-    const attempt = (): Promise<Out> => this.#attempt(this.#clients, command, requestAbortController.signal);
+    const sendOnce = (): Promise<Out> => this.#attempt(this.#clients, command, requestAbortController.signal);
     let hedgedRequest: Promise<Out> | undefined;
     try {
       return await new Promise<Out>((resolve, reject) => {
         const sendDuplicate = (): void =>
-          void (hedgedRequest ??= this.#withRetries(attempt, retryOptions)).then(resolve, () => undefined);
+          void (hedgedRequest ??= this.#withRetries(sendOnce, retryOptions)).then(resolve, () => undefined);
         const attemptWithHedgeTimer = (): Promise<Out> => {
-          const timer = startTimer(this.limits.hedgeMs + bytes * HEDGE_MS_PER_BYTE, sendDuplicate);
-          return attempt().finally(() => timer.cancel());
+          const timer = startTimer(this.limits.hedgeMs + bodyBytes * HEDGE_MS_PER_BYTE, sendDuplicate);
+          return sendOnce().finally(() => timer.cancel());
         };
         const originalRequest = this.#withRetries(attemptWithHedgeTimer, retryOptions);
         // If the original request fails, wait for the duplicate, if one was sent. A successful duplicate
@@ -300,7 +295,7 @@ export class S3Bucket implements AsyncDisposable {
    */
   async awaitRetry(
     failure: Failure,
-    attempt: number,
+    failedAttemptCount: number,
     {
       retryStatus,
       attemptsMax = ATTEMPTS_MAX,
@@ -309,11 +304,11 @@ export class S3Bucket implements AsyncDisposable {
     }: S3RetryOptions,
   ): Promise<void> {
     const reason = describeFailure(failure, idleMs);
-    if (attempt < attemptsMax && isTemporary(failure) && !signal.aborted) {
+    if (failedAttemptCount < attemptsMax && isTemporary(failure) && !signal.aborted) {
       retryStatus.recordFailure(reason);
       const longestBackoffMs = backOffMs(
         { firstMs: this.limits.firstPauseMs, maxMs: BACKOFF_MS_MAX },
-        attempt,
+        failedAttemptCount,
       );
       // Random jitter keeps clients that failed at the same time from retrying at the same time.
       await pauseUnlessAborted(longestBackoffMs * (0.5 + Math.random() / 2), signal);
@@ -346,10 +341,7 @@ export class S3Bucket implements AsyncDisposable {
   }
 }
 
-/**
- * Whether a request gets the longer idle timeout. A listing that is limited to one key doesn't get it: such a
- * listing scans few delete markers, and requests to the witness store must fail quickly.
- */
+/** Whether a request gets the longer idle timeout. A listing that is limited to one key keeps the short timeout. Such a listing scans few delete markers, and it is also used for the witness, whose requests must fail quickly. */
 function mayBeSlow(command: unknown): boolean {
   if (command instanceof ListObjectsV2Command) return command.input.MaxKeys === undefined;
   return command instanceof CompleteMultipartUploadCommand;
@@ -359,10 +351,7 @@ function describeLocation({ bucket, prefix, endpoint }: S3Config): string {
   return `s3://${bucket}/${prefix} at ${endpoint === undefined ? "s3.amazonaws.com" : new URL(endpoint).hostname}`;
 }
 
-/**
- * Returns a hint about the proxy and the endpoint's path, if requests use them. The location in an error
- * message shows neither, but either may be the cause.
- */
+/** Returns a hint for an error message if requests go through a proxy, or if the endpoint URL has a path. Either may cause the error, and the bucket's location in the message shows neither. */
 function connectionHint({ endpoint, region, connections }: S3Config): string {
   const url = endpoint ?? `https://s3.${region}.amazonaws.com`;
   if (!URL.canParse(url)) return "";
@@ -407,7 +396,9 @@ class S3ClientPool {
 
   constructor(
     private readonly config: S3Config,
+    /** The socket's idle timeout, in milliseconds. */
     private readonly idleMs: number,
+    /** The timeout for opening a connection, in milliseconds. */
     private readonly connectMs: number,
   ) {
     this.#firstClient = createClient(config, idleMs, connectMs);
@@ -507,8 +498,7 @@ export async function hasObjects(open: () => Promise<S3Bucket>): Promise<boolean
     // count.
     return IsTruncated || CommonPrefixes.length > 0 || Contents.some(({ Key = "" }) => !Key.endsWith("/"));
   } catch (error) {
-    // The caller probes both the escaped and the unescaped form of the prefix, and a user may have rights for
-    // only one of them.
+    // The caller probes the prefix both with and without percent-encoding. A user may have rights for only one of the two forms, so a 403 counts as "no objects".
     if (isForbidden(error)) return false;
     throw error;
   }

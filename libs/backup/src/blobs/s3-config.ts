@@ -21,13 +21,14 @@ import {
  */
 export type KeyProvider = ReturnType<typeof fromIni>;
 
+/** The source of the S3 access keys, and the means to reload the keys after a rotation. */
 export interface KeySource {
   readonly credentials: KeyProvider;
   /** How to pick up rotated keys. Missing for keys from environment variables, which can't change. */
   readonly renewal?: {
     /** Returns a fingerprint text that changes whenever the credential files change. */
     readonly readCredentialFiles: () => Promise<string>;
-    /** The content of the credential files before `credentials` was first used. */
+    /** The result of `readCredentialFiles` at the start, before the provider `credentials` was first used. */
     readonly initialFileContent: string;
     readonly newProvider: () => KeyProvider;
   };
@@ -142,10 +143,7 @@ async function readActiveProfile(displayUrl: string, warn: (text: string) => voi
   return profile ?? {};
 }
 
-/**
- * Returns the SDK's chain of credentials, but in the order of the AWS command line: keys in variables come
- * before `AWS_PROFILE`, and a web identity comes before the profile `default`.
- */
+/** Creates the source of the S3 access keys. It uses the SDK's credential providers, but in the order of the AWS command line: keys in environment variables come before `AWS_PROFILE`, and a web identity comes before the profile `default`. */
 async function createKeySource(region: string, connections: ConnectionSettings): Promise<KeySource> {
   const { env } = process;
   // A Secret of Kubernetes that was made from a file often ends with a newline.
@@ -176,17 +174,16 @@ async function createKeySource(region: string, connections: ConnectionSettings):
   // Turn off the EC2 instance role by default, so that forgotten credentials don't cause backups to be sent
   // under the machine's role. This environment variable is the SDK's only switch for that.
   if (!env["AWS_EC2_METADATA_SERVICE_ENDPOINT"]) env["AWS_EC2_METADATA_DISABLED"] ||= "true";
-  const settings = { ...profileFiles(), ignoreCache: true, clientConfig };
+  const providerOptions = { ...profileFiles(), ignoreCache: true, clientConfig };
   const readCredentialFiles = async (): Promise<string> =>
-    JSON.stringify(await loadSharedConfigFiles(settings));
+    JSON.stringify(await loadSharedConfigFiles(providerOptions));
   return {
-    credentials: defaultProvider(settings),
-    // Renewal reads only the profile files. The SDK's full provider chain would fall back to the identity of
-    // the container or the machine while a file is missing.
+    credentials: defaultProvider(providerOptions),
+    // The provider for rotated keys reads only the profile files. The SDK's default provider chain is not used here, because it would fall back to the identity of the container or the machine while a file is missing.
     renewal: {
       readCredentialFiles,
       initialFileContent: await readCredentialFiles(),
-      newProvider: () => fromIni(settings),
+      newProvider: () => fromIni(providerOptions),
     },
   };
 }

@@ -5,6 +5,7 @@ import { NodeHttpHandler, type NodeHttpHandlerOptions } from "@smithy/node-http-
 
 /** The trusted CAs and the proxies for requests to S3, STS and SSO. */
 export interface ConnectionSettings {
+  /** The TLS context with the trusted CAs. */
   readonly trust: SecureContext;
   readonly proxies: Proxies | undefined;
 }
@@ -18,6 +19,7 @@ export class ProxyChoosingHandler {
 
   constructor(
     private readonly connections: ConnectionSettings,
+    /** The timeouts for connections and requests. */
     private readonly limits: NodeHttpHandlerOptions,
   ) {}
 
@@ -35,12 +37,12 @@ export class ProxyChoosingHandler {
 
   #createHandler(proxy: string | undefined): NodeHttpHandler {
     const { limits, connections } = this;
-    const httpAgent = proxyAgentOptions(proxy);
+    const httpAgentOptions = proxyAgentOptions(proxy);
     // The timeout is set on the HTTP agent, because only the agent can close a connection whose proxy never
     // opens the CONNECT tunnel.
     const timeout = limits.socketTimeout ?? limits.requestTimeout;
-    const httpsAgent = { ...httpAgent, secureContext: connections.trust, timeout };
-    return new NodeHttpHandler({ ...limits, httpAgent, httpsAgent });
+    const httpsAgentOptions = { ...httpAgentOptions, secureContext: connections.trust, timeout };
+    return new NodeHttpHandler({ ...limits, httpAgent: httpAgentOptions, httpsAgent: httpsAgentOptions });
   }
 }
 
@@ -52,12 +54,12 @@ export async function createTrustContext(
   bundlePath: string | undefined,
   warn: (text: string) => void,
 ): Promise<SecureContext> {
-  const ca = new Set([...getCACertificates(), ...getCACertificates("system")]);
+  const trustedCertificates = new Set([...getCACertificates(), ...getCACertificates("system")]);
   try {
-    if (bundlePath) ca.add(String(await readSmallFileAsync(bundlePath)));
+    if (bundlePath) trustedCertificates.add(String(await readSmallFileAsync(bundlePath)));
   } catch (error) {
     warn(`the CA bundle for S3 is ignored, because it can't be read: ${messageOf(error)}`);
   }
-  // As in every other CA file, a chain may end at an intermediate CA.
-  return createSecureContext({ ca: [...ca], allowPartialTrustChain: true });
+  // A certificate chain may end at a trusted intermediate CA instead of a root. Quorate's other CA files allow that too.
+  return createSecureContext({ ca: [...trustedCertificates], allowPartialTrustChain: true });
 }

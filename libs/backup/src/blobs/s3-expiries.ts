@@ -8,7 +8,7 @@ export interface S3Expiry {
   readonly renewBy: number;
 }
 
-/** The open buckets of this thread. */
+/** The S3 buckets that are open in this thread. Each entry reports when its bucket's credentials expire. */
 export const OPEN_BUCKETS = new Set<{ expiry(): S3Expiry | undefined }>();
 
 /**

@@ -1,7 +1,4 @@
-/**
- * Lets a command open a bucket with the settings that a service uses for it, so that nobody has to look them
- * up during a disaster.
- */
+/** Lets a command-line tool open a bucket with the same S3 settings as a running service. So nobody has to look these settings up during a disaster. */
 import { access } from "node:fs/promises";
 import { devNull } from "node:os";
 import { resolve } from "node:path";
@@ -23,6 +20,7 @@ export const S3_FILES_SCHEMA = z.object({
 
 type EnvironmentVariables = Readonly<Record<string, string | undefined>>;
 
+/** A service's S3 settings: the paths of its AWS files, and its profile, endpoint and region. */
 export interface S3Files extends Readonly<z.infer<typeof S3_FILES_SCHEMA>> {
   /**
    * All environment variables of a service on this machine, read from the service's settings. They supply its
@@ -42,19 +40,19 @@ const PROXY_VARIABLES = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"];
 
 /** Extracts the non-secret S3 settings from environment variables. Returns `undefined` if there are none. */
 export function s3FilesFromEnv(env: EnvironmentVariables): S3Files | undefined {
-  const { AWS_SHARED_CREDENTIALS_FILE: credentials, AWS_CONFIG_FILE: config, AWS_PROFILE: profile } = env;
+  const { AWS_SHARED_CREDENTIALS_FILE: credentialsPath, AWS_CONFIG_FILE: configPath, AWS_PROFILE: profile } = env;
   const caBundlePath = env["AWS_CA_BUNDLE"];
   const endpoint = URL.parse(env["AWS_ENDPOINT_URL_S3"] || env["AWS_ENDPOINT_URL"] || "");
   const region = env["AWS_REGION"] || env["AWS_DEFAULT_REGION"];
-  const files = {
-    ...(credentials && { credentialsFile: resolve(credentials) }),
-    ...(config && { configFile: resolve(config) }),
-    ...((credentials || config) && profile && { profile }),
+  const settings = {
+    ...(credentialsPath && { credentialsFile: resolve(credentialsPath) }),
+    ...(configPath && { configFile: resolve(configPath) }),
+    ...((credentialsPath || configPath) && profile && { profile }),
     ...(caBundlePath && { caBundle: resolve(caBundlePath) }),
     ...(endpoint && { endpoint: `${endpoint.origin}${endpoint.pathname}` }),
     ...(region && { region }),
   };
-  return Object.keys(files).length === 0 ? undefined : files;
+  return Object.keys(settings).length === 0 ? undefined : settings;
 }
 
 /**
@@ -62,9 +60,9 @@ export function s3FilesFromEnv(env: EnvironmentVariables): S3Files | undefined {
  * The service's endpoint and region always apply, because they identify the bucket. The operator's own
  * credentials, CA and proxies are not overridden, and missing files are ignored.
  */
-export async function useS3Files(files: S3Files | undefined, env = process.env): Promise<Disposable> {
+export async function useS3Files(serviceSettings: S3Files | undefined, env = process.env): Promise<Disposable> {
   const variablesToSet = Object.entries(
-    files === undefined ? {} : await toEnvironmentVariables(files, env),
+    serviceSettings === undefined ? {} : await toEnvironmentVariables(serviceSettings, env),
   ).filter(([, value]) => value);
   const previousValues = variablesToSet.map(([name]) => [name, env[name]] as const);
   Object.assign(env, Object.fromEntries(variablesToSet));
@@ -77,36 +75,32 @@ export async function useS3Files(files: S3Files | undefined, env = process.env):
   };
 }
 
-/**
- * Returns the environment variables for a service's S3 settings. Single values are copied out of the AWS
- * config files instead of passing the files on. Such a file can name a program to run, and root must not run
- * what the service's user has written.
- */
+/** Returns the environment variables for a service's S3 settings. The variables don't point to the service's AWS config files, but hold values that are copied out of those files. The reason is that a config file can name a program to run. The service's user may have written the file, so root must not run that program. */
 async function toEnvironmentVariables(
-  files: S3Files,
+  serviceSettings: S3Files,
   ownEnv: EnvironmentVariables,
 ): Promise<EnvironmentVariables> {
-  const { credentialsFile: filepath = devNull, configFile: configFilepath = devNull, variables = {} } = files;
-  const profile = (await readProfile({ filepath, configFilepath }, files.profile ?? "default")) ?? {};
-  const caBundlePath = files.caBundle ?? profile["ca_bundle"] ?? variables["NODE_EXTRA_CA_CERTS"];
+  const { credentialsFile: filepath = devNull, configFile: configFilepath = devNull, variables: serviceEnv = {} } = serviceSettings;
+  const profile = (await readProfile({ filepath, configFilepath }, serviceSettings.profile ?? "default")) ?? {};
+  const caBundlePath = serviceSettings.caBundle ?? profile["ca_bundle"] ?? serviceEnv["NODE_EXTRA_CA_CERTS"];
   const readProxyVariable = (env: EnvironmentVariables, name: string): string | undefined =>
     env[name.toLowerCase()] ?? env[name];
   const unsetProxyVariables = PROXY_VARIABLES.filter((name) => readProxyVariable(ownEnv, name) === undefined);
   return {
-    AWS_ENDPOINT_URL_S3: files.endpoint ?? profile["endpoint_url"],
-    AWS_REGION: files.region ?? profile["region"],
+    AWS_ENDPOINT_URL_S3: serviceSettings.endpoint ?? profile["endpoint_url"],
+    AWS_REGION: serviceSettings.region ?? profile["region"],
     ...(caBundlePath &&
       !ownEnv["AWS_CA_BUNDLE"] &&
       (await isReadable(caBundlePath)) && { AWS_CA_BUNDLE: caBundlePath }),
-    ...Object.fromEntries(unsetProxyVariables.map((name) => [name, readProxyVariable(variables, name)])),
-    ...(!CREDENTIAL_VARIABLES.some((name) => ownEnv[name]) && findAccessKeys(variables, profile)),
+    ...Object.fromEntries(unsetProxyVariables.map((name) => [name, readProxyVariable(serviceEnv, name)])),
+    ...(!CREDENTIAL_VARIABLES.some((name) => ownEnv[name]) && findAccessKeys(serviceEnv, profile)),
   };
 }
 
-function findAccessKeys(variables: EnvironmentVariables, profile: Profile): EnvironmentVariables | undefined {
-  const names = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
-  return [(name: string) => variables[name], (name: string) => profile[name.toLowerCase()]]
-    .map((valueOf) => Object.fromEntries(names.map((name) => [name, valueOf(name)])))
+function findAccessKeys(serviceEnv: EnvironmentVariables, profile: Profile): EnvironmentVariables | undefined {
+  const keyVariableNames = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
+  return [(name: string) => serviceEnv[name], (name: string) => profile[name.toLowerCase()]]
+    .map((valueOf) => Object.fromEntries(keyVariableNames.map((name) => [name, valueOf(name)])))
     .find((keys) => keys["AWS_ACCESS_KEY_ID"] && keys["AWS_SECRET_ACCESS_KEY"]);
 }
 

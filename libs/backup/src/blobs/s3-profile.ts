@@ -11,6 +11,7 @@ import { BlobStoreError } from "./errors";
 const AWS_FILE_BYTES_MAX = 8 * 2 ** 20;
 
 export interface ProfileFiles {
+  /** The path of the AWS credentials file. The field has this name in the SDK. */
   readonly filepath: string;
   readonly configFilepath: string;
 }
@@ -54,10 +55,10 @@ export async function readProfile(
   const { configFile, credentialsFile } = await loadSharedConfigFiles({ ...files, ignoreCache: true });
   if (!(name in configFile) && !(name in credentialsFile)) return undefined;
   const profile = { ...credentialsFile[name], ...configFile[name] };
-  const services = profile["services"] && configFile[`services.${profile["services"]}`];
-  if (profile["services"] && !services)
+  const servicesSection = profile["services"] && configFile[`services.${profile["services"]}`];
+  if (profile["services"] && !servicesSection)
     warn(`${files.configFilepath} has no section [services ${profile["services"]}], so it is ignored`);
-  const endpoint = services && services["s3.endpoint_url"];
+  const endpoint = servicesSection && servicesSection["s3.endpoint_url"];
   return { ...profile, ...(endpoint && { endpoint_url: endpoint }) };
 }
 

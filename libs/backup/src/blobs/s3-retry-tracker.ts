@@ -17,12 +17,12 @@ export class S3RetryTracker {
   }
 
   trackRequest(): RetryStatus {
-    const clear = (): void => void this.#failureReasonsByRequest.delete(request);
+    const clear = (): void => void this.#failureReasonsByRequest.delete(retryStatus);
     const recordFailure = (reason: string): void => {
       clear();
-      this.#failureReasonsByRequest.set(request, reason);
+      this.#failureReasonsByRequest.set(retryStatus, reason);
     };
-    const request: RetryStatus = { recordFailure, clear, [Symbol.dispose]: clear };
-    return request;
+    const retryStatus: RetryStatus = { recordFailure, clear, [Symbol.dispose]: clear };
+    return retryStatus;
   }
 }

@@ -12,7 +12,9 @@ interface Backup {
   readonly revision: number;
   readonly appliedIndex: number;
   readonly lineage?: Lineage | undefined;
+  /** The period between two rollbacks in which the backup was made. Only its presence matters here. */
   readonly branch?: object | undefined;
+  /** The history label of a format 2 manifest. Only its presence matters here. */
   readonly label?: object | undefined;
 }
 
@@ -32,11 +34,7 @@ export function oldestNoncesByCluster(
   return nonces;
 }
 
-/**
- * Returns the creation times of old backups that don't record how often their cluster was rolled back. Such
- * backups count as made before the first rollback. If there was a rollback, the latest of them is not the
- * backup with the highest revision.
- */
+/** Returns the creation times of old backups that don't record how often their cluster was rolled back. Such backups all count as made before the first rollback. If the cluster was in fact rolled back, the order by revision doesn't show which of them is the newest. So the caller needs all their times. */
 export function timesWithoutBranch(backups: readonly Backup[]): number[] {
   return backups
     .filter(({ branch, label }) => (branch ?? label) === undefined)

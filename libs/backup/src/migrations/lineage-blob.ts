@@ -1,8 +1,4 @@
-/**
- * Formats 2 and 3 have no manifest fields for the history. They store it as a separate authenticated text:
- * format 2 in the blob `lineage`, and format 3 in the manifest's field `lineageText`. A corrupt text is
- * ignored, and the backup is usable without it.
- */
+/** A backup records which cluster history it belongs to. Backups of formats 2 and 3 have no manifest fields for that, and store it as a separate authenticated text. Format 2 has the text in the blob `lineage`, and format 3 in the manifest's field `lineageText`. A corrupt text is ignored, and the backup is usable without it. */
 import * as z from "zod";
 import type { BackupKey } from "../backup-key";
 import { HISTORY_FIELDS, type BackupLineage } from "../lineage";
@@ -33,9 +29,9 @@ export function decodeLineageBlob(
  * or HMAC is not checked here.
  */
 export function parseHistoryFields(text: string, id: string): object {
-  const { format, backup, branch, endDigest, keyCount, isLeaderless, ...lineage } = parseFirstLine(text);
+  const { format, backup: backupIdInText, branch, endDigest, keyCount, isLeaderless, ...lineage } = parseFirstLine(text);
   const fields = { lineage, branch, endDigest, keyCount, isLeaderless };
-  return format === 1 && backup === id && historyFieldsSchema.safeParse(fields).success ? fields : {};
+  return format === 1 && backupIdInText === id && historyFieldsSchema.safeParse(fields).success ? fields : {};
 }
 
 function parseFirstLine(text: string): Record<string, unknown> {

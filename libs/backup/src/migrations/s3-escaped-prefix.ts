@@ -1,6 +1,7 @@
 interface UnopenedBucket<Bucket> {
   readonly location: string;
   open(): Promise<Bucket>;
+  /** Opens the bucket with its prefix still percent-encoded. `undefined` if the prefix has no escapes. */
   readonly openEscaped: (() => Promise<Bucket>) | undefined;
 }
 

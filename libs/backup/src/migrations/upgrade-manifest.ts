@@ -1,8 +1,4 @@
-/**
- * Upgrades the manifests of formats 1 to 3. Format 2 describes a backup that names its parent, and format 3
- * describes a part of a continuous backup. Formats 1 and 2 have the same fields and data. The number was
- * raised only to lock out builds that treated two backups of one revision as equal.
- */
+/** Upgrades the manifests of formats 1 to 3. Format 2 describes a backup that names its parent, and format 3 describes a part of a continuous backup. Formats 1 and 2 have the same fields and data. They differ only in the number, which keeps older builds from reading format 2. Those builds treat two backups of the same revision as equal. */
 import * as z from "zod";
 import { packTimestamps } from "../packed-timestamps";
 import { parseHistoryFields } from "./lineage-blob";
@@ -23,12 +19,12 @@ export interface HistoryLabel {
 const HISTORY_LABEL_PATTERN = /\+history\.(\d{1,10})\.(\d{1,10})$/;
 
 const nonNegativeInt = z.int().nonnegative();
-const chainManifestSchema = z.looseObject({
+const format1Or2ManifestSchema = z.looseObject({
   formatVersion: z.literal([1, 2]),
   version: z.string(),
   marks: z.array(z.strictObject({ time: nonNegativeInt, revision: nonNegativeInt })),
 });
-const streamManifestSchema = z.looseObject({
+const format3ManifestSchema = z.looseObject({
   formatVersion: z.literal(3),
   id: z.string(),
   lineageText: z.string(),
@@ -40,12 +36,12 @@ const streamManifestSchema = z.looseObject({
  */
 export function upgradeManifest(json: unknown): { readonly json: unknown; readonly label?: HistoryLabel } {
   const format = (json as { formatVersion?: unknown } | null)?.formatVersion;
-  const format3Fields = format === 3 ? streamManifestSchema.safeParse(json).data : undefined;
+  const format3Fields = format === 3 ? format3ManifestSchema.safeParse(json).data : undefined;
   if (format3Fields !== undefined) {
     const { lineageText, ...fields } = format3Fields;
     return { json: { ...fields, ...parseHistoryFields(lineageText, format3Fields.id) } };
   }
-  const fields = format === 1 || format === 2 ? chainManifestSchema.safeParse(json).data : undefined;
+  const fields = format === 1 || format === 2 ? format1Or2ManifestSchema.safeParse(json).data : undefined;
   if (fields === undefined) return { json };
   const [, clusterNonce, rollbacks] = HISTORY_LABEL_PATTERN.exec(fields.version) ?? [];
   return {

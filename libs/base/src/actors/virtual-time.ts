@@ -2,6 +2,7 @@ import type { Clock, Scheduler, Timer } from "../clock";
 
 interface ScheduledTask {
   readonly dueAt: number;
+  /** A counter that orders the tasks that are due at the same time. */
   readonly sequence: number;
   readonly task: () => void;
   cancelled: boolean;
@@ -15,7 +16,7 @@ interface ScheduledTask {
 export class VirtualTime implements Clock, Scheduler {
   #now = 0;
   #nextSequence = 0;
-  #heap: ScheduledTask[] = [];
+  #taskHeap: ScheduledTask[] = [];
 
   now(): number {
     return this.#now;
@@ -26,17 +27,17 @@ export class VirtualTime implements Clock, Scheduler {
   }
 
   setTimer(delayMs: number, task: () => void): Timer {
-    const scheduled: ScheduledTask = {
+    const scheduledTask: ScheduledTask = {
       dueAt: this.#now + Math.max(0, delayMs),
       sequence: this.#nextSequence,
       task,
       cancelled: false,
     };
     this.#nextSequence += 1;
-    this.#push(scheduled);
+    this.#push(scheduledTask);
     return {
       cancel: () => {
-        scheduled.cancelled = true;
+        scheduledTask.cancelled = true;
       },
     };
   }
@@ -62,7 +63,7 @@ export class VirtualTime implements Clock, Scheduler {
    */
   advance(durationMs: number): void {
     const endTime = this.#now + durationMs;
-    for (let next = this.#heap[0]; next !== undefined && next.dueAt <= endTime; next = this.#heap[0]) {
+    for (let next = this.#taskHeap[0]; next !== undefined && next.dueAt <= endTime; next = this.#taskHeap[0]) {
       if (next.cancelled) this.#pop();
       else this.step();
     }
@@ -70,7 +71,7 @@ export class VirtualTime implements Clock, Scheduler {
   }
 
   #push(scheduled: ScheduledTask): void {
-    const heap = this.#heap;
+    const heap = this.#taskHeap;
     heap.push(scheduled);
     for (let index = heap.length - 1; index > 0;) {
       const parent = (index - 1) >> 1;
@@ -82,7 +83,7 @@ export class VirtualTime implements Clock, Scheduler {
   }
 
   #pop(): ScheduledTask | undefined {
-    const heap = this.#heap;
+    const heap = this.#taskHeap;
     const first = heap[0];
     const last = heap.pop();
     if (first === undefined || last === undefined || heap.length === 0) return first;

@@ -16,7 +16,9 @@ export interface ImportingAccount {
 
 /** A NATS stream export with its import: messages on `subject` go from one account to another. */
 export interface AccountStream {
+  /** The name of the exporting account. */
   readonly from: string;
+  /** The name of the importing account. */
   readonly to: string;
   readonly subject: string;
 }
@@ -29,12 +31,7 @@ export interface ClusterAccount {
   readonly serverInboxTokens: readonly string[];
 }
 
-/**
- * Returns the subjects that must be exported between the cluster's NATS account and an application account.
- * Requests are exported as NATS streams too, not as services. The broker then keeps their reply subjects, so
- * a response may have several parts and take any time. The subjects of the two directions must not overlap,
- * or the broker reports an import cycle.
- */
+/** Returns the subjects that must be exported between the cluster's NATS account and an application account. Requests use NATS stream exports too, not service exports. With a stream export the broker keeps a request's reply subject, so a response may have several parts and take any time. The subjects of the two directions must not overlap, or the broker reports an import cycle. */
 export function accountStreams(
   clusterAccount: ClusterAccount,
   applicationAccount: ImportingAccount,

@@ -49,16 +49,16 @@ export function writeSecretList(
   const existingFiles = listFiles(directory);
   const admittedFiles = users.map((name) => basename(findSecretPath(directory, name)));
   const removedFiles = earlierUsers.filter((name) => !users.includes(name)).flatMap(secretFileNames);
-  const files = [...new Set([...previousList.keys(), ...existingFiles, ...removedFiles])].filter(
+  const secretFiles = [...new Set([...previousList.keys(), ...existingFiles, ...removedFiles])].filter(
     (file) => CLIENT_SECRET_FILE.test(file) || (admitsAdmins && ADMIN_SECRET_FILE.test(file)),
   );
-  if (files.length === 0) return [];
-  const lines = files.map((file) => `${admittedFiles.includes(file) ? "admitted" : "removed"} ${file}`);
+  if (secretFiles.length === 0) return [];
+  const lines = secretFiles.map((file) => `${admittedFiles.includes(file) ? "admitted" : "removed"} ${file}`);
   writeFileSync(
     join(directory, SECRET_LIST_FILE_NAME),
     [...lines.sort(), SECRET_LIST_LAST_LINE, ""].join("\n"),
   );
-  return files
+  return secretFiles
     .filter(
       (file) =>
         existingFiles.includes(file) && !admittedFiles.includes(file) && previousList.get(file) !== "removed",
@@ -82,16 +82,16 @@ export function readApplicationLogins(
   options: { readonly mayBeEmpty?: boolean; readonly list?: SecretList | undefined } = {},
 ): readonly BrokerLogin[] {
   const existingFiles = listFiles(directory);
-  const list = options.list ?? readSecretList(directory);
-  if (list === undefined && existingFiles.some((file) => CLIENT_SECRET_FILE.test(file)))
+  const secretList = options.list ?? readSecretList(directory);
+  if (secretList === undefined && existingFiles.some((file) => CLIENT_SECRET_FILE.test(file)))
     throw new BrokerAccessError(
       `--nats-clients: ${directory} has no ${SECRET_LIST_FILE_NAME}, which says who is admitted and who is removed. Run quorate broker-config --clients, and copy all of credentials/`,
     );
   for (const file of existingFiles)
-    if (CLIENT_SECRET_FILE.test(file) && !list?.has(file)) onUnlisted?.(join(directory, file));
-  const admittedFiles = existingFiles.filter((file) => list?.get(file) === "admitted");
+    if (CLIENT_SECRET_FILE.test(file) && !secretList?.has(file)) onUnlisted?.(join(directory, file));
+  const admittedFiles = existingFiles.filter((file) => secretList?.get(file) === "admitted");
   const applicationNames = new Set(admittedFiles.flatMap((file) => CLIENT_SECRET_FILE.exec(file)?.[1] ?? []));
-  const areAllRemoved = list !== undefined && list.size > 0 && ![...list.values()].includes("admitted");
+  const areAllRemoved = secretList !== undefined && secretList.size > 0 && ![...secretList.values()].includes("admitted");
   if (applicationNames.size === 0 && !areAllRemoved && options.mayBeEmpty !== true)
     throw new BrokerAccessError(
       `--nats-clients: ${directory} has no secret of an application. Write them with quorate broker-config --clients`,
@@ -129,8 +129,7 @@ export function readSecretList(directory: string): SecretList | undefined {
       `--nats-clients: ${join(directory, SECRET_LIST_FILE_NAME)} is incomplete. Copy it again, or run quorate broker-config again`,
     );
   if (text === undefined) return undefined;
-  // A malformed "removed" line must not be ignored, because another line may admit the application that it
-  // was meant to remove.
+  // A malformed "removed" line is an error. If it were ignored, the application that it should remove could keep its access through an "admitted" line.
   const malformedLine = linesWithoutComments(text).find(
     (line) => /removed/i.test(line) && !SECRET_LIST_LINE_PATTERN.test(line),
   );

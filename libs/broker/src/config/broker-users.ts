@@ -34,12 +34,9 @@ export interface BrokerUsers {
   readonly anonymousEventPrefixes?: readonly Uint8Array[] | undefined;
 }
 
-/**
- * A subject prefix that the broker denies to all users. The NATS proxy prepends it to a forbidden subject, so
- * that the broker rejects the command.
- */
+/** A subject prefix that the broker denies to all users. When the NATS proxy wants to refuse a client's command, it puts this prefix in front of the command's subject. The broker then rejects the command with its usual error. */
 export const REFUSED_PREFIX = "not-your-inbox";
-/** The groups of public request subjects. Only the cluster's services may subscribe to these subjects. */
+/** The first subject tokens of the public API's requests, after the cluster name. Only the cluster's services may subscribe to these subjects. */
 const REQUEST_SUBJECT_GROUPS = [
   "kv",
   "lease",
@@ -66,7 +63,7 @@ export function formatBrokerUsers({
   anonymousPassword,
   anonymousEventPrefixes: eventPrefixes,
 }: BrokerUsers): string {
-  const users = formatLogins(cluster, logins);
+  const userLines = formatLogins(cluster, logins);
   const { publish, subscribe } = brokerPermissions(cluster, {
     roles: ["client"],
     user: undefined,
@@ -78,8 +75,7 @@ export function formatBrokerUsers({
   } as const;
   const anonymousUserLines = formatUser(
     "connections without credentials: client",
-    // The configuration must give this user a password, even if `no_auth_user` means that no client has to
-    // send it.
+    // The configuration must give the anonymous user a password. That holds even if `no_auth_user` is set, with which no client has to send the password.
     [`user: ${quoted(ANONYMOUS_USER)}`, `password: ${quoted(anonymousPassword ?? ANONYMOUS_USER)}`],
     {
       publish,
@@ -87,7 +83,7 @@ export function formatBrokerUsers({
     },
   );
   const usesNoAuthUser = allowsAnonymous && anonymousPassword === undefined;
-  const text = formatAuthorization([...users, ...(allowsAnonymous ? anonymousUserLines : [])]);
+  const text = formatAuthorization([...userLines, ...(allowsAnonymous ? anonymousUserLines : [])]);
   return usesNoAuthUser ? `no_auth_user: ${quoted(ANONYMOUS_USER)}\n${text}` : text;
 }
 
@@ -167,9 +163,9 @@ export function formatDevelopmentUsers(cluster: string, serviceKey: string, pass
   ]);
 }
 
-function formatAuthorization(users: readonly string[]): string {
+function formatAuthorization(userLines: readonly string[]): string {
   // The default authorization timeout of 2 s is too short when all processes of a machine start at once.
-  return ["authorization {", "  timeout: 10", "  users: [", ...users, "  ]", "}", ""].join("\n");
+  return ["authorization {", "  timeout: 10", "  users: [", ...userLines, "  ]", "}", ""].join("\n");
 }
 
 /** Permissions as a broker reads them, from its configuration or from a user's JWT. */
@@ -182,8 +178,7 @@ export function permissionLists({ publish, subscribe }: BrokerPermissions): Perm
   const allowed = subscribe.map(({ subject, queue }) =>
     typeof queue === "string" ? subject : `${subject} ${queue.group}`,
   );
-  // Denying `SUBJECT >` forbids subscribing to the subject in any queue group. A queue subscriber would take
-  // away some of a member's Raft messages.
+  // The deny entry `SUBJECT >` forbids subscribing to the subject in any queue group. Otherwise a subscriber could join a queue group, and take away some of a member's Raft messages.
   const denied = subscribe.flatMap(({ subject, queue }) => (queue === "none" ? [`${subject} >`] : []));
   return { pub: { allow: publish }, sub: { allow: allowed, deny: denied } };
 }

@@ -7,6 +7,7 @@ import type { PeerOptions } from "./peer-options";
 /** The TLS settings and peer URLs of the member that opens a connection. */
 export interface PeerCaller {
   readonly tls: TlsDialer | undefined;
+  /** This member's own peer URLs, from which the source address of the connection is chosen. */
   readonly own: Pick<PeerOptions, "listenPeerUrls" | "initialAdvertisePeerUrls">;
 }
 

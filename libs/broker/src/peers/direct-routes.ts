@@ -57,8 +57,7 @@ export function directRoutes(
     },
     connect: (peerUrls) => {
       const peers = routes.peerUrls;
-      // A peer URL that the broker can reach only through the in-process relay is skipped. It takes effect at
-      // the member's next start.
+      // Some peer URLs need a relay, in which this process forwards the broker's connections. These routes have no relay, so such a URL is skipped. It takes effect at the member's next start.
       const newPeerUrls = peerUrls
         .filter((url) => !peers.includes(url) && !advertisedPeerUrls.includes(url))
         .filter((url) => reasonForRelay(options, [...peers, url]) === undefined);
@@ -72,8 +71,7 @@ export function directRoutes(
 }
 
 /**
- * Returns why the content of the certificate files requires that this process relays the peer connections,
- * instead of nats-server handling them directly. Returns `undefined` if there is no such reason.
+ * Returns why the certificate files rule out direct connections between the brokers, so that this process must relay the connections. Returns `undefined` if nats-server can handle the connections itself.
  *
  * @throws {TlsFilesError} A file can't be used.
  */
@@ -101,7 +99,7 @@ export function brokerTls(options: PeerOptions): BrokerTls {
     cert: resolve(cert),
     key: resolve(key),
     trustedCa: resolve(trustedCa),
-    // Without a suite for TLS 1.2, a broker accepts only TLS 1.3.
+    // nats-server accepts only TLS 1.3 if its list of cipher suites has no suite for TLS 1.2.
     ...(tlsMinVersion === "TLS1.3" && { cipherSuites: TLS13_SUITES }),
     ...(tlsMinVersion !== "TLS1.3" &&
       suites && { cipherSuites: [...TLS13_SUITES, ...suites.flatMap(toNatsSuiteName)] }),

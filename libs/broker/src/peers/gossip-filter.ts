@@ -10,13 +10,9 @@ const LINE_BYTES_MAX = 1024 * 1024;
 const LINE_WITH_PAYLOAD = /^[RHL]MSG .* (\d+)\r?\n$/s;
 const INFO_LINE = /^INFO (\{.*\})\s*$/s;
 
-/**
- * Forwards what another broker sends, but drops its gossip about third brokers (INFO lines with another
- * `server_id`). After such gossip, this member's broker would keep dialing the third broker directly. That
- * can't succeed when peer connections must go through the relay, so the address is handed to the relay
- * instead.
- */
+/** Forwards what another broker sends, but drops its gossip about third brokers (INFO lines with another `server_id`). The filter is used when this process relays all connections between brokers. After such gossip, this member's broker would keep dialing the third broker directly, which can't succeed. So the third broker's address is handed to the relay instead. */
 export class GossipFilter extends Transform {
+  /** The `server_id` of the broker at the other end, from its first INFO line. */
   #remoteServerId: unknown;
   /** The beginning of a line whose end hasn't arrived. */
   #partialLine: Buffer | undefined;
@@ -44,7 +40,7 @@ export class GossipFilter extends Transform {
   #forward(chunk: Buffer): void {
     const bytes = this.#partialLine === undefined ? chunk : Buffer.concat([this.#partialLine, chunk]);
     this.#partialLine = undefined;
-    let forwardFrom = 0;
+    let firstUnforwardedOffset = 0;
     let offset = 0;
     while (offset < bytes.length) {
       if (this.#payloadBytesLeft > 0) {
@@ -62,12 +58,12 @@ export class GossipFilter extends Transform {
       const [, payloadSize] = LINE_WITH_PAYLOAD.exec(line) ?? [];
       if (payloadSize !== undefined) this.#payloadBytesLeft = Number(payloadSize) + "\r\n".length;
       else if (this.#isGossip(line)) {
-        if (offset > forwardFrom) this.push(bytes.subarray(forwardFrom, offset));
-        forwardFrom = lineEnd;
+        if (offset > firstUnforwardedOffset) this.push(bytes.subarray(firstUnforwardedOffset, offset));
+        firstUnforwardedOffset = lineEnd;
       }
       offset = lineEnd;
     }
-    if (offset > forwardFrom) this.push(bytes.subarray(forwardFrom, offset));
+    if (offset > firstUnforwardedOffset) this.push(bytes.subarray(firstUnforwardedOffset, offset));
     if ((this.#partialLine?.length ?? 0) > LINE_BYTES_MAX)
       throw new Error("the other side is no NATS broker");
   }

@@ -10,6 +10,7 @@ import { GossipFilter } from "./gossip-filter";
 import type { LoopbackTls } from "./loopback-tls";
 
 export interface PeerRelayDependencies extends RoutesDependencies {
+  /** Secures the loopback connections between this relay and the member's own broker. */
   readonly loopback: LoopbackTls;
   /** Called with the address of each third broker that another broker gossips about. */
   readonly onGossip: (address: string) => void;
@@ -41,9 +42,7 @@ export class PeerRelay {
     const { loopback, logger, revoked } = this.dependencies;
     const onConnectionOpened = (socket: Socket): void => {
       const brokerSocket = loopback.connect(brokerPort);
-      // The dialing member interprets a connection that closes without any data as a refusal of its
-      // certificate. So send a few bytes if the local broker doesn't listen yet. A member that is exiting
-      // can't send them, so the dialing member tries twice before it concludes that it was refused.
+      // If the local broker doesn't listen yet, send the dialing member a few bytes before the connection closes. That member takes a connection that closes without any data for a refusal of its certificate. A member that is exiting can't send these bytes, so the dialing member tries twice before it concludes that it was refused.
       brokerSocket.once("error", () => brokerSocket.bytesRead === 0 && socket.write("INFO "));
       this.#pipeBothWays(brokerSocket, socket.setNoDelay());
     };
@@ -69,12 +68,12 @@ export class PeerRelay {
    * Opens a loopback port whose connections are relayed to another member, and returns its URL for the broker
    * to dial.
    */
-  async openTunnel(peerUrl: string, caller: PeerCaller): Promise<string> {
+  async openTunnel(peerUrl: string, dialSettings: PeerCaller): Promise<string> {
     // The broker redials every second, so a connection error is logged only if it differs from the last
     // error.
     let lastLoggedError: string | undefined;
     const { server, port } = await this.dependencies.loopback.listen((brokerSocket) => {
-      const socket = dialPeer(peerUrl, caller, () => {
+      const socket = dialPeer(peerUrl, dialSettings, () => {
         this.#pipeBothWays(brokerSocket, socket.setTimeout(0));
         // Only received data proves that the connection works. A member that refuses this member's
         // certificate closes the connection after the handshake.

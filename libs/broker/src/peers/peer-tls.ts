@@ -72,14 +72,14 @@ export function refusesClientCertificates(options: PeerOptions): boolean {
 export function peerWeaknesses(
   options: PeerOptions,
 ): Readonly<Record<"flag" | "url" | "text" | "remedy", string>>[] {
-  const url = options.listenPeerUrls.find(
+  const urlRequiringCertificate = options.listenPeerUrls.find(
     (candidate) => !peerUrlsWithoutCertificates(options).includes(candidate),
   );
-  if (url === undefined || !peerCasTrustClients(options) || refusesClientCertificates(options)) return [];
+  if (urlRequiringCertificate === undefined || !peerCasTrustClients(options) || refusesClientCertificates(options)) return [];
   return [
     {
       flag: "--peer-trusted-ca-file",
-      url,
+      url: urlRequiringCertificate,
       text: "clients and members have the same CA, so a client can become a member and read all keys",
       remedy: "Name the members with --peer-cert-allowed-cn, or give them a CA of their own.",
     },
@@ -131,20 +131,20 @@ export function createPeerDialer(
   } = options;
   const { peerCertAllowedCn: commonNames, peerCertAllowedHostname: hostnames } = options;
   const serverTls = peerServerTls(options);
-  const isGenerated = usesGeneratedCertificates(options);
-  const hasClientPair = cert !== undefined && key !== undefined;
+  const usesGeneratedCertificate = usesGeneratedCertificates(options);
+  const hasClientCertAndKey = cert !== undefined && key !== undefined;
   return new TlsDialer(
     {
       ...serverTls,
-      ...(hasClientPair && { pair: undefined }),
+      ...(hasClientCertAndKey && { pair: undefined }),
       files: {
         ...serverTls?.files,
-        ...(!isGenerated && { trustedCa, crl }),
-        ...(hasClientPair ? { cert, key, flags: PEER_CLIENT_FLAGS } : { flags: PEER_FLAGS }),
+        ...(!usesGeneratedCertificate && { trustedCa, crl }),
+        ...(hasClientCertAndKey ? { cert, key, flags: PEER_CLIENT_FLAGS } : { flags: PEER_FLAGS }),
       },
       allowedNames: { commonNames, hostnames },
       isShortLived,
-      expects: isGenerated ? "anybody" : "member",
+      expects: usesGeneratedCertificate ? "anybody" : "member",
     },
     dependencies,
   );

@@ -41,7 +41,7 @@ export async function relayedRoutes(
   const loopbackTls = new LoopbackTls();
   const portReservations = new PortReservations();
   const brokerPort = await portReservations.choose("127.0.0.1", []);
-  const knownAddresses = new Set(
+  const knownPeerAddresses = new Set(
     [...advertisedPeerUrls, ...otherPeerUrls, UNREACHABLE_URL].map(withoutScheme),
   );
   const routes = new RouteList();
@@ -51,8 +51,8 @@ export async function relayedRoutes(
   let broker: RunningBroker | undefined;
   const connect = (peerUrl: string): void => {
     const address = withoutScheme(peerUrl);
-    if (broker === undefined || knownAddresses.has(address) || knownAddresses.size > PEERS_MAX) return;
-    knownAddresses.add(address);
+    if (broker === undefined || knownPeerAddresses.has(address) || knownPeerAddresses.size > PEERS_MAX) return;
+    knownPeerAddresses.add(address);
     void openTunnel(peerUrl).then((url) => {
       routes.add(peerUrl, url);
       broker?.connectTo(routes.urls);
@@ -62,24 +62,24 @@ export async function relayedRoutes(
   const onGossip = (address: string): void => connect(`${scheme}://${address}`);
   const relay = new PeerRelay({ loopback: loopbackTls, logger, onGossip, revoked });
   const tls = peerServerTls(options);
-  // As in etcd, the files don't matter if no URL is encrypted.
+  // As in etcd, the certificate files are not used for dialing if no peer URL is encrypted.
   const isEncrypted = [...options.listenPeerUrls, ...advertisedPeerUrls, ...otherPeerUrls, ...laterPeerUrls]
     .map(toEffectiveUrl)
     .some(isEncryptedUrl);
   const dialer = isEncrypted ? createPeerDialer(options, { logger, revoked }) : undefined;
   for (const url of options.listenPeerUrls) await relay.accept(toEffectiveUrl(url), brokerPort, tls);
   for (const url of otherPeerUrls) routes.add(url, await openTunnel(url));
-  const cert = join(directory, "loopback.pem");
-  const key = join(directory, "loopback.key");
-  await writeFile(cert, loopbackTls.cert, { mode: 0o600 });
-  await writeFile(key, loopbackTls.key, { mode: 0o600 });
+  const certPath = join(directory, "loopback.pem");
+  const keyPath = join(directory, "loopback.key");
+  await writeFile(certPath, loopbackTls.cert, { mode: 0o600 });
+  await writeFile(keyPath, loopbackTls.key, { mode: 0o600 });
   return {
     plan: {
       peerUrl: `https://127.0.0.1:${brokerPort}`,
-      // Brokers of members without a relay connect to this URL when they learn of this broker.
+      // Other brokers learn this URL through gossip. Those that connect directly, without a relay, then dial it.
       advertisedPeerUrl: advertisedPeerUrls.find((url) => socketPathOf(url) === undefined) ?? UNREACHABLE_URL,
       peers: routes.urls,
-      tls: { cert, key, trustedCa: cert },
+      tls: { cert: certPath, key: keyPath, trustedCa: certPath },
     },
     started: (runningBroker) => {
       broker = runningBroker;

@@ -11,6 +11,7 @@ import { createPeerDialer } from "./peer-tls";
 export interface NatsServerInfo {
   /** The name of the broker's cluster. It accepts only brokers with the same cluster name. */
   readonly cluster: string;
+  /** The broker's `server_name`. */
   readonly server: string;
   /** A random id that the broker generates at its start. */
   readonly id: string;
@@ -91,10 +92,7 @@ export class ServerInfoReader {
     socket.once("data", () => socket.write(`CONNECT ${JSON.stringify({ name: cluster, cluster })}\r\n`));
   }
 
-  /**
-   * True if `url` responds to HTTP. This tells an HTTP client URL apart from a hung broker, neither of which
-   * sends an INFO line.
-   */
+  /** True if `url` responds to HTTP. An HTTP port and a hung broker both send no INFO line, and this check tells them apart. */
   speaksHttp(url: string, timeoutMs: number): Promise<boolean> {
     return new Promise((resolve) => {
       const request = "GET /version HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
@@ -113,11 +111,7 @@ export class ServerInfoReader {
   }
 }
 
-/**
- * Returns the error for a connection that the other side closed. A close right after the TLS handshake may
- * mean a refused certificate: another member's relay can only close the connection, because Node can't send a
- * TLS alert at that point.
- */
+/** Returns the error for a connection that the other side closed. A close right after the TLS handshake may mean that the other member has refused this member's certificate. That member can't say so with a TLS alert, because Node can't send one after the handshake. */
 function closedError(isAfterHandshake: boolean): Error {
   return isAfterHandshake
     ? Object.assign(new Error("it closed the connection after the TLS handshake"), { code: "turned-away" })

@@ -14,7 +14,7 @@ export interface BrokerProcessDependencies {
   readonly url: string;
   /** Called when the broker is crash-looping, and is no longer restarted. */
   readonly failed: (error: Error) => void;
-  /** The memory budget that the broker shares with this process. */
+  /** The memory budget that the broker shares with this process. The broker's process id is stored in `brokerPid` once the broker listens. */
   readonly memory?: { readonly budget: BrokerBudget; brokerPid: number | undefined } | undefined;
 }
 
@@ -24,16 +24,14 @@ class BrokerStartError extends Error {
   readonly code = "broker-start";
 }
 
-const LOG_LINE_PATTERN = /^\[\d+\] (\S+ \S+) \[(\w+)\] (.*)$/;
+const BROKER_LOG_LINE_PATTERN = /^\[\d+\] (\S+ \S+) \[(\w+)\] (.*)$/;
+/** Matches a log message about a client connection, which the broker marks with `cid:`. */
 const CLIENT_LOG_PATTERN = /^\S+ - cid:\d+ - /;
 /** The broker logs this once for its client port, and once for its route port. */
 const LISTENING_LOG_PATTERN = /^Listening for (client|route) connections on /;
 const SERVER_ID_LOG_PATTERN = /^\s*ID:\s+(\S+)$/;
 const RELOAD_ENDED_LOG_PATTERN = /^(?:Reloaded|Failed to reload) server configuration/;
-/**
- * Matches the broker's warning about the plaintext password of the anonymous user. The warning is only logged
- * at debug level, because that password protects nothing.
- */
+/** Matches the broker's warning about the plaintext password of the anonymous user. That password protects nothing, so the warning is logged only at debug level. */
 const PLAINTEXT_PASSWORD_WARNING = /^Plaintext passwords detected/;
 /** How long the broker may take to listen. It usually needs a few milliseconds. */
 const LISTEN_TIMEOUT_MS = 30_000;
@@ -66,7 +64,7 @@ export function brokerEnvironment(budget?: BrokerBudget): NodeJS.ProcessEnv {
 export function parseBrokerLogLine(
   line: string,
 ): { readonly time: number; readonly level: string; readonly message: string } | undefined {
-  const [, time, level = "", message = ""] = LOG_LINE_PATTERN.exec(line) ?? [];
+  const [, time, level = "", message = ""] = BROKER_LOG_LINE_PATTERN.exec(line) ?? [];
   return time === undefined
     ? undefined
     : { time: Date.parse(time.replaceAll("/", "-").replace(" ", "T")), level, message };
@@ -80,18 +78,16 @@ export class BrokerProcess {
   /** The `server_id` that the running broker sends in its INFO. */
   id: string | undefined;
   readonly #restartPolicy = new RestartPolicy();
-  readonly #listening = Promise.withResolvers<void>();
+  readonly #startedListening = Promise.withResolvers<void>();
   /** The kinds of connections for which the broker listens already: "client" and "route". */
   readonly #listeningPortKinds = new Set<string>();
   readonly #process: SupervisedProcess;
   readonly #routeProblems = new RouteProblems();
+  /** The last error message in the broker's log. It explains the failure if the broker exits during its start. */
   #lastError = "";
   #onReloadEnded: (() => void) | undefined;
   #watchdog: BrokerWatchdog | undefined;
-  /**
-   * The pid of nats-server itself. This process's direct child is only a wrapper (the guard) that runs
-   * nats-server.
-   */
+  /** The pid of nats-server itself, read from its log. The direct child of this process has another pid, because it is only a wrapper that runs nats-server. */
   #pid: number | undefined;
 
   /** @param command Path of nats-server, and its arguments. */
@@ -100,7 +96,7 @@ export class BrokerProcess {
     private readonly dependencies: BrokerProcessDependencies,
   ) {
     // Avoids an unhandled rejection if nobody awaits `listening()`.
-    this.#listening.promise.catch(() => undefined);
+    this.#startedListening.promise.catch(() => undefined);
     const onOutputLine = (line: string): void => this.#handleLogLine(line);
     this.#process = new SupervisedProcess({
       launch: () => ({
@@ -150,7 +146,7 @@ export class BrokerProcess {
       void this.#process.kill("SIGINT");
       this.#failStart("it does not listen");
     });
-    await this.#listening.promise.finally(() => timer.cancel());
+    await this.#startedListening.promise.finally(() => timer.cancel());
     this.#watchdog ??= new BrokerWatchdog(this.dependencies.url, {
       isExpected: () => this.#process.status === "running",
       isResponding: () => OWN_BROKER_PINGS.haveResponses,
@@ -203,7 +199,7 @@ export class BrokerProcess {
   }
 
   #failStart(why: string): void {
-    this.#listening.reject(new BrokerStartError(`Cannot start the broker: ${why}`));
+    this.#startedListening.reject(new BrokerStartError(`Cannot start the broker: ${why}`));
   }
 
   #handleLogLine(line: string): void {
@@ -214,13 +210,12 @@ export class BrokerProcess {
     if (level === "INF") this.id = SERVER_ID_LOG_PATTERN.exec(message)?.[1] ?? this.id;
     if (portKind !== undefined && memory !== undefined) memory.brokerPid = this.#pid;
     if (portKind !== undefined && this.#listeningPortKinds.add(portKind).size === 2)
-      this.#listening.resolve();
+      this.#startedListening.resolve();
     if (RELOAD_ENDED_LOG_PATTERN.test(message)) this.#onReloadEnded?.();
     const problem = this.#routeProblems.classify(message, performance.now());
     if (problem !== undefined) return logger[problem.level](problem.text);
     const isInformational = level === "INF" || level === "DBG" || PLAINTEXT_PASSWORD_WARNING.test(message);
-    // Any client can make the broker log such lines. They all get the same log message, so that the logger
-    // treats them as repeats.
+    // Any client can make the broker log warnings about its connection. All of them are logged with one fixed message, so that the logger treats them as repeats.
     if (!isInformational && CLIENT_LOG_PATTERN.test(message))
       return logger.warn("the broker complains about a client", { text: message });
     if (level !== "INF" && level !== "DBG" && level !== "WRN") this.#lastError = message;

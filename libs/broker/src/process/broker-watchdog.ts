@@ -9,7 +9,7 @@ import { parseHostAndPort, processActivity, type ProcessActivity } from "@quorat
 export type BrokerProbeResult = "greeted" | "refused" | "unknown";
 
 export interface BrokerWatchdogDependencies {
-  /** False while the broker is down or paused on purpose. */
+  /** Returns whether the broker should be running. False while it is down or paused on purpose. */
   readonly isExpected: () => boolean;
   /**
    * Returns true while the broker answers pings on its existing connections. If omitted, the broker is probed
@@ -22,19 +22,14 @@ export interface BrokerWatchdogDependencies {
   readonly clock?: Clock;
   /** Probes the broker, and calls `onResult` at most once. Returns a function that cancels the probe. */
   readonly probe?: (url: string, onResult: (result: BrokerProbeResult) => void) => () => void;
+  /** Reads whether a process is runnable, and how much CPU time it has used. Default: `processActivity`. */
   readonly activity?: (pid: number) => Promise<ProcessActivity | undefined>;
 }
 
-const CHECK_ROUND_MS = 1000;
-/**
- * A broker that answers pings is probed only once in this many watchdog rounds. Probes are kept rare because
- * the broker notifies all other brokers of each new connection.
- */
+const CHECK_INTERVAL_MS = 1000;
+/** The watchdog runs one round of checks each second. A broker that answers pings is probed only once in this many rounds. Probes are kept rare because the broker notifies all other brokers of each new connection. */
 const ROUNDS_PER_PROBE_WHILE_HEALTHY = 10;
-/**
- * A broker counts as hung if it was unresponsive for this many watchdog rounds in which it wasn't waiting for
- * CPU time.
- */
+/** An unresponsive broker counts as hung after this many watchdog rounds. Rounds in which the broker was running or waiting for a CPU don't count. */
 const HUNG_ROUNDS = 5;
 /** An unresponsive broker that is starved of CPU time is replaced only after this many watchdog rounds. */
 const STARVED_ROUNDS = 60;
@@ -59,8 +54,9 @@ export class BrokerWatchdog implements Disposable {
   #cancelProbe: (() => void) | undefined;
   /** The result of the last probe, or `undefined` while it is pending. */
   #probeResult: BrokerProbeResult | undefined = "unknown";
+  /** Set while the broker is unresponsive. `rounds` counts the watchdog rounds of the outage, and `idleRounds` those in which the broker wasn't runnable. `usedMs` is the broker's total CPU time when the outage began. */
   #currentOutage: { rounds: number; idleRounds: number; usedMs?: number } | undefined;
-  /** The rounds since the broker was first killed, while no new broker has responded. */
+  /** The number of watchdog rounds since a hung broker was first killed. `undefined` if none was killed, or if a new broker has responded since. */
   #roundsSinceFirstKill: number | undefined;
   #roundCount = 0;
 
@@ -68,7 +64,7 @@ export class BrokerWatchdog implements Disposable {
     private readonly url: string,
     private readonly dependencies: BrokerWatchdogDependencies,
   ) {
-    this.#timer = setAlignedInterval(dependencies.clock ?? systemClock, CHECK_ROUND_MS, () =>
+    this.#timer = setAlignedInterval(dependencies.clock ?? systemClock, CHECK_INTERVAL_MS, () =>
       this.#runRound(),
     );
   }
@@ -111,11 +107,11 @@ export class BrokerWatchdog implements Disposable {
   }
 
   async #replaceIfHung(): Promise<void> {
-    const { pid, replace, activity = processActivity } = this.dependencies;
+    const { pid, replace, activity: readActivity = processActivity } = this.dependencies;
     const outage = (this.#currentOutage ??= { rounds: 0, idleRounds: 0 });
     const brokerPid = pid();
     const { isRunnable = false, cpuTimeMs = 0 } =
-      (brokerPid === undefined ? undefined : await activity(brokerPid)) ?? {};
+      (brokerPid === undefined ? undefined : await readActivity(brokerPid)) ?? {};
     if (outage !== this.#currentOutage) return;
     outage.usedMs ??= cpuTimeMs;
     outage.rounds += 1;

@@ -1,26 +1,20 @@
-/**
- * Matches what a broker logs when the other side of a route speaks HTTP. Unlocked routes need no login, so an
- * "authentication error" on a route also means that the other side speaks HTTP.
- */
+/** Matches what a broker logs when the other side of a route speaks HTTP. That includes "authentication error": a broker that accepts routes demands no login for them, so this error also points to HTTP. */
 const PEER_SPEAKS_HTTP_PATTERN =
   / - rid:\d+ - (?:authentication error|Router parser ERROR.*(?:TTP\/1|ET \/))/;
 /** Matches what a broker logs when the remote broker is configured to refuse all routes. */
 const ROUTE_REFUSED_PATTERN = / - rid:\d+ - Route Error '?Authorization Violation/;
 const CLUSTER_NAME_MISMATCH_PATTERN = /cluster name "(.*)" does not match "(.*)"/;
 const CLIENT_LOG_PATTERN = / - [cw]id:\d+ - /;
-/**
- * Matches the log line for a refused route that only served to pass a message. A member of another cluster
- * sends such a message by putting it into the cluster name of its CONNECT, after `claim~`.
- */
+/** Matches the log line for a route connection that was meant to be refused. A member of another cluster opens such a connection only to pass a message. It puts the message into the cluster name of its CONNECT line, after `claim~`. */
 const CLAIM_ANNOUNCEMENT = /cluster name .*"claim~/;
 /** Matches the redundant line that a broker logs after it has reported two different cluster names. */
 const CLUSTER_CONFLICT_PATTERN = /cluster name from remote server conflicts|Cluster Name Conflict/;
-const FAILED_ROUTE = /^Error trying to connect to route|TLS route handshake error/;
+const FAILED_ROUTE_PATTERN = /^Error trying to connect to route|TLS route handshake error/;
 /**
  * Matches the parts of a log line that differ between two connection attempts, such as ports and attempt
  * numbers.
  */
-const ATTEMPT_DETAILS = /:\d+ - rid:\d+| \(attempt \d+\)|:\d+(?=->)|(?<=->\S+):\d+/g;
+const ATTEMPT_DETAILS_PATTERN = /:\d+ - rid:\d+| \(attempt \d+\)|:\d+(?=->)|(?<=->\S+):\d+/g;
 const LOG_REPEAT_INTERVAL_MS = 5 * 60_000;
 const TRACKED_PROBLEMS_MAX = 100;
 /** How long a refusal counts as recent. A broker that is refused dials again every second. */
@@ -41,10 +35,7 @@ export class RouteProblems {
   readonly #loggedAtByProblem = new Map<string, number>();
   readonly #refusedAtByCluster = new Map<string, number>();
 
-  /**
-   * Returns the cluster names from recent route refusals that were caused by differing names. The names of
-   * both sides of each refusal are included.
-   */
+  /** Returns the cluster names of the routes that were recently refused because the two brokers had different cluster names. The names of both sides are included. */
   refusedClusters(now: number): string[] {
     return [...this.#refusedAtByCluster]
       .filter(([, refusedAt]) => now - refusedAt < RECENT_REFUSAL_MS)
@@ -93,5 +84,5 @@ function describeProblem(line: string, isLocked: boolean): RouteProblem | undefi
       level: "warn",
       text: `a peer is kept out, because the clusters differ: ${clusterNames}. The id after a ~ is that of a recovered, restored or forced cluster`,
     };
-  return FAILED_ROUTE.test(line) ? { level: "warn", text: line.replaceAll(ATTEMPT_DETAILS, "") } : undefined;
+  return FAILED_ROUTE_PATTERN.test(line) ? { level: "warn", text: line.replaceAll(ATTEMPT_DETAILS_PATTERN, "") } : undefined;
 }

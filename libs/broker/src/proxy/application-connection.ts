@@ -47,10 +47,7 @@ export interface ApplicationConnectionOptions extends InboxGuardOptions {
    * protect the client's inbox.
    */
   readonly hasSecret: boolean;
-  /**
-   * Only requests whose reply subject has this prefix may bypass the broker. `undefined` turns the bypass
-   * off.
-   */
+  /** The prefix of this client's own inboxes. A request may bypass the broker (go straight to the gateway in this process) only if its reply subject has this prefix. `undefined` turns the bypass off. */
   readonly inboxPrefix: string | undefined;
   /** The client's host and port. */
   readonly address: string;
@@ -66,6 +63,7 @@ export interface ApplicationConnectionDependencies extends UploadLimits {
   readonly gateway: () => Pick<GatewayLink, "accepts" | "call" | "flush"> | undefined;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
+  /** Tracks the messages that clients haven't read yet. */
   readonly unread: UnreadMessages;
   /** Called with each INFO line that the broker sends after the first. */
   readonly onInfo?: (line: string) => void;
@@ -125,30 +123,27 @@ const MESSAGE_END = utf8(LINE_END);
 const PING = `PING${LINE_END}`;
 const PONG = `PONG${LINE_END}`;
 const UPLOAD_TIMEOUT_MESSAGE = "the rest of a message did not arrive in time";
+/** A response writer that declines every response, so that the response goes through the broker. */
 const RESPOND_THROUGH_BROKER: ResponseWriter = () => false;
 
 /** Connects one client to the broker and to the gateway of this process. */
 export class ApplicationConnection {
-  /**
-   * True once the client has made a call that needs a quorum. When the member loses its quorum, `LameDuck`
-   * disconnects only such clients.
-   */
+  /** True once the client has made a call that needs a quorum. When the member loses its quorum, only such clients are disconnected, so that they move to another member (see `LameDuck`). */
   usesQuorum = false;
   readonly #pipeToBroker: NatsPipe;
   readonly #pipeToClient: NatsPipe;
   /** The subjects on which the client receives responses, by the ids of their subscriptions. */
   readonly #inboxSubjectsBySid = new Map<string, string>();
+  /** Collects the payload of the message that the client is sending. */
   readonly #upload: Upload;
+  /** Decides when this connection answers the broker's pings on behalf of a slow client. */
   readonly #standInPongs: StandInPongs;
-  /**
-   * The client's inbox subscriptions whose messages are left to the broker. Some of them may have been
-   * unsubscribed since.
-   */
+  /** The subjects of the client's inbox subscriptions whose responses must go through the broker, instead of being written directly to the client. The client may have ended some of these subscriptions since. */
   readonly #brokerServedInboxes = new Set<string>();
   #inboxPrefix: string | undefined;
   #incomingMessage: IncomingMessage | undefined;
-  #bypassedRequests = 0;
-  #unansweredPings = 0;
+  #bypassedRequestCount = 0;
+  #unansweredPingCount = 0;
   #isLoginAccepted = false;
   /**
    * True if the broker may not yet have processed the client's login, or the last subscription or request
@@ -165,16 +160,15 @@ export class ApplicationConnection {
     private readonly options: ApplicationConnectionOptions,
     private readonly dependencies: ApplicationConnectionDependencies,
   ) {
-    const { client, broker, clock, onBug, incomplete, largeRequests, unread } = dependencies;
+    const { client, broker, clock, onBug, incomplete, largeRequests, unread: unreadMessages } = dependencies;
     this.#inboxPrefix = options.inboxPrefix;
     this.#lastBrokerKeepaliveAt = clock.now();
     this.#standInPongs = new StandInPongs(client, clock);
     this.#pipeToBroker = new NatsPipe(client, broker, {
-      // An authenticated client gets a higher limit here, so that the broker enforces its own limit and tells
-      // the client why. The broker's limit doesn't count the verb.
+      // The line limit is higher for a client with credentials. An overlong line then reaches the broker, which enforces its own limit and tells the client why. The broker's limit doesn't count the line's first word, such as `PUB`.
       lineBytesMax: options.hasSecret ? 2 * LINE_BYTES_MAX : LINE_BYTES_MAX,
       line: (text) => this.#handleClientLine(text),
-      payload: (bytes, isLast) => this.#handleClientPayload(bytes, isLast),
+      payload: (bytes, isLastChunk) => this.#handleClientPayload(bytes, isLastChunk),
       onBug,
     });
     this.#pipeToClient = new NatsPipe(broker, client, {
@@ -182,7 +176,7 @@ export class ApplicationConnection {
       line: (text) => this.#handleBrokerLine(text),
       payload: (bytes) => this.#pipeToClient.forward(bytes),
       onBug,
-      onWrite: () => unread.recordWrite(client),
+      onWrite: () => unreadMessages.recordWrite(client),
     });
     const onRefused = (why: "too-late" | "too-many"): void => this.#refuse(why);
     this.#upload = new Upload(options.address, {
@@ -191,12 +185,12 @@ export class ApplicationConnection {
       pipe: this.#pipeToBroker,
       onRefused,
     });
-    unread.register(client, (subject) => this.#findInboxSid(subject) !== undefined);
-    client.on("drain", () => unread.forget(client));
+    unreadMessages.register(client, (subject) => this.#findInboxSid(subject) !== undefined);
+    client.on("drain", () => unreadMessages.forget(client));
     client.once("close", () => {
       this.#incomingMessage = undefined;
       this.#upload.close();
-      unread.forget(client);
+      unreadMessages.forget(client);
     });
     broker.once("close", () => {
       this.#disableBypass();
@@ -266,7 +260,7 @@ export class ApplicationConnection {
     // The line is rebuilt from the parsed command, so the broker can't parse it differently.
     this.#pipeToBroker.forward([verb, ...args].join(" ") + LINE_END);
     const [subjectOrSid = ""] = args;
-    if (verb === "PING") this.#unansweredPings += 1;
+    if (verb === "PING") this.#unansweredPingCount += 1;
     else if (verb === "UNSUB") this.#inboxSubjectsBySid.delete(subjectOrSid);
     else if (verb === "SUB") this.#trackSubscription(args);
     // After a subscription or a request, later requests must wait for the broker before they bypass it.
@@ -332,14 +326,12 @@ export class ApplicationConnection {
   #handleBrokerLine(text: string): number {
     if (text === PONG) this.#handleBrokerPong();
     else if (text.startsWith("INFO ")) this.dependencies.onInfo?.(text);
-    // Answer the broker's ping on behalf of a slow client. If the client's upload is paused here, its own
-    // pong is stuck behind that upload. The broker gets only complete messages, so a pong can be inserted at
-    // any time.
+    // Answer the broker's ping on behalf of the client in two cases: the client is slow but alive, or this proxy has paused its upload. In the second case the client's own pong is stuck behind the upload. The broker gets only complete messages, so a pong can be inserted at any time.
     if (text === PING && (this.#standInPongs.isClientAlive() || this.#upload.isWaiting))
       this.dependencies.broker.write(PONG);
     // Nothing is sent to the broker after the ping of `#awaitBroker`. So when no ping is unanswered, the
     // broker has caught up, and the client's input can resume.
-    if (this.#isBrokerBehind && this.#incomingMessage?.sid !== undefined && this.#unansweredPings === 0) {
+    if (this.#isBrokerBehind && this.#incomingMessage?.sid !== undefined && this.#unansweredPingCount === 0) {
       this.#isBrokerBehind = false;
       const release = (): void => this.#pipeToBroker.release();
       Promise.resolve(this.dependencies.gateway()?.flush()).then(release, release);
@@ -351,17 +343,17 @@ export class ApplicationConnection {
   }
 
   #handleBrokerPong(): void {
-    this.#unansweredPings -= 1;
+    this.#unansweredPingCount -= 1;
     if (this.#isLoginAccepted) return;
     this.#isLoginAccepted = true;
     this.dependencies.onLoginAccepted?.();
   }
 
-  #handleClientPayload(bytes: Buffer, isLast: boolean): void {
+  #handleClientPayload(bytes: Buffer, isLastChunk: boolean): void {
     if (this.#incomingMessage === undefined) return this.#pipeToBroker.forward(bytes);
     const { command, sid } = this.#incomingMessage;
-    const payload = this.#upload.add(bytes, isLast);
-    if (!isLast) return this.#keepAliveDuringUpload();
+    const payload = this.#upload.add(bytes, isLastChunk);
+    if (!isLastChunk) return this.#keepAliveDuringUpload();
     this.#uploadKeepaliveAt = undefined;
     this.#incomingMessage = undefined;
     if (payload === undefined) return;
@@ -412,8 +404,8 @@ export class ApplicationConnection {
 
   #afterBypassedRequest(): void {
     this.#keepBrokerAlive();
-    this.#bypassedRequests += 1;
-    if (this.#bypassedRequests % REQUESTS_PER_YIELD !== 0) return;
+    this.#bypassedRequestCount += 1;
+    if (this.#bypassedRequestCount % REQUESTS_PER_YIELD !== 0) return;
     this.#pipeToBroker.hold();
     this.dependencies.scheduler.post(() => this.#pipeToBroker.release());
   }
@@ -447,7 +439,7 @@ export class ApplicationConnection {
   }
 
   #send(line: string, parts: readonly Uint8Array[]): boolean {
-    const head = Buffer.from(line + LINE_END, "latin1");
-    return this.#pipeToClient.insert([head, ...parts, MESSAGE_END], UNSENT_BYTES_MAX);
+    const protocolLine = Buffer.from(line + LINE_END, "latin1");
+    return this.#pipeToClient.insert([protocolLine, ...parts, MESSAGE_END], UNSENT_BYTES_MAX);
   }
 }

@@ -37,10 +37,7 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
   readonly #endpoints = new Map<string, LinkEndpoint>();
   /** The clients that wait for a response, by their reply subjects. */
   readonly #respondersByReplySubject = new Map<string, ResponseWriter>();
-  /**
-   * The subjects that every application may call. Requests to other subjects must go through the broker,
-   * which checks the caller's permissions.
-   */
+  /** The subjects that every application may call. Requests to other subjects must go through the broker, which checks the caller's permissions. */
   readonly #openSubjects: ReadonlySet<string>;
   /** The handler for messages that are addressed to the gateway's own inbox. */
   #inboxReceiver: LinkReceiver | undefined;
@@ -50,6 +47,7 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
     link: BrokerLink,
     cluster: ClusterName,
     private readonly onServing: (link: GatewayLink) => void,
+    /** Tells how many bytes of messages a client hasn't read yet. */
     private readonly unread: Pick<UnreadMessages, "bytesFor">,
   ) {
     super(link);
@@ -108,12 +106,12 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
     payload: Uint8Array,
     reply: string | undefined,
     headers: Headers | undefined,
-    lasting?: boolean,
+    isPayloadImmutable?: boolean,
   ): boolean {
     const respond = this.#respondersByReplySubject.get(subject);
     if (respond !== undefined) this.#respondersByReplySubject.delete(subject);
     return (
-      respond?.(payload, reply, headers) === true || this.link.send(subject, payload, reply, headers, lasting)
+      respond?.(payload, reply, headers) === true || this.link.send(subject, payload, reply, headers, isPayloadImmutable)
     );
   }
 
@@ -123,8 +121,7 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
    */
   #findReceiver(subject: string, requestNeedsQuorum: () => boolean): LinkReceiver | undefined {
     if (!this.connected) return undefined;
-    // An instance subject addresses this particular gateway. Every application may send to such a subject, so
-    // no permission check is needed.
+    // A subject below `<inbox>.s.` addresses this particular gateway instance. Every application may send to such a subject, so no permission check is needed.
     if (subject.startsWith(`${this.inbox}.s.`))
       return groupSubjectOf(subject) === undefined ? undefined : this.#inboxReceiver;
     const endpoint = this.#endpoints.get(`${subject.slice(0, subject.lastIndexOf("."))}.*`);

@@ -5,10 +5,7 @@ import { REFUSED_PREFIX } from "../config/broker-users";
 export interface InboxGuardOptions {
   /** Lets the client subscribe to all of `_INBOX`, and so read the responses to other plain NATS clients. */
   readonly sharesInboxes: boolean;
-  /**
-   * If set, the public key of the broker's only authenticated user. A client with any other credentials is
-   * then treated as anonymous.
-   */
+  /** If set, the broker has only one authenticated user, and this is its public key. A client with any other credentials is treated as anonymous. */
   readonly onlyKey?: string | undefined;
 }
 
@@ -87,17 +84,16 @@ function matchesForeignSubjects(subject: string, { sharesInboxes }: InboxGuardOp
   const tokens = subject.split(".");
   const wildcardIndex = tokens.findIndex((token) => token === "*" || token === ">");
   if (wildcardIndex <= 0) return wildcardIndex === 0;
-  const [root, , group] = tokens;
-  if (root === ANONYMOUS_INBOX) return wildcardIndex === 1 && !sharesInboxes;
-  if (root !== "q" && root !== "quorate") return false;
-  return wildcardIndex < (group === "inbox" ? 5 : 3);
+  const [firstToken, , thirdToken] = tokens;
+  if (firstToken === ANONYMOUS_INBOX) return wildcardIndex === 1 && !sharesInboxes;
+  if (firstToken !== "q" && firstToken !== "quorate") return false;
+  return wildcardIndex < (thirdToken === "inbox" ? 5 : 3);
 }
 
 /** True if a response to `reply` would reach a service, or an application with a secret. */
 function isForeignReply(reply: string, { onlyKey }: InboxGuardOptions): boolean {
-  const [root, , group, user] = reply.split(".", 4);
-  // A client names its inbox after its login, even if the proxy has discarded that login and treats the
-  // client as anonymous.
-  const hasSecret = onlyKey === undefined ? user !== ANONYMOUS_USER : user === inboxTokenForKey(onlyKey);
-  return root === "q" || (root === "quorate" && (group !== "inbox" || hasSecret));
+  const [firstToken, , thirdToken, inboxOwner] = reply.split(".", 4);
+  // A client builds its inbox name from its login. It does so even if the proxy has discarded that login and treats the client as anonymous. So with `onlyKey`, only that key's inbox counts as the inbox of an authenticated user.
+  const isInboxOfAuthenticatedUser = onlyKey === undefined ? inboxOwner !== ANONYMOUS_USER : inboxOwner === inboxTokenForKey(onlyKey);
+  return firstToken === "q" || (firstToken === "quorate" && (thirdToken !== "inbox" || isInboxOfAuthenticatedUser));
 }

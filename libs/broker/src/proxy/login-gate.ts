@@ -11,19 +11,13 @@
  */
 import type { Clock } from "@quorate/base";
 
-/**
- * The first phase of a reload's wait for a moment without logins, in which new logins may still begin. So an
- * idle, unfinished login delays no other client during this time.
- */
+/** A broker reload waits in two phases for a moment without logins. This is the length of the first phase, in which new logins may still begin. So a client that never finishes its login delays no other client during this phase. */
 const WAIT_WITH_GATE_OPEN_MS = 2000;
-/**
- * The second phase of a reload's wait for a moment without logins, in which new logins are blocked. It is
- * short because NATS libraries give up on a connection after 2 s.
- */
+/** The length of the second phase of a reload's wait, in which new logins are blocked. The phase is short because NATS libraries give up on a connection after 2 s. */
 const WAIT_WITH_GATE_CLOSED_MS = 1000;
 
 export interface Login {
-  /** Called when the client may be connected to the broker. */
+  /** Called when the login may begin, which means that the proxy may now connect the client to the broker. */
   begin(): void;
   /** Called if a broker reload stops waiting for this login to finish. */
   onTimeout(): void;
@@ -32,14 +26,14 @@ export interface Login {
 export class LoginGate {
   readonly #loginsInProgress = new Set<Login>();
   readonly #blockedLogins = new Set<Login>();
-  #isClosed = false;
+  #isBlockingLogins = false;
   #onLastLoginEnded: (() => void) | undefined;
   #lastQueuedReload = Promise.resolve();
 
   constructor(private readonly clock: Clock) {}
 
   enter(login: Login): void {
-    if (this.#isClosed) return void this.#blockedLogins.add(login);
+    if (this.#isBlockingLogins) return void this.#blockedLogins.add(login);
     this.#loginsInProgress.add(login);
     login.begin();
   }
@@ -64,13 +58,13 @@ export class LoginGate {
 
   async #runReload(reload: () => Promise<void>): Promise<void> {
     await this.#untilNoLogins(WAIT_WITH_GATE_OPEN_MS);
-    this.#isClosed = true;
+    this.#isBlockingLogins = true;
     try {
       await this.#untilNoLogins(WAIT_WITH_GATE_CLOSED_MS);
       for (const login of takeAll(this.#loginsInProgress)) login.onTimeout();
       await reload();
     } finally {
-      this.#isClosed = false;
+      this.#isBlockingLogins = false;
       for (const login of takeAll(this.#blockedLogins)) this.enter(login);
     }
   }

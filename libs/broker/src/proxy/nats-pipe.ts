@@ -12,7 +12,7 @@ export interface NatsPipeReader {
    */
   line(text: string): number | undefined;
   /** Called with each chunk of the payload that follows a line. */
-  payload(bytes: Buffer, isLast: boolean): void;
+  payload(bytes: Buffer, isLastChunk: boolean): void;
   /** Called with an exception from `line` or `payload`, which ends the connection. */
   onBug(error: unknown): void;
   /**
@@ -32,10 +32,13 @@ export class NatsPipe {
   #payloadBytesLeft = 0;
   /** The parts of the current input chunk that the reader has forwarded. They are written together. */
   #partsToWrite: Buffer[] = [];
-  #pauseCount = 0;
+  /** The number of calls of `hold` that `release` hasn't matched yet. */
+  #holdCount = 0;
 
   constructor(
+    /** The socket of the sender, from which the pipe reads. */
     private readonly from: Duplex,
+    /** The socket of the receiver, to which the pipe writes. */
     private readonly to: Duplex,
     private readonly reader: NatsPipeReader,
   ) {
@@ -52,11 +55,11 @@ export class NatsPipe {
    * Pauses reading from the sender. Reading resumes when each call has been matched by a call of `release`.
    */
   hold(): void {
-    this.#pauseCount += 1;
+    this.#holdCount += 1;
   }
 
   release(): void {
-    this.#pauseCount -= 1;
+    this.#holdCount -= 1;
     this.#pauseOrResume();
   }
 
@@ -83,7 +86,7 @@ export class NatsPipe {
   #read(chunk: Buffer): void {
     let offset = 0;
     try {
-      while (offset < chunk.length && this.#pauseCount === 0 && !this.from.destroyed)
+      while (offset < chunk.length && this.#holdCount === 0 && !this.from.destroyed)
         offset =
           this.#payloadBytesLeft > 0 ? this.#readPayload(chunk, offset) : this.#readLine(chunk, offset);
     } catch (error) {
@@ -97,7 +100,7 @@ export class NatsPipe {
       this.reader.onWrite?.();
     }
     this.#pauseOrResume();
-    if (this.#pauseCount > 0) this.from.unshift(chunk.subarray(offset));
+    if (this.#holdCount > 0) this.from.unshift(chunk.subarray(offset));
   }
 
   #readPayload(chunk: Buffer, offset: number): number {
@@ -120,7 +123,7 @@ export class NatsPipe {
   }
 
   #pauseOrResume(): void {
-    if (this.#pauseCount > 0 || (this.reader.onWrite === undefined && this.to.writableNeedDrain))
+    if (this.#holdCount > 0 || (this.reader.onWrite === undefined && this.to.writableNeedDrain))
       this.from.pause();
     else this.from.resume();
   }
