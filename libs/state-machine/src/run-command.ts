@@ -31,45 +31,41 @@ import { checkPutQuota, checkTxnQuota } from "./quotas/write-check";
 import type { Command, CommandCost, CommandOutcome, CommittedEntry, StateError } from "./types";
 import { revisionAfterOldFailover, rulesForVersion } from "./migrations/old-rules";
 
-/** The store on which a command runs, inside one revision of `session`. */
+/** The state that a command reads and changes. Each command creates at most one revision in the write session (`session`). */
 export interface CommandStore extends LeaseStore {
   readonly alarms: Alarms;
   readonly auth: AuthStore;
   readonly membership: MembershipSession;
   /** Returns an upper bound for the bytes of all keys and values that the session can read. */
   readonly storedBytes: () => number;
+  /** The log entry that contains the current command. */
   entry: CommittedEntry;
-  /**
-   * The memory budget for reading the key-values of responses. Set only if a client waits for the response.
-   * Members differ in this, so whether a command fails must not depend on the budget.
-   */
+  /** The memory budget for reading the key-values of responses. Set only if a client of this member waits for the response. So the budget differs between members, and must not decide whether a command fails. */
   responseBudget: ResponseBudget | undefined;
+  /** The work that each command has caused, keyed by the command's outcome. See `ApplyResult.costs`. */
   costs: Map<CommandOutcome, CommandCost> | undefined;
 }
 
-/** The cost of one row, in bytes: processing a row takes about as long as processing this many bytes. */
+/** A command's work is measured in bytes, and each row adds this many. Processing a row takes about as long as processing this many bytes. */
 const ROW_COST_BYTES = 256;
-/**
- * A command whose cost is at most this many bytes doesn't report its cost, because gateways estimate such
- * costs well enough from the request.
- */
-const UNREPORTED_COST_MAX = 16 * 1024;
+/** A command reports its cost (its work, measured in bytes) only above this limit. Gateways estimate smaller costs well enough from the request. */
+const UNREPORTED_COST_BYTES_MAX = 16 * 1024;
 
 /** Runs a command, and measures its cost if a client waits for the response. */
 export function runCommand(store: CommandStore, command: Command): CommandOutcome {
   const { session, responseBudget } = store;
   if (responseBudget === undefined) return checkAndRunCommand(store, command);
-  const costBefore = costSoFar(session, responseBudget);
+  const costBytesBefore = costBytesSoFar(session, responseBudget);
   session.rewrittenValues = undefined;
   const outcome = checkAndRunCommand(store, command);
-  const costBytes = costSoFar(session, responseBudget) - costBefore;
+  const costBytes = costBytesSoFar(session, responseBudget) - costBytesBefore;
   const { rewrittenValues: keptValues } = store.session;
-  if (costBytes > UNREPORTED_COST_MAX || keptValues !== undefined)
+  if (costBytes > UNREPORTED_COST_BYTES_MAX || keptValues !== undefined)
     (store.costs ??= new Map()).set(outcome, { bytes: costBytes, keptValues: keptValues ?? [] });
   return outcome;
 }
 
-function costSoFar({ cost }: WriteSession, responseBudget: ResponseBudget): number {
+function costBytesSoFar({ cost }: WriteSession, responseBudget: ResponseBudget): number {
   return ROW_COST_BYTES * cost.rows + cost.bytes + responseBudget.requestedBytes;
 }
 
@@ -97,6 +93,7 @@ function toCallerAccess({ auth, leases }: CommandStore, { caller }: Command): Ca
   return { access: auth.access, caller, keysOfLease: (id) => leases.keysOf(id) };
 }
 
+/** A command that runs in the write session, and so may create a revision. */
 type SessionCommand = Exclude<Command, { kind: "membership" | "voided" | "apply-report" }>;
 
 function runInSession(store: CommandStore, command: SessionCommand): CommandOutcome {
@@ -171,7 +168,7 @@ function runDeleteRange(store: CommandStore, request: DeleteRangeRequest): Comma
   return { ok: true, response: { kind: "delete-range", response } };
 }
 
-/** All members refuse a command whose response exceeds these limits. */
+/** Returns the size limits for a response, with the store in which to measure it. All members refuse a command whose response would exceed the limits. */
 function responseSizeLimits({ session, membership, storedBytes }: CommandStore): ResponseSizeLimits {
   const { limitsResponses } = rulesForVersion(membership.membership.clusterVersion);
   return {
@@ -185,29 +182,29 @@ function responseSizeLimits({ session, membership, storedBytes }: CommandStore):
 
 function runWriteTxn(store: CommandStore, txn: TxnRequest): CommandOutcome {
   const { session, leases, quotas } = store;
-  const path = choosePath(session.view, txn, session.revision);
+  const takenBranches = choosePath(session.view, txn, session.revision);
   const error =
-    checkTxn(session.view, txn, path, session, leases) ??
-    (session.sizeListener && checkTxnQuota(quotas.prefixes, session, txn, path));
+    checkTxn(session.view, txn, takenBranches, session, leases) ??
+    (session.sizeListener && checkTxnQuota(quotas.prefixes, session, txn, takenBranches));
   if (error !== undefined) return failedOutcome(error);
-  if (isTxnTooLarge(responseSizeLimits(store), txn, path)) return failedOutcome({ code: "answer-too-large" });
-  session.beginTxn(txn, path);
-  return { ok: true, response: { kind: "txn", response: runTxn(session, txn, path, store.responseBudget) } };
+  if (isTxnTooLarge(responseSizeLimits(store), txn, takenBranches)) return failedOutcome({ code: "answer-too-large" });
+  session.beginTxn(txn, takenBranches);
+  return { ok: true, response: { kind: "txn", response: runTxn(session, txn, takenBranches, store.responseBudget) } };
 }
 
 function runMembership(
   { membership, session, alarms }: CommandStore,
   request: MembershipRequest,
 ): CommandOutcome {
-  const hadPendingJump = hasPendingRevisionJump(membership.membership);
+  const hadPendingRevisionJump = hasPendingRevisionJump(membership.membership);
   const outcome = membership.run(request);
   const { change } = request;
-  const jumpTo = (revision: number): void =>
+  const jumpToRevision = (revision: number): void =>
     session.jumpTo(Math.min(Math.max(revision, session.revision + 1), LAST_REVISION) as Revision);
-  if (outcome.ok && change.kind === "failover") jumpTo(revisionAfterOldFailover(session.revision, change));
-  if (outcome.ok && change.kind === "jump" && hadPendingJump) jumpTo(change.revision);
+  if (outcome.ok && change.kind === "failover") jumpToRevision(revisionAfterOldFailover(session.revision, change));
+  if (outcome.ok && change.kind === "jump" && hadPendingRevisionJump) jumpToRevision(change.revision);
   if (outcome.ok && change.kind === "recover") {
-    jumpTo(change.revision);
+    jumpToRevision(change.revision);
     // Clear all alarms, because an alarm about a lost member would stop writes for ever. Alarms whose cause
     // persists are raised again.
     for (const alarm of alarms.active) alarms.change({ action: "deactivate", ...alarm });

@@ -84,7 +84,7 @@ import { UndoLog } from "./undo-log";
 import type { StateBatch, StateView } from "./columns";
 
 export interface StateMachineOptions {
-  /** Maximum size of an event row. Default 64 KiB. A larger event gets its own row. */
+  /** The maximum size of a database row that holds events. Default 64 KiB. A larger event gets a row of its own. */
   readonly eventRowBytesMax?: number;
   /** The memory limit of the cache of current key-values. Default 32 MiB. */
   readonly cacheBytesMax?: number;
@@ -92,23 +92,18 @@ export interface StateMachineOptions {
   readonly storedBytes?: number;
   /** The highest cluster version to apply. Default: {@link CLUSTER_VERSION_MAX}. */
   readonly clusterVersionMax?: number;
-  /** For tests, because their values are small. Default: {@link VALUE_LAYOUT}. */
+  /** The size limits that decide where a value is stored. Tests lower them, because their values are small. Default: {@link VALUE_LAYOUT}. */
   readonly layout?: ValueLayout | undefined;
-  /**
-   * How many keys one "count" command adds to the usage of a prefix quota. The number must be equal on all
-   * members. Tests lower it, because their prefixes are small.
-   */
+  /** When a prefix gets a quota, the leader proposes "count" commands that measure the prefix's existing keys. This is the number of keys that one such command counts. It must be equal on all members. Tests lower it, because their prefixes are small. */
   readonly countedRows?: number;
   /** After how many deleted keys a batch switches to bulk deletion. Default: 1000. For tests. */
   readonly bulkDeleteAfterKeys?: number;
 }
 
-/**
- * The minimum read budget of a read-only transaction, in bytes. The transaction gets this much even if
- * earlier reads have spent the shared budget.
- */
-const TXN_BYTES_MIN = 8 * 1024;
+/** A read-only transaction may always read this many bytes, even if earlier reads have used up the byte budget that the reads share. */
+const READ_TXN_BUDGET_BYTES_MIN = 8 * 1024;
 
+/** The result of `apply` if all entries were applied before, without the outcomes. */
 const NOTHING_APPLIED = {
   events: [],
   supersededRows: [],
@@ -122,12 +117,9 @@ const NOTHING_APPLIED = {
 };
 
 export interface StateMachineDependencies {
-  /** The current store. A batch of `apply` or `compactStep` must be visible here before the next call. */
+  /** A view of the current store. The caller must write the batch that `apply` or `compactStep` has filled before it calls either again, so that this view shows the batch. */
   readonly view: StateView;
-  /**
-   * Called for keys that are counted or created: see `CountedViewOptions`. The callback must not influence
-   * the state.
-   */
+  /** Called for each key that is created, and for each existing key when the store's keys are counted. See `CountedViewOptions`. The callback must not influence the state. */
   readonly onKey?: (key: Uint8Array) => void;
 }
 
@@ -139,27 +131,30 @@ export interface StateMachineDependencies {
  */
 export class StateMachine {
   readonly #view: StateView;
+  /** Tracks from which revision on no revision has changed a key twice. */
   readonly repeatedChanges: RepeatedChangeTracker;
-  readonly #recorder: EventRecorder;
+  readonly #eventRecorder: EventRecorder;
   readonly #cache: KeyValueCache;
   readonly #cachedView: CachedView;
   /** The view of the store that commands and client reads use. It also keeps count of the keys. */
   readonly #countedView: CountedView;
   readonly #alarms: Alarms;
   readonly #auth: AuthStore;
+  /** Remembers which leases the latest entries have changed, for continuous backups. */
   readonly #leaseJournal: LeaseJournal;
-  readonly #countedRows: number | undefined;
+  readonly #keysPerCountCommand: number | undefined;
   #loadedQuotas: Quotas | undefined;
   #storedBytes: number;
   #position: AppliedPosition;
-  #compaction: CompactionProgress;
+  #compactionProgress: CompactionProgress;
   #membership: Membership;
   readonly #clusterVersionMax: number;
   readonly #layout: ValueLayout;
   readonly #bulkDeleteAfterKeys: number;
   /** The storage format version that is recorded in the store, or `undefined` if none is recorded yet. */
   #format: number | undefined;
-  readonly #readableBytes = (): number => this.#storedBytes + this.#recorder.length;
+  /** Returns an upper bound for the bytes that a command can read: the stored bytes, plus the events that are not written yet. */
+  readonly #readableBytes = (): number => this.#storedBytes + this.#eventRecorder.length;
 
   /**
    * @throws {UnsupportedVersionError} A newer build wrote the store, or its cluster is at a newer version.
@@ -168,7 +163,7 @@ export class StateMachine {
     this.#view = dependencies.view;
     this.#bulkDeleteAfterKeys = options.bulkDeleteAfterKeys ?? 1000;
     this.#clusterVersionMax = options.clusterVersionMax ?? CLUSTER_VERSION_MAX;
-    this.#countedRows = options.countedRows;
+    this.#keysPerCountCommand = options.countedRows;
     this.#layout = options.layout ?? VALUE_LAYOUT;
     this.#format = loadFormat(this.#view);
     this.#cache = new KeyValueCache(options.cacheBytesMax ?? 32 << 20);
@@ -177,9 +172,9 @@ export class StateMachine {
     this.#position = loadPosition(this.#view);
     this.repeatedChanges = new RepeatedChangeTracker(this.#position.revision);
     const rowBytesMax = options.eventRowBytesMax ?? EVENT_ROW_BYTES;
-    this.#recorder = new EventRecorder({ rowBytesMax }, this.repeatedChanges);
+    this.#eventRecorder = new EventRecorder({ rowBytesMax }, this.repeatedChanges);
     this.#leaseJournal = new LeaseJournal(this.#position.index);
-    this.#compaction = loadCompaction(this.#view);
+    this.#compactionProgress = loadCompaction(this.#view);
     this.#alarms = new Alarms(this.#view);
     this.#auth = new AuthStore(this.#view);
     this.#storedBytes = options.storedBytes ?? loadStoredBytes(this.#view);
@@ -196,26 +191,17 @@ export class StateMachine {
     return this.#position;
   }
 
-  /**
-   * True if this state machine was opened while another thread was writing a large entry in several batches.
-   * The state machine can then only serve "slice" reads, which see the state before that entry.
-   */
+  /** True if this state machine was opened while another thread was writing a large entry in several batches. The state machine can then only read slices of ranges. These reads see the state before the large entry. */
   get isUnfinished(): boolean {
     return this.#format === UNFINISHED_FORMAT;
   }
 
-  /**
-   * The key-value cache. The owner of the state machine sets the cache's limit, and calls `reclaim` when no
-   * result of a "slice" read is in use. `apply` calls `reclaim` too.
-   */
+  /** The cache of current key-values. The owner of the state machine sets the cache's size limit. The result of a "slice" read points into the cache, so the owner may call `reclaim` only while no such result is in use. `apply` calls `reclaim` too. */
   get cache(): Pick<KeyValueCache, "bytes" | "limit" | "reclaim"> {
     return this.#cache;
   }
 
-  /**
-   * The current view of the store, including the cache and the key counts, and its revision. No scan may stay
-   * open while entries are applied.
-   */
+  /** The current revision, and a view of the store that uses the key-value cache and the cached numbers of keys. No scan of the view may stay open while entries are applied. */
   get current(): ReturnType<CurrentStore> {
     return { view: this.#countedView, revision: this.#position.revision };
   }
@@ -225,7 +211,7 @@ export class StateMachine {
    * That can hold even below the compact revision.
    */
   hasRowsAt(revision: Revision): boolean {
-    return this.#compaction.target <= revision;
+    return this.#compactionProgress.target <= revision;
   }
 
   /** The users and roles after the last `apply`. */
@@ -236,14 +222,14 @@ export class StateMachine {
   /** The store's size, alarms and auth status after the last `apply`. */
   get condition(): StoreCondition {
     const { state } = this.#auth;
-    const { isCounting, reliefRevision } = this.#quotas;
+    const { isCounting: isCountingQuotas, reliefRevision } = this.#quotas;
     const condition: { -readonly [name in keyof StoreCondition]: StoreCondition[name] } = {
       storedBytes: this.#storedBytes,
       alarms: this.#alarms.active,
       isAuthEnabled: state.isEnabled,
       authVersion: authVersionOf(state),
     };
-    if (isCounting) condition.isCountingQuotas = true;
+    if (isCountingQuotas) condition.isCountingQuotas = true;
     if (reliefRevision > 0 && reliefRevision > this.#position.compactRevision)
       condition.reliefRevision = reliefRevision;
     return condition;
@@ -254,15 +240,13 @@ export class StateMachine {
    * avoids loading thousands of quotas.
    */
   get #quotas(): Quotas {
-    return (this.#loadedQuotas ??= new Quotas(this.#view, this.#position.compactRevision, this.#countedRows));
+    return (this.#loadedQuotas ??= new Quotas(this.#view, this.#position.compactRevision, this.#keysPerCountCommand));
   }
 
   /**
-   * Applies entries and fills `batch` with the changes and the new position. Entries at or before the current
-   * position are skipped with empty outcomes, so a replay after a restart does no harm.
+   * Applies entries and fills `batch` with the changes and the new position. Entries at or before the current position are skipped with empty outcomes, so a replay after a restart does no harm.
    *
-   * Events refer to the keys and large values of the requests, and hold copies of other values. The keys of
-   * many puts are looked up with one call.
+   * The returned events point to the keys and large values in the requests, and hold copies of other values. For speed, the keys of many puts are looked up in the store with one call.
    *
    * @throws {UnsupportedVersionError} An entry raises the cluster version above the maximum of this build.
    *   Then `batch` must not be written.
@@ -277,21 +261,19 @@ export class StateMachine {
     const leases = new LeaseSession(this.#view);
     const undoLog = new UndoLog(this.#view, batch);
     const responseBudget = new ResponseBudget(responseBytesMax, options.unsentResponseBytes);
-    // A large entry is written in several batches (steps). The events of the current entry are those that
-    // earlier steps have written (`writtenEvents`), and those in the recorder from `eventsFrom` on. An entry
-    // with steps is the last entry of its apply batch, so `writtenEvents` is never reset.
-    let writtenEvents: Checksum | undefined;
-    let eventsFrom = 0;
+    // A large entry is written in several batches (steps). The effect hash must cover all its events. So `writtenEventsChecksum` covers the events that earlier steps have written, and the entry's other events begin at `entryEventsOffset` in the recorder. The checksum is never reset, because an entry with steps is the last entry of its apply batch.
+    let writtenEventsChecksum: Checksum | undefined;
+    let entryEventsOffset = 0;
     const writeStep = (): void => {
-      writtenEvents = extendChecksum(writtenEvents, this.#recorder.encoded(eventsFrom));
-      eventsFrom = 0;
+      writtenEventsChecksum = extendChecksum(writtenEventsChecksum, this.#eventRecorder.encoded(entryEventsOffset));
+      entryEventsOffset = 0;
       this.#flushKeys(session, leases, undoLog);
       undoLog.endStep();
       steps!.write();
     };
     const session = new WriteSession(this.#position, {
       view: this.#countedView,
-      recorder: this.#recorder,
+      recorder: this.#eventRecorder,
       attachments: leases,
       bulkDelete: { batch: undoLog, afterKeys: this.#bulkDeleteAfterKeys },
       steps: steps && { bytesMax: steps.bytesMax, write: writeStep },
@@ -315,19 +297,19 @@ export class StateMachine {
       costs: undefined,
     };
     let position = this.#position;
-    let prefetchedTo = firstNewOffset;
+    let firstUnprefetchedOffset = firstNewOffset;
     for (let entryOffset = firstNewOffset; entryOffset < entries.length; entryOffset += 1) {
       const entry = entries[entryOffset]!;
-      if (entryOffset === prefetchedTo) {
+      if (entryOffset === firstUnprefetchedOffset) {
         const { keys, to } = collectPointKeys(entries, entryOffset);
         session.prefetch(keys);
-        prefetchedTo = to;
+        firstUnprefetchedOffset = to;
       }
       invariant(entry.index === position.index + 1, "entries are applied without a gap", {
         applied: position.index,
         index: entry.index,
       });
-      eventsFrom = this.#recorder.length;
+      entryEventsOffset = this.#eventRecorder.length;
       const firstLeaseChangeIndex = leases.changes.length;
       const firstAlarmChangeIndex = this.#alarms.changeCount;
       const { state: authBefore } = this.#auth;
@@ -342,8 +324,8 @@ export class StateMachine {
         revision,
         compactRevision,
         outcomes: entryOutcomes,
-        writtenEvents,
-        events: this.#recorder.encoded(eventsFrom),
+        writtenEvents: writtenEventsChecksum,
+        events: this.#eventRecorder.encoded(entryEventsOffset),
         leases: encodeLeaseChanges(leases.changes.slice(firstLeaseChangeIndex)),
         alarms: this.#alarms.encodedChanges(firstAlarmChangeIndex),
         membership: membership.takeEffects(),
@@ -397,9 +379,9 @@ export class StateMachine {
   read(command: ReadCommand, budget: RangeBudget = unlimitedBudget()): ReadOutcome {
     if (this.#auth.state.isEnabled) {
       const keysOfLease = (id: LeaseId): Iterable<Uint8Array> => new LeaseSession(this.#view).keysOf(id);
-      const leases = (): readonly LeaseId[] => this.leases().map(({ id }) => id);
+      const allLeaseIds = (): readonly LeaseId[] => this.leases().map(({ id }) => id);
       const context = { access: this.#auth.access, caller: command.caller, keysOfLease };
-      const refusal = authorizeRead(context, command, leases);
+      const refusal = authorizeRead(context, command, allLeaseIds);
       if (refusal !== undefined) return { ok: false, error: refusal };
     }
     switch (command.kind) {
@@ -452,7 +434,7 @@ export class StateMachine {
     return storedLeases(this.#view);
   }
 
-  /** See {@link LeaseJournal.rowsAfter}. */
+  /** Returns the rows of the leases that entries after this log index have changed, or `undefined` if these changes are no longer remembered. */
   leasesChangedAfter(index: number): ReturnType<LeaseJournal["rowsAfter"]> {
     return this.#leaseJournal.rowsAfter(index, this.#view);
   }
@@ -509,7 +491,7 @@ export class StateMachine {
 
   /** All versions superseded at or before this revision are deleted on this member; -1 at first. */
   get physicallyCompacted(): Revision {
-    return this.#compaction.done;
+    return this.#compactionProgress.done;
   }
 
   /**
@@ -524,20 +506,20 @@ export class StateMachine {
    */
   compactStep(batch: StateBatch, budget: number, compactRevision = this.#position.compactRevision): boolean {
     invariant(budget >= 1, "the budget of a compaction step is at least 1", { budget });
-    if (this.#compaction.done >= compactRevision) return false;
-    const step = compactEvents(this.#view, batch, this.#compaction, compactRevision, {
+    if (this.#compactionProgress.done >= compactRevision) return false;
+    const step = compactEvents(this.#view, batch, this.#compactionProgress, compactRevision, {
       budget,
       inlineBytesMax: this.#layout.updatedInlineBytesMax,
     });
-    this.#compaction = step.progress;
+    this.#compactionProgress = step.progress;
     this.#storedBytes -= step.freedBytes;
     this.#markFormat(batch);
-    storeCompaction(batch, this.#compaction);
+    storeCompaction(batch, this.#compactionProgress);
     storeStoredBytes(batch, this.#storedBytes);
-    return this.#compaction.done < compactRevision;
+    return this.#compactionProgress.done < compactRevision;
   }
 
-  /** True once all keys are counted, so that `countAhead` has nothing left to do. */
+  /** True once all keys of the store are counted, so that the background count (`countAhead`) has nothing left to do. */
   get isCounted(): boolean {
     return this.#countedView.isCounted;
   }
@@ -562,7 +544,7 @@ export class StateMachine {
     return range(this.#countedView, request, this.#position.revision, true);
   }
 
-  /** Begins to measure a prefix and its parts; see {@link prefixSizes}. */
+  /** Begins to measure the size of a key prefix and of its sub-prefixes, like `du`. See {@link prefixSizes}. */
   prefixSizes(prefix: Uint8Array, from: Uint8Array): Steps<PrefixSizes> {
     return prefixSizes(this.#countedView, prefix, from);
   }
@@ -592,7 +574,7 @@ export class StateMachine {
     const error = checkRange(request, this.#position);
     if (error !== undefined) return { ok: false, error };
     const currentRevision = this.#position.revision;
-    const sliceReader = this.isUnfinished ? sliceBeforeSteps : rangeSlice;
+    const sliceReader = this.isUnfinished ? readSliceBeforeUnfinishedEntry : rangeSlice;
     const slice = this.#cachedView.readZeroCopy(() =>
       sliceReader(this.#countedView, request, currentRevision, budget),
     );
@@ -609,19 +591,19 @@ export class StateMachine {
 
   #readTxn(txn: TxnRequest, budget: RangeBudget): ReadOutcome {
     invariant(isReadOnlyTxn(txn), "a transaction that may write goes through the log");
-    const bytesMax = Math.max(budget.bytes, TXN_BYTES_MIN);
-    if (Number.isFinite(budget.rows) && readsRanges(txn)) return this.#beginTxn(txn, budget, bytesMax);
+    const bytesMax = Math.max(budget.bytes, READ_TXN_BUDGET_BYTES_MIN);
+    if (Number.isFinite(budget.rows) && readsRanges(txn)) return this.#beginStepwiseReadTxn(txn, budget, bytesMax);
     const { revision } = this.#position;
-    const path = choosePath(this.#countedView, txn, revision);
-    const error = checkTxn(this.#countedView, txn, path, this.#position, new LeaseSession(this.#view));
+    const takenBranches = choosePath(this.#countedView, txn, revision);
+    const error = checkTxn(this.#countedView, txn, takenBranches, this.#position, new LeaseSession(this.#view));
     if (error !== undefined) return { ok: false, error };
     const responseBudget = new ResponseBudget(bytesMax);
-    const response = runTxn(readOnlyTxnStore(this.#countedView, revision), txn, path, responseBudget);
+    const response = runTxn(readOnlyTxnStore(this.#countedView, revision), txn, takenBranches, responseBudget);
     budget.bytes -= responseBudget.requestedBytes;
     return { ok: true, kind: "txn", response };
   }
 
-  #beginTxn(txn: TxnRequest, budget: RangeBudget, bytesMax: number): ReadOutcome {
+  #beginStepwiseReadTxn(txn: TxnRequest, budget: RangeBudget, bytesMax: number): ReadOutcome {
     const run = new ReadTxn(txn, {
       view: this.#countedView,
       revisions: () => this.#position,
@@ -633,11 +615,7 @@ export class StateMachine {
   }
 }
 
-/**
- * Whether the apply batch should end after this entry. A batch ends at its cost limit, or when half of a
- * memory limit is used. With the other half in reserve, the next entry usually need not be split into steps,
- * and its response can be read in full.
- */
+/** Whether the apply batch should end after this entry. A batch ends when it has processed the maximum rows or bytes (`costMax`), or when half of a memory limit is used. The other half is a reserve for the last entry. So that entry usually fits into one RocksDB batch, and its response can be read in full. */
 function isBatchFull(
   session: WriteSession,
   responseBudget: ResponseBudget,
@@ -653,7 +631,7 @@ function isBatchFull(
  * Reads a part of a range while a large entry is only partly written. The store already has rows of later
  * revisions, so even the applied revision is read like a past revision.
  */
-function sliceBeforeSteps(
+function readSliceBeforeUnfinishedEntry(
   view: ReadView,
   request: RangeRequest,
   appliedRevision: Revision,

@@ -30,6 +30,7 @@ export type Command = CommandOfKind & {
   readonly caller?: Caller;
 };
 
+/** A command without its caller. */
 export type CommandOfKind =
   | { readonly kind: "put"; readonly request: PutRequest }
   | { readonly kind: "delete-range"; readonly request: DeleteRangeRequest }
@@ -52,7 +53,7 @@ export type CommandOfKind =
    * members that are stuck at that entry.
    */
   | { readonly kind: "apply-report"; readonly request: ApplyReport }
-  /** Replaces a request in the entry at `index` that no member can apply; see `ApplyReports`. */
+  /** Takes the place of a request that no member can apply, so that the request fails and changes nothing. `index` is the log index of the request's entry. See `ApplyReports`. */
   | { readonly kind: "voided"; readonly request: { readonly index: number } };
 
 /**
@@ -70,7 +71,7 @@ export interface Alarm {
 
 export interface AlarmRequest {
   readonly action: "activate" | "deactivate";
-  /** `undefined`: an unknown type, which has no effect. */
+  /** The alarm's type, or `undefined` if the type is unknown. The request then has no effect. */
   readonly type: AlarmType | undefined;
   readonly memberId: bigint;
 }
@@ -78,7 +79,7 @@ export interface AlarmRequest {
 export interface LeaseGrantRequest {
   /** The lease id. It is never 0 in the log: if the client sends 0, the proposer chooses an id. */
   readonly id: LeaseId;
-  /** The final TTL. The proposer has already raised it to the minimum. */
+  /** The TTL to grant. If the client asked for less than the minimum TTL, the proposer has already raised it. */
   readonly ttlSeconds: number;
 }
 
@@ -155,6 +156,7 @@ export interface LeaseExpireResponse {
 
 /** A lease change in an applied command, for the leader's lessor. */
 export type LeaseChange =
+  /** A lease was granted. `sequence` is the log index of the entry that granted it. */
   | { readonly kind: "granted"; readonly id: LeaseId; readonly ttlSeconds: number; readonly sequence: number }
   | {
       readonly kind: "ended";
@@ -179,13 +181,13 @@ export type StateError =
   | ResponseTooLargeError
   | LastRevisionError;
 
-/** No member could apply the request. `index` is the index of its entry. */
+/** The request was cancelled ("voided"), because no member could apply it. `index` is the log index of its entry. */
 export interface VoidedError {
   readonly code: "voided";
   readonly index: number;
 }
 
-/** The last revision is used up, so nothing can change any more. */
+/** The store has reached the highest possible revision, so nothing can change any more. */
 export interface LastRevisionError {
   readonly code: "no-revision-left";
 }
@@ -195,10 +197,7 @@ export interface ResponseTooLargeError {
   readonly code: "answer-too-large";
 }
 
-/**
- * The error for a command that an alarm blocks. The alarm "no-space" blocks commands that may add data. The
- * alarm "corrupt" blocks all changes, unless the members that no alarm names are still a majority.
- */
+/** The error for a command that an alarm blocks. The alarm "no-space" blocks commands that may add data. The alarm "corrupt" blocks all changes, unless a majority of the members has no such alarm. */
 export type AlarmError = { readonly code: "no-space" } | { readonly code: "corrupt-cluster" };
 
 export type CommandOutcome =
@@ -206,10 +205,7 @@ export type CommandOutcome =
   | { readonly ok: false; readonly error: StateError };
 
 export interface ApplyOptions {
-  /**
-   * The cost limits of the batch. The batch ends after the entry that reaches one of the limits. Default: the
-   * batch takes all entries.
-   */
+  /** The maximum rows and bytes that the batch may process. The batch ends after the entry that reaches one of the limits. Default: the batch takes all entries. */
   readonly costMax?: Readonly<BatchCost>;
   /**
    * The indexes of the entries for whose responses a client waits. The outcomes of other entries have no
@@ -234,7 +230,7 @@ export interface ApplyOptions {
 }
 
 export interface ApplySteps {
-  /** The memory for the changes of one step. */
+  /** The maximum memory for the changes of one step, which is one RocksDB batch of a large entry. */
   readonly bytesMax: number;
   /**
    * Writes the batch, and empties it. If `apply` throws afterwards, the caller must undo the steps: see
@@ -250,30 +246,29 @@ export interface CommandCost {
    * row.
    */
   readonly bytes: number;
+  /** The values that puts with `ignore_value` have written again: the key and size of each. */
   readonly keptValues: readonly RewrittenValue[];
 }
 
 export interface ApplyResult {
   /** The outcomes in order: one list for each entry of the batch, with one outcome for each command. */
   readonly outcomes: readonly (readonly CommandOutcome[])[];
-  /**
-   * The costs of commands that a client waits for. Lists only commands that were expensive, or that rewrote a
-   * value by `ignore_value`.
-   */
+  /** The work that each command has caused, keyed by the command's outcome. A command is listed only if a client waits for it, and if it was expensive or rewrote a value by `ignore_value`. */
   readonly costs: ReadonlyMap<CommandOutcome, CommandCost> | undefined;
-  /** True if the batch was written in steps. Then `events` and `supersededRows` must not be used. */
+  /** True if a large entry was written in several RocksDB batches (steps). Then `events` and `supersededRows` must not be used. */
   readonly hasSteps: boolean;
   /**
    * All key changes of the batch, ordered by (main, sub) revision. The events of a bulk deletion are decoded
    * anew at each access.
    */
   readonly events: readonly Event[];
-  /** See `WriteSession.supersededRows`. */
+  /** For each of `events`, the row of the key's previous version in the column `latest`. The array is empty after a bulk deletion. */
   readonly supersededRows: readonly (Uint8Array | undefined)[];
+  /** The numbers of puts and deletes in the batch. */
   readonly counts: ChangeCounts;
-  /** See `WriteSession.changedPrefixes`. Cheaper than `events`. */
+  /** A few key prefixes, as binary strings. Each changed key starts with one of them. Reading this list is cheaper than reading `events`. */
   readonly changedPrefixes: readonly string[];
-  /** All lease changes, in order. The events show the attached keys. */
+  /** All lease changes, in order. Changes to the keys of a lease are in `events`, not here. */
   readonly leases: readonly LeaseChange[];
   /**
    * The effect hash (the running hash of all applied changes) after each newly applied entry. The last hash
@@ -284,7 +279,7 @@ export interface ApplyResult {
   readonly membership: Membership | undefined;
 }
 
-/** The position of the applied state. `meta` stores it in the same batch as the changes. */
+/** How far the log is applied to the state. The column `meta` stores this position, in the same batch as the changes. */
 export interface AppliedPosition {
   readonly index: number;
   readonly term: number;
@@ -308,15 +303,9 @@ export interface StoreCondition {
   readonly isAuthEnabled: boolean;
   /** A number that grows with every change of the auth state: see `authVersionOf`. */
   readonly authVersion: number;
-  /**
-   * Set while the keys of a prefix with a quota are not all counted. The leader must propose "count"
-   * commands.
-   */
+  /** Set while a prefix has a quota whose usage is not completely measured yet. The leader must then propose "count" commands, each of which measures some of the prefix's keys. */
   readonly isCountingQuotas?: true;
-  /**
-   * Set while a prefix is close to its history limit: a compaction up to this revision frees enough of its
-   * history.
-   */
+  /** The revision up to which the store should be compacted, to free enough history of a prefix. Set only while the old revisions under a prefix are close to the history limit of the prefix's quota. */
   readonly reliefRevision?: Revision;
 }
 
@@ -326,6 +315,7 @@ export type ReadCommand = ReadOfKind & {
   readonly caller?: Caller;
 };
 
+/** A read without its caller. */
 export type ReadOfKind =
   | { readonly kind: "range"; readonly request: RangeRequest }
   /**
@@ -351,7 +341,7 @@ export type ReadOfKind =
 export interface AuthResponse {
   readonly revision: Revision;
   readonly state: AuthState;
-  /** The sum of `liveQuotaDigest` over all quotas. */
+  /** A checksum of the quotas: the sum of `liveQuotaDigest` over all of them. */
   readonly quotaDigest: number;
 }
 
@@ -371,15 +361,9 @@ export type ReadOutcome =
       readonly response: RangeResponse;
       readonly next?: Uint8Array;
     }
-  /**
-   * A range that is not sorted by key, and must be read in several steps. The caller must step `run` to its
-   * end and then close it.
-   */
+  /** A range that is not sorted by key, and must be read in several steps. `run` is the unfinished read: the caller must call its `step` until it returns a result, and then close it. */
   | { readonly ok: true; readonly kind: "sorted-range"; readonly run: SortedRange }
-  /**
-   * A read-only transaction whose ranges exceed the read budget. The caller must step `run` to its end and
-   * then close it.
-   */
+  /** A read-only transaction whose ranges exceed the read budget. `run` is the unfinished read: the caller must call its `step` until it returns a result, and then close it. */
   | { readonly ok: true; readonly kind: "long-txn"; readonly run: ReadTxn }
   | { readonly ok: true; readonly kind: "txn"; readonly response: TxnResponse }
   | { readonly ok: true; readonly kind: "leases"; readonly response: LeasesResponse }

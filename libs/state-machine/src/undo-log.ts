@@ -26,7 +26,7 @@ import type { StateBatch, StateColumn, StateView } from "./columns";
 import { loadFormat, storeFormat, UNFINISHED_FORMAT } from "./meta-rows";
 
 const UNDO_PREFIX = utf8("undo");
-const UNDO_PREFIX_END = utf8("undp");
+const UNDO_KEY_RANGE_END = utf8("undp");
 /** An undo row stores a column as its index in this list. */
 const COLUMNS_BY_CODE: readonly StateColumn[] = ["meta", "lease", "latest", "history", "event"];
 /** Applying entries only adds rows to these columns, so there are no former values to look up. */
@@ -74,10 +74,7 @@ export class UndoLog implements StateBatch {
     this.#stepCount += 1;
   }
 
-  /**
-   * Adds the deletion of all undo rows to the entry's last batch. If there were steps, the caller must also
-   * restore the store's format version in that batch.
-   */
+  /** Adds the deletion of all undo rows to the entry's last batch. If the entry was written in steps, the store is marked as unfinished. The caller must then also put the normal format version into that batch. */
   finish(): void {
     for (let step = 0; step < this.#stepCount; step += 1) this.batch.del("meta", undoKey(step));
   }
@@ -111,7 +108,7 @@ export function isUnfinished(view: StateView): boolean {
  * restores the store's format.
  */
 export function undoLastStep(view: StateView, batch: StateBatch): void {
-  using rows = view.scan("meta", UNDO_PREFIX, UNDO_PREFIX_END, { reverse: true, expect: 1 });
+  using rows = view.scan("meta", UNDO_PREFIX, UNDO_KEY_RANGE_END, { reverse: true, expect: 1 });
   const row = rows.next();
   invariant(row !== undefined, "an unfinished store has an undo row");
   for (const reader = new ByteReader(row.value); !reader.atEnd;) {

@@ -68,10 +68,12 @@ export class ChunkFetcher {
   readonly #pendingChunks = new Set<PendingChunk>();
   /** The requested parts that haven't arrived, the oldest first. */
   readonly #inFlightParts = new Set<InFlightPart>();
-  #lastChunkSequence = Infinity;
+  /** The sequence number of the transfer's final chunk, or `Infinity` while it is unknown. */
+  #finalChunkSequence = Infinity;
   #hasSenderResponded = false;
+  /** When the last response arrived, or when fetching began after an idle time. */
   #lastProgressAt: Instant = 0;
-  #roundTripMs = 0;
+  #latestRoundTripMs = 0;
 
   constructor(
     private readonly options: ChunkFetcherOptions,
@@ -85,7 +87,7 @@ export class ChunkFetcher {
    *   transfer's last chunk.
    */
   fetch(sequence: number, onSettled: PendingChunk["onSettled"]): void {
-    if (sequence > this.#lastChunkSequence) return;
+    if (sequence > this.#finalChunkSequence) return;
     if (this.#pendingChunks.size === 0) this.#lastProgressAt = this.dependencies.clock.now();
     this.#pendingChunks.add({ sequence, onSettled, requestedBytes: 0, receivedBytes: 0, buffer: undefined });
     this.#fillWindow();
@@ -119,11 +121,11 @@ export class ChunkFetcher {
 
   #request(part: InFlightPart): void {
     const { transport, clock } = this.dependencies;
-    const { subject, request, giveUpMs } = this.options;
+    const { subject, request: encodeRequest, giveUpMs } = this.options;
     const requestedAt = clock.now();
     part.requestedAt = requestedAt;
     this.#scheduleRetryCheck(part);
-    const payload = request(part.chunk.sequence, { offset: part.offset, bytes: part.bytes });
+    const payload = encodeRequest(part.chunk.sequence, { offset: part.offset, bytes: part.bytes });
     // A late response still counts, also after the request was repeated.
     transport.request(subject, payload, { timeoutMs: giveUpMs }, (result) => {
       if (!this.#inFlightParts.has(part)) return;
@@ -146,7 +148,7 @@ export class ChunkFetcher {
     const now = this.dependencies.clock.now();
     if (now - this.#lastProgressAt >= (this.#firstResponseTimeoutMs ?? this.options.giveUpMs))
       return this.giveUp();
-    const isOverdue = now - part.requestedAt >= RETRY_ROUND_TRIPS * this.#roundTripMs;
+    const isOverdue = now - part.requestedAt >= RETRY_ROUND_TRIPS * this.#latestRoundTripMs;
     // If nothing has arrived since a request was sent, the link may only be stalled. Then only the oldest
     // request is repeated, because repeating all requests would flood the link once it recovers.
     const [oldestPart] = this.#inFlightParts;
@@ -165,7 +167,7 @@ export class ChunkFetcher {
     this.#stopWaitingForPart(part);
     this.#hasSenderResponded = true;
     this.#lastProgressAt = this.dependencies.clock.now();
-    this.#roundTripMs = roundTripMs;
+    this.#latestRoundTripMs = roundTripMs;
     this.#window.onResponse(payload.length, Math.max(0, roundTripMs - parseReadTimeMs(headers)));
     const receivedPart = tryDecode(decodeChunkPart, payload);
     // A copy, because the transport reuses its buffer.
@@ -201,7 +203,7 @@ export class ChunkFetcher {
    * get no response, and would use up the flow-control window.
    */
   #markAsLastChunk({ sequence }: PendingChunk): void {
-    this.#lastChunkSequence = sequence;
+    this.#finalChunkSequence = sequence;
     for (const chunk of this.#pendingChunks) if (chunk.sequence > sequence) this.#dropChunk(chunk);
   }
 

@@ -47,10 +47,10 @@ export class LinkWindow {
    *
    * @param roundTripMs Excludes the time that the sender needed to read the bytes.
    */
-  onResponse(bytes: number, roundTripMs: number): void {
+  onResponse(responseBytes: number, roundTripMs: number): void {
     this.#minRoundTripMs = Math.min(this.#minRoundTripMs, roundTripMs);
     const growthFactor = Math.min(2, (this.#minRoundTripMs + TARGET_QUEUE_DELAY_MS) / roundTripMs);
-    this.#resize(this.#windowBytes + bytes * (growthFactor - 1));
+    this.#resize(this.#windowBytes + responseBytes * (growthFactor - 1));
   }
 
   /** Halves the window after a response was lost, because the link may have become slower. */

@@ -8,10 +8,7 @@ import { decodeEventRow, mainOfEventRowKey } from "@quorate/mvcc";
  */
 export class RevisionDigest {
   readonly #hash = createHash("sha256");
-  /**
-   * The latest event row that begins before the revision, and so may contain the revision's first events. It
-   * is decoded only once no later such row can follow.
-   */
+  /** The latest event row that begins before the revision. This row may contain the revision's first events. It is decoded only when it is known to be the last row that begins before the revision. */
   #precedingRow: readonly [key: Uint8Array, row: Uint8Array] | undefined;
   #isComplete = false;
 
@@ -65,10 +62,7 @@ export function hasEventAfter(revision: number, key: Uint8Array, row: Uint8Array
   return mainOfEventRowKey(key) > revision || decodeEventRow(key, row).some(({ main }) => main > revision);
 }
 
-/**
- * Returns the net change in the number of keys (creations minus deletions) by the row's events after this
- * revision.
- */
+/** Returns by how much the number of keys changes (creations minus deletions) through this row's events. Only events after `revision` count. */
 export function keysAddedAfter(revision: number, key: Uint8Array, row: Uint8Array): number {
   return decodeEventRow(key, row)
     .filter(({ main }) => main > revision)

@@ -25,6 +25,7 @@ export interface StateChunksOptions {
   readonly windowChunks: number;
   /** The delay before a request without a response is repeated. See {@link ChunkFetcher}. */
   readonly retryAfterMs: number;
+  /** The member counts as unresponsive after this many milliseconds in which nothing has arrived. */
   readonly giveUpMs: number;
 }
 
@@ -42,7 +43,7 @@ const KEEPALIVE_MS = 10_000;
  * an open view keeps old data on the member's disk.
  */
 const KEEPALIVES_MAX = 60;
-/** The sequence number for keepalives. No chunk has it, so the response is short. */
+/** The sequence number that a keepalive request asks for. No chunk has this number, so the response is short. */
 const KEEPALIVE_SEQUENCE = 2 ** 31 - 1;
 
 /** One chunk of a member's state: some database rows, both encoded and decoded. */
@@ -60,7 +61,7 @@ export class StateChunks implements Disposable {
   readonly #fetcher: ChunkFetcher;
   #firstChunk: Promise<ChunkOutcome> | undefined;
   #closed = false;
-  #keepalive: Timer | undefined;
+  #keepaliveTimer: Timer | undefined;
   #summary: SnapshotSummary | undefined;
 
   constructor(
@@ -109,7 +110,7 @@ export class StateChunks implements Disposable {
   async *chunks(): AsyncGenerator<StateChunk> {
     const { windowChunks } = this.options;
     const { clock } = this.dependencies;
-    const pacer = new BytePacer(this.options.bytesPerSecondMax, clock.now());
+    const rateLimiter = new BytePacer(this.options.bytesPerSecondMax, clock.now());
     const requestedChunks = [this.#firstChunk ?? this.#fetchChunk(0)];
     let chainHash = EMPTY_BYTES;
     let rowCount = 0;
@@ -126,16 +127,16 @@ export class StateChunks implements Disposable {
       const rowCountMatches = chunk.summary === undefined || chunk.summary.rows === rowCount;
       if (!rowCountMatches) throw new StateLostError(this.options.member, "not complete");
       this.#summary = chunk.summary;
-      this.#keepalive = this.#startKeepalive();
+      this.#keepaliveTimer = this.#startKeepalive();
       try {
         yield { encoded: chunk.rows, columns }; // the consumer may take arbitrarily long
         if (chunk.summary !== undefined) return;
-        pacer.charge(chunk.rows.length, clock.now());
+        rateLimiter.charge(chunk.rows.length, clock.now());
         // The next chunks are requested only after the pause.
-        const waitMs = pacer.waitMs(clock.now());
+        const waitMs = rateLimiter.waitMs(clock.now());
         if (waitMs >= PAUSE_MS_MIN) await pause(waitMs, clock);
       } finally {
-        this.#keepalive.cancel();
+        this.#keepaliveTimer.cancel();
       }
     }
   }
@@ -160,7 +161,7 @@ export class StateChunks implements Disposable {
   [Symbol.dispose](): void {
     if (this.#closed) return;
     this.#closed = true;
-    this.#keepalive?.cancel();
+    this.#keepaliveTimer?.cancel();
     this.#fetcher.giveUp();
     const { transport } = this.dependencies;
     const request = encodeBackupRequest({ kind: "close", transfer: this.options.transfer });

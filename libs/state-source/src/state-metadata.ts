@@ -21,9 +21,9 @@ export class StatePosition {
   readonly #meta = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
 
   /** Adds the rows of the `meta` column, and ignores the rows of other columns. */
-  add(sections: readonly ColumnRows[]): void {
+  add(rowsByColumn: readonly ColumnRows[]): void {
     const batch = this.#meta.batch();
-    for (const { column, keys, values } of sections)
+    for (const { column, keys, values } of rowsByColumn)
       if (column === "meta") keys.forEach((key, index) => batch.put("meta", key, values[index]!));
     if (batch.size > 0) batch.write({ sync: false });
   }
@@ -66,8 +66,8 @@ export class MetadataChanges {
     return this.#metaHash.copy().digest("hex");
   }
 
-  add(sections: readonly ColumnRows[]): void {
-    for (const rows of sections) {
+  add(rowsByColumn: readonly ColumnRows[]): void {
+    for (const rows of rowsByColumn) {
       if (rows.column === "meta") hashComparableRows(this.#metaHash, rows.column, rows.keys, rows.values);
       if (rows.column === CHANGED_LEASES) this.#changedLeases.push(rows);
       if (rows.column === "lease") this.#hasAllLeases = true;
@@ -83,6 +83,7 @@ export class MetadataChanges {
   }
 }
 
+/** Adds rows to the hash, without the parts that change in an idle cluster, such as the applied index. */
 function hashComparableRows(
   hash: Hash,
   column: StateColumn,

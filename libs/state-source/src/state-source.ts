@@ -25,6 +25,7 @@ export interface StateSourceOptions {
   readonly bytesPerSecondMax: number;
 }
 
+/** Restricts a transfer to the changes after a revision and a log index. */
 export type RowFilter = Pick<StateChunksOptions, "since" | "sinceIndex">;
 
 /** An open view of a member's state. Must be closed. */
@@ -100,7 +101,7 @@ export class StateSource {
     appliedIndex = 0,
     bytesPerSecondMax = this.options.bytesPerSecondMax,
   ): Promise<OpenStateView> {
-    const reasons: string[] = [];
+    const failureReasons: string[] = [];
     let isAnyMemberBusy = false;
     for (const member of readableMembers(members, appliedIndex)) {
       const transfer = this.dependencies.randomTransferId();
@@ -116,12 +117,12 @@ export class StateSource {
       if (response === "open") return { member, chunks, [Symbol.dispose]: () => chunks[Symbol.dispose]() };
       chunks[Symbol.dispose]();
       isAnyMemberBusy ||= response === "busy";
-      reasons.push(`${hexId(member.memberId)} is ${response}`);
+      failureReasons.push(`${hexId(member.memberId)} is ${response}`);
     }
     const unhealthyReasons = members
       .filter((member) => !isHealthy(member))
       .map(({ memberId }) => `${hexId(memberId)} is not sound`);
-    const message = `No member can be read from: ${[...reasons, ...unhealthyReasons].join(", ")}`;
+    const message = `No member can be read from: ${[...failureReasons, ...unhealthyReasons].join(", ")}`;
     throw isAnyMemberBusy ? new BusySourceError(message) : new NoSourceError(message);
   }
 
@@ -202,12 +203,12 @@ export class StateSource {
  * because they usually lag.
  */
 export function readableMembers(members: readonly NodeStatus[], requiredAppliedIndex = 0): NodeStatus[] {
-  const rank = ({ memberId, leader, members: memberList, appliedIndex }: NodeStatus): number => {
+  const preferenceRank = ({ memberId, leader, members: memberList, appliedIndex }: NodeStatus): number => {
     if (appliedIndex < requiredAppliedIndex) return 3;
-    const ranks: ByRole<number> = { voter: leader === memberId ? 1 : 0, learner: 2 };
-    return ranks[memberList.find(({ id }) => id === memberId)?.role ?? "voter"];
+    const rankByRole: ByRole<number> = { voter: leader === memberId ? 1 : 0, learner: 2 };
+    return rankByRole[memberList.find(({ id }) => id === memberId)?.role ?? "voter"];
   };
-  return members.filter(isHealthy).toSorted((a, b) => rank(a) - rank(b) || b.appliedIndex - a.appliedIndex);
+  return members.filter(isHealthy).toSorted((a, b) => preferenceRank(a) - preferenceRank(b) || b.appliedIndex - a.appliedIndex);
 }
 
 function isHealthy({ memberId, repairing, alarms }: NodeStatus): boolean {

@@ -1,5 +1,6 @@
 /** A state of the read lock: no database is open for the reader. */
 export const CLOSED = 0;
+/** A state of the read lock: a database is open, and the reader is not using it. */
 export const OPEN = 1;
 /** A state of the read lock: the reader thread is using the database, so the database must not be closed. */
 const READING = 2;

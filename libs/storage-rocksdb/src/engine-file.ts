@@ -1,7 +1,4 @@
-// RocksDB's binding comes with prebuilt files for macOS, and for Linux on x86-64 with AVX2. Other processors
-// get the portable engine, which is compiled from the same sources. The archives, Debian packages and images
-// of a release have only that engine, for all processors. Elsewhere the first process that needs it compiles
-// it.
+// Chooses the native module with RocksDB (the "engine"). RocksDB's binding comes with prebuilt files for macOS, and for Linux on x86-64 with AVX2. Other processors get the portable engine, which is compiled from the same sources. The archives, Debian packages and images of a release have only the portable engine, for all processors. In other installations, the first process that needs the portable engine compiles it.
 /* eslint-disable quorate/no-blocking-calls -- runs once, before a process opens its first database */
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,9 +10,10 @@ import { processorLevel } from "./portable/processor";
 
 export { compiledEngine };
 
+/** The key under which worker threads inherit the path of the chosen native module. */
 const ENGINE_FILE_KEY = "quorate.engine-file";
 /** The root of the checkout or of the package `quorate`, or the directory of the programs in an image. */
-const PROGRAM_DIRECTORY = __dirname.replace(
+const INSTALLATION_DIRECTORY = __dirname.replace(
   /(?:\/(?:libs|services)\/[^/]+\/(?:src|dist))?(?:\/threads)?$/,
   "",
 );
@@ -43,15 +41,14 @@ function chooseEngineFile(): string {
     throw new Error(
       "the processor is older than x86-64-v2. In a virtual machine, choose the processor type x86-64-v2 or host",
     );
-  // A shipped engine file is checked first, because a release archive also contains the binding's npm
-  // package, but without the package's prebuilt file.
+  // An engine file that comes with the installation is tried first. A release archive also contains the binding's npm package, but without that package's prebuilt file.
   if (existsSync(shippedEnginePath(arch))) return shippedEnginePath(arch);
   if (featureLevel !== "avx2") return portableEnginePath(arch);
   return existsSync(shippedEnginePath(featureLevel)) ? shippedEnginePath(featureLevel) : prebuiltEnginePath();
 }
 
 function shippedEnginePath(processor: Architecture | "avx2"): string {
-  return join(PROGRAM_DIRECTORY, `rocksdb-${processor}.node`);
+  return join(INSTALLATION_DIRECTORY, `rocksdb-${processor}.node`);
 }
 
 function prebuiltEnginePath(): string {
@@ -66,7 +63,7 @@ function prebuiltEnginePath(): string {
  */
 function portableEnginePath(architecture: Architecture): string {
   const file = compiledEngine(architecture);
-  if (!PROGRAM_DIRECTORY.includes("/node_modules/")) return file;
+  if (!INSTALLATION_DIRECTORY.includes("/node_modules/")) return file;
   try {
     const temporaryPath = `${shippedEnginePath(architecture)}.${crypto.randomUUID()}`;
     writeFileSync(temporaryPath, readFileSync(file), { flush: true });

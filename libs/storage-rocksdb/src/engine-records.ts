@@ -14,6 +14,7 @@ export interface Manifest {
   readonly tables: ReadonlySet<string>;
 }
 
+/** The tags that identify the fields of an edit in RocksDB's manifest. */
 const TAG = {
   comparator: 1,
   log: 2,

@@ -6,11 +6,11 @@ let loadedBinding: typeof binding | undefined;
 let callCounter: Int32Array = new Int32Array(1);
 
 /**
- * Makes this thread count its calls of RocksDB in the shared counter `cell`. Another thread can watch the
+ * Makes this thread count its calls of RocksDB in the shared counter `sharedCounter`. Another thread can watch the
  * counter to see that a long job still makes progress.
  */
-export function countEngineCalls(cell: Int32Array): void {
-  callCounter = cell;
+export function countEngineCalls(sharedCounter: Int32Array): void {
+  callCounter = sharedCounter;
 }
 
 /**

@@ -6,12 +6,9 @@ import { replaceFile, syncDirectory } from "@quorate/files";
 import { NeededFiles } from "./needed-files";
 import { restoreWals, WalGuard } from "./wal-guard";
 
-/**
- * The name of a marker file that exists during a rescue: an emergency flush of the rows whose write-ahead log
- * was lost. Columns are flushed one by one, so after a crash during a rescue they would be inconsistent.
- */
+/** The name of a marker file that exists during a rescue. A rescue is an emergency flush of the rows whose write-ahead log was lost. Columns are flushed one by one, so a crash during a rescue leaves them inconsistent. The marker reveals that at the next start. */
 const RESCUE_FILE = "RESCUING";
-const RESCUE_MS_MAX = 120_000;
+const RESCUE_TIMEOUT_MS = 120_000;
 const RESCUE_POLL_MS = 10;
 
 export interface GuardedDatabase {
@@ -34,6 +31,7 @@ export class FileGuard {
   readonly #neededFiles: NeededFiles;
   #isRescuing = false;
 
+  /** Restores deleted write-ahead logs from their hard links. Call it before the database is opened. */
   static beforeOpen(directory: string, warn: GuardedDatabase["warn"]): void {
     restoreWals(directory, (path) => warn(formatWalRestoredWarning(path)));
   }
@@ -79,6 +77,7 @@ export class FileGuard {
     this.#rescueUnloggedRows();
   }
 
+  /** Resolves once the guard changes nothing in the database's directory any more. */
   whenIdle(): Promise<void> {
     return this.#walGuard.whenIdle();
   }
@@ -97,14 +96,13 @@ export class FileGuard {
    */
   #rescueUnloggedRows(): void {
     if (this.#isRescuing || !this.#walGuard.needsFlush) return;
-    const deadline = performance.now() + RESCUE_MS_MAX;
+    const deadline = performance.now() + RESCUE_TIMEOUT_MS;
     retryUntil(deadline, () => this.#assertNoFileMissing());
     this.#isRescuing = true;
     const problem = `another program truncated or deleted a write-ahead log in ${this.directory}`;
     const markerPath = join(this.directory, RESCUE_FILE);
     retryUntil(deadline, () => replaceFile(markerPath, `${problem}\n`));
-    // Only a flush that begins in an intact log is sure to save all rows. The other program may also destroy
-    // another log meanwhile.
+    // A flush is sure to save all rows only if RocksDB is writing to an intact log when the flush begins. The other program may also destroy another log meanwhile. So the flush is repeated as needed.
     for (
       let intactWalAtFlushStart = 0;
       this.#walGuard.needsFlush;

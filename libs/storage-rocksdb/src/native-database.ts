@@ -33,7 +33,7 @@ export interface NativeDatabaseOptions {
  */
 const openDatabases = new Set<NativeDatabase>();
 
-const FILE_CHECK_MS = 1000;
+const FILE_CHECK_INTERVAL_MS = 1000;
 let warn: (text: string) => void = () => undefined;
 
 /**
@@ -45,7 +45,7 @@ let warn: (text: string) => void = () => undefined;
  */
 export function watchDatabaseFiles(listener: (text: string) => void): void {
   warn = listener;
-  setInterval(() => openDatabases.forEach((database) => database.checkFiles()), FILE_CHECK_MS).unref();
+  setInterval(() => openDatabases.forEach((database) => database.checkFiles()), FILE_CHECK_INTERVAL_MS).unref();
 }
 
 /**
@@ -60,6 +60,7 @@ const UNUSED_COLUMN_OPTIONS: binding.ColumnOptions = {
   compression: false,
 };
 
+/** A scan fills the block cache only if it expects at most this many rows. */
 const CACHED_SCAN_ROWS_MAX = 1_000;
 /** Memory limit for one chunk of a scan. The last row may exceed it. */
 const CHUNK_BYTES_MAX = 512 * 1024;
@@ -76,12 +77,9 @@ const READ_AHEAD_BYTES = { scan: 256 * 1024, seeks: 32 * 1024 };
  * will do, because each batch of padding also restores the key's original value.
  */
 const PADDING_KEY = Uint8Array.of(0);
-/** A column's memtable budget is divided into this many chunks of padding. */
+/** Padding (filler data that forces a flush) is written in chunks. This many chunks have the size of a column's memtable budget. */
 const PADDING_CHUNKS_PER_BUDGET = 64;
-/**
- * How many chunks of padding force a flush. RocksDB flushes a column when two memtables are full. Each takes
- * a quarter of the budget, and a little more.
- */
+/** How many chunks of padding force a flush. RocksDB flushes a column when two memtables are full. Each memtable takes a little more than a quarter of the column's memtable budget. */
 const PADDING_CHUNKS_PER_FLUSH = 40;
 /** The smallest chunk of padding. RocksDB makes no memtable smaller than 64 KiB. */
 const PADDING_CHUNK_BYTES_MIN = 4096;
@@ -271,9 +269,9 @@ export class NativeDatabase {
         asyncIO: true,
       });
       const chunk = engine().iterator_nextv_sync<string | Uint8Array>(iterator, rowsMax);
-      const isLast = chunk.finished && end === to;
-      const rows = chunk.rows.length > 0 || isLast ? toNamedRows(chunk, scan) : undefined;
-      return rows && { ...rows, isLast };
+      const isEndOfRange = chunk.finished && end === to;
+      const rows = chunk.rows.length > 0 || isEndOfRange ? toNamedRows(chunk, scan) : undefined;
+      return rows && { ...rows, isLast: isEndOfRange };
     } catch (error) {
       throw toReadError(this.directory, error);
     } finally {

@@ -13,61 +13,61 @@ const DISK_FULL_PATTERN = /no space left|ENOSPC|disk quota|EDQUOT/i;
 
 /** The error for a database that can't be opened, with advice. */
 export function toOpenError(directory: string, cause: unknown): StorageError {
-  const text = errorMessageOf(cause);
-  const prefix = `Cannot open the database in ${directory}`;
+  const causeMessage = errorMessageOf(cause);
+  const messagePrefix = `Cannot open the database in ${directory}`;
   switch (errorCodeOf(cause)) {
     case "LEVEL_LOCKED":
       return new StorageLockedError(
-        `${prefix}: another process has it open. Find it (its command line names the directory) and end it first`,
+        `${messagePrefix}: another process has it open. Find it (its command line names the directory) and end it first`,
         { cause },
       );
     case "LEVEL_CORRUPTION":
       return toCorruptionError(directory, cause);
   }
   // A missing manifest, table or log is one that another database file refers to, so data is lost.
-  if (/(MANIFEST-\d+|\d+\.(sst|log)): No such file/i.test(text)) return toCorruptionError(directory, cause);
-  if (hasErrorCode(cause, ["EROFS"]) || /read-only file system/i.test(text))
+  if (/(MANIFEST-\d+|\d+\.(sst|log)): No such file/i.test(causeMessage)) return toCorruptionError(directory, cause);
+  if (hasErrorCode(cause, ["EROFS"]) || /read-only file system/i.test(causeMessage))
     return new StorageOpenError(
-      `${prefix}: the file system is read-only. Check the disk, and mount it for writing. (${text})`,
+      `${messagePrefix}: the file system is read-only. Check the disk, and mount it for writing. (${causeMessage})`,
       { cause },
     );
-  if (/permission denied|EACCES|EPERM/i.test(text)) {
+  if (/permission denied|EACCES|EPERM/i.test(causeMessage)) {
     return new StorageOpenError(
-      `${prefix}: no permission. Give this user the right to write there. (${text})`,
+      `${messagePrefix}: no permission. Give this user the right to write there. (${causeMessage})`,
       { cause },
     );
   }
-  if (DISK_FULL_PATTERN.test(text)) return toDiskFullError(prefix, cause);
+  if (DISK_FULL_PATTERN.test(causeMessage)) return toDiskFullError(messagePrefix, cause);
   // Opening also writes, so a failing disk doesn't mean that the stored data is corrupt.
-  if (/(sync|append|write).*(input\/output error|EIO)/is.test(text)) {
+  if (/(sync|append|write).*(input\/output error|EIO)/is.test(causeMessage)) {
     return new StorageWriteError(
-      `${prefix}: the disk failed. Start again; if it goes on failing, replace it and this member. (${text})`,
+      `${messagePrefix}: the disk failed. Start again; if it goes on failing, replace it and this member. (${causeMessage})`,
       { cause },
     );
   }
-  if (/too many open files|EMFILE|ENFILE/i.test(text)) {
-    return new StorageOpenError(`${prefix}: too many open files. Raise the limit (ulimit -n). (${text})`, {
+  if (/too many open files|EMFILE|ENFILE/i.test(causeMessage)) {
+    return new StorageOpenError(`${messagePrefix}: too many open files. Raise the limit (ulimit -n). (${causeMessage})`, {
       cause,
     });
   }
-  if (/does not exist|ENOENT/i.test(text)) {
+  if (/does not exist|ENOENT/i.test(causeMessage)) {
     return new StorageOpenError(
-      `${prefix}: there is none. Check the directory, or create a new one. (${text})`,
+      `${messagePrefix}: there is none. Check the directory, or create a new one. (${causeMessage})`,
       { cause },
     );
   }
-  if (/not a directory|ENOTDIR|EEXIST/i.test(text)) {
-    return new StorageOpenError(`${prefix}: that is not a directory. Choose another path. (${text})`, {
+  if (/not a directory|ENOTDIR|EEXIST/i.test(causeMessage)) {
+    return new StorageOpenError(`${messagePrefix}: that is not a directory. Choose another path. (${causeMessage})`, {
       cause,
     });
   }
-  if (/column famil/i.test(text)) {
+  if (/column famil/i.test(causeMessage)) {
     return new StorageFormatError(
-      `${prefix}: it has other columns than this version knows. Nothing was changed. Start the version that wrote it, or a newer one. (${text})`,
+      `${messagePrefix}: it has other columns than this version knows. Nothing was changed. Start the version that wrote it, or a newer one. (${causeMessage})`,
       { cause },
     );
   }
-  return new StorageOpenError(`${prefix}: ${text}`, { cause });
+  return new StorageOpenError(`${messagePrefix}: ${causeMessage}`, { cause });
 }
 
 /**
@@ -75,10 +75,10 @@ export function toOpenError(directory: string, cause: unknown): StorageError {
  * its message, so the message is parsed.
  */
 export function toEngineLoadError(cause: unknown): StorageError {
-  const text = errorMessageOf(cause).split("\n")[0]!;
-  const missingVersion = /\b(?:GLIBC|GLIBCXX|CXXABI)_[\d.]+/.exec(text)?.[0];
+  const causeMessage = errorMessageOf(cause).split("\n")[0]!;
+  const missingVersion = /\b(?:GLIBC|GLIBCXX|CXXABI)_[\d.]+/.exec(causeMessage)?.[0];
   const reason =
-    missingVersion === undefined ? text : `a library of this system is too old, and lacks ${missingVersion}`;
+    missingVersion === undefined ? causeMessage : `a library of this system is too old, and lacks ${missingVersion}`;
   const isLoaderError =
     missingVersion !== undefined || (cause as { code?: unknown }).code === "ERR_DLOPEN_FAILED";
   const remedy = isLoaderError
@@ -101,8 +101,8 @@ export function toWriteError(directory: string, cause: unknown): StorageError {
   );
 }
 
-function toDiskFullError(prefix: string, cause: unknown): StorageError {
-  const text = `${prefix}: the disk is full. Free some space and start again. (${errorMessageOf(cause)})`;
+function toDiskFullError(messagePrefix: string, cause: unknown): StorageError {
+  const text = `${messagePrefix}: the disk is full. Free some space and start again. (${errorMessageOf(cause)})`;
   return new StorageFullError(text, { cause });
 }
 

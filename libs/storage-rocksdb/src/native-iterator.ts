@@ -12,6 +12,7 @@ export interface NativeIteratorOptions {
   readonly expect: number | undefined;
   /** Whether the caller may seek backwards. See `KeyValueScanOptions`. */
   readonly seeksBack: boolean;
+  /** Whether the caller will read asynchronously, with the iterator's `load`. */
   readonly usesLoad: boolean;
 }
 
@@ -35,14 +36,14 @@ export class NativeIterator implements KeyValueIterator {
   readonly #owner: NativeIteratorOwner;
   readonly #iterator: binding.IteratorHandle;
   #nextChunkRowCount: number;
-  /** The current chunk of rows, as alternating keys and values. `#position` is the index of the next key. */
+  /** The current chunk of rows, as alternating keys and values. */
   #chunk: readonly (Uint8Array | undefined)[] = [];
-  #position = 0;
+  #nextKeyIndex = 0;
   /** There are no rows after this chunk. */
   #isLastChunk = false;
-  #lastKey: Uint8Array | undefined;
+  #lastReturnedKey: Uint8Array | undefined;
   #closed = false;
-  #loading: Promise<void> | undefined;
+  #pendingLoad: Promise<void> | undefined;
   /** The error of a failed asynchronous `load`. The next use of the iterator throws it. */
   #loadError: StorageError | undefined;
 
@@ -56,16 +57,16 @@ export class NativeIterator implements KeyValueIterator {
 
   /** The asynchronous `load` that is in progress on a background thread, if any. */
   get loading(): Promise<void> | undefined {
-    return this.#loading;
+    return this.#pendingLoad;
   }
 
   load(onLoaded: () => void): boolean {
     invariant(this.#options.usesLoad, "a scan says at its start that it loads");
     if (this.#loadError !== undefined) return false;
     this.#assertUsable();
-    if (this.#position < this.#chunk.length || this.#isLastChunk) return false;
-    this.#loading = this.#loadChunk().then(() => {
-      this.#loading = undefined;
+    if (this.#nextKeyIndex < this.#chunk.length || this.#isLastChunk) return false;
+    this.#pendingLoad = this.#loadChunk().then(() => {
+      this.#pendingLoad = undefined;
       if (this.#closed) this.#release();
       else onLoaded();
     });
@@ -74,22 +75,22 @@ export class NativeIterator implements KeyValueIterator {
 
   next(): { readonly key: Uint8Array; readonly value: Uint8Array } | undefined {
     this.#assertUsable();
-    if (this.#position >= this.#chunk.length && !this.#readChunk()) return undefined;
-    const key = this.#chunk[this.#position]!;
-    const value = this.#chunk[this.#position + 1] ?? EMPTY_BYTES;
-    this.#position += 2;
-    this.#lastKey = key;
+    if (this.#nextKeyIndex >= this.#chunk.length && !this.#readChunk()) return undefined;
+    const key = this.#chunk[this.#nextKeyIndex]!;
+    const value = this.#chunk[this.#nextKeyIndex + 1] ?? EMPTY_BYTES;
+    this.#nextKeyIndex += 2;
+    this.#lastReturnedKey = key;
     return { key, value };
   }
 
   seek(target: Uint8Array): void {
     this.#assertUsable();
     if (this.#options.seeksBack) this.#forgetPosition();
-    if (this.#isBehindPosition(target)) return;
+    if (this.#hasPassed(target)) return;
     // Looks in the chunk first: most seeks are short, and a native seek drops the chunk.
-    while (this.#position < this.#chunk.length) {
-      if (!this.#isBefore(this.#chunk[this.#position]!, target)) return;
-      this.#position += 2;
+    while (this.#nextKeyIndex < this.#chunk.length) {
+      if (!this.#isBefore(this.#chunk[this.#nextKeyIndex]!, target)) return;
+      this.#nextKeyIndex += 2;
     }
     if (this.#isLastChunk) return;
     if (this.#isBeyondRange(target)) {
@@ -107,7 +108,7 @@ export class NativeIterator implements KeyValueIterator {
   [Symbol.dispose](): void {
     if (this.#closed) return;
     this.#closed = true;
-    if (this.#loading === undefined) this.#release();
+    if (this.#pendingLoad === undefined) this.#release();
   }
 
   #release(): void {
@@ -128,15 +129,15 @@ export class NativeIterator implements KeyValueIterator {
 
   #setChunk({ rows, finished }: binding.IteratorChunk): void {
     this.#chunk = rows;
-    this.#position = 0;
+    this.#nextKeyIndex = 0;
     this.#isLastChunk = finished;
   }
 
   #forgetPosition(): void {
     this.#chunk = [];
-    this.#position = 0;
+    this.#nextKeyIndex = 0;
     this.#isLastChunk = false;
-    this.#lastKey = undefined;
+    this.#lastReturnedKey = undefined;
   }
 
   #readChunk(): boolean {
@@ -157,9 +158,9 @@ export class NativeIterator implements KeyValueIterator {
    * True if the iterator has already passed `target`, or if `target` lies before the start of the range. In
    * the latter case a native seek would jump to the end.
    */
-  #isBehindPosition(target: Uint8Array): boolean {
+  #hasPassed(target: Uint8Array): boolean {
     const { from, to, reverse } = this.#options;
-    if (this.#lastKey !== undefined) return !this.#isBefore(this.#lastKey, target);
+    if (this.#lastReturnedKey !== undefined) return !this.#isBefore(this.#lastReturnedKey, target);
     if (reverse) return to !== undefined && compareBytes(target, to) >= 0;
     return compareBytes(target, from) <= 0;
   }
@@ -178,7 +179,7 @@ export class NativeIterator implements KeyValueIterator {
   #assertUsable(): void {
     this.#owner.assertOpen();
     if (this.#closed) throw new StorageClosedError("Cannot read on: the iterator is closed");
-    invariant(this.#loading === undefined, "an iterator isn't used while it loads");
+    invariant(this.#pendingLoad === undefined, "an iterator isn't used while it loads");
     if (this.#loadError !== undefined) throw this.#loadError;
   }
 }

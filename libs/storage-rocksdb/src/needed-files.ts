@@ -7,6 +7,7 @@ import { BLOCK_BYTES, HEADER_BYTES, RECORD_TYPE, validRecordLength } from "./wal
 
 // A manifest has the format of a write-ahead log. Its records hold edits, as `VersionEdit::EncodeTo` in
 // RocksDB's source writes them.
+/** The record types that complete a manifest edit: a whole record, or the last fragment of one that spans blocks. */
 const FINAL_FRAGMENT_TYPES: readonly number[] = [RECORD_TYPE.whole, RECORD_TYPE.last];
 
 /**
@@ -72,14 +73,14 @@ export class NeededFiles {
   #readRecord(descriptor: number): boolean {
     const bytesLeftInBlock = BLOCK_BYTES - (this.#manifestOffset % BLOCK_BYTES);
     if (bytesLeftInBlock < HEADER_BYTES) this.#manifestOffset += bytesLeftInBlock;
-    const length = validRecordLength(
+    const recordLength = validRecordLength(
       this.#blockBuffer,
       0,
       readSync(descriptor, this.#blockBuffer, 0, BLOCK_BYTES, this.#manifestOffset),
     );
-    if (length === undefined) return false;
-    this.#manifestOffset += length;
-    this.#recordFragments.push(Buffer.from(this.#blockBuffer.subarray(HEADER_BYTES, length)));
+    if (recordLength === undefined) return false;
+    this.#manifestOffset += recordLength;
+    this.#recordFragments.push(Buffer.from(this.#blockBuffer.subarray(HEADER_BYTES, recordLength)));
     if (FINAL_FRAGMENT_TYPES.includes(this.#blockBuffer[HEADER_BYTES - 1]!))
       this.#manifestState.apply(Buffer.concat(this.#recordFragments.splice(0)));
     return true;

@@ -7,8 +7,8 @@
  * it.
  */
 declare module "@nxtedition/rocksdb/binding" {
-  const opaque: unique symbol;
-  type Handle<Name extends string> = { readonly [opaque]: Name };
+  const handleBrand: unique symbol;
+  type Handle<Name extends string> = { readonly [handleBrand]: Name };
 
   export type DatabaseHandle = Handle<"database">;
   export type ColumnHandle = Handle<"column">;
@@ -30,10 +30,7 @@ declare module "@nxtedition/rocksdb/binding" {
      */
     readonly memtableMemoryBudget: number;
     readonly compaction: "level" | "universal";
-    /**
-     * With level compaction, L0 and L1 are never compressed and the other levels always are. So `true` only
-     * adds a compression dictionary to each table.
-     */
+    /** With level compaction, RocksDB never compresses the levels L0 and L1, and always compresses the other levels. So `true` only adds a compression dictionary to each table. */
     readonly compression: boolean;
     /** Bytes of rows in a block of a new table, before compression. Tables with other sizes stay readable. */
     readonly blockSize?: number;

@@ -1,7 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only before a database is opened */
 /**
  * Repairs a database directory after an older copy of the same database was copied over it. A rollback of
- * `kubeadm upgrade` does that to a member that was taken over from etcd: the operator removes only the
+ * `kubeadm upgrade` does that to a member whose data came from etcd: the operator removes only the
  * directory `member`, and Quorate's data lie beside it.
  *
  * The file CURRENT then names the copy's manifest. RocksDB would delete the newer tables, but replay the
@@ -38,6 +38,7 @@ const INCOMPLETE_DATA_REFUSAL: Refusal = {
   refusal: `an earlier copy was copied over newer data that are incomplete. ${REMEDY}`,
 };
 
+/** The prefix that is put before the file name of a write-ahead log which follows a gap in the writes, so that RocksDB doesn't replay that log. */
 export const QUARANTINE_PREFIX = "after-gap-";
 
 /**
@@ -122,9 +123,9 @@ function quarantineLogsAfterGap(
   for (const [position, name] of logs.entries()) {
     const sequenceRange = readSequenceRange(readFileSync(join(directory, name)));
     if (sequenceRange === undefined) return undefined; // RocksDB itself stops at a corrupt record
-    const isChecked = fileNumberOf(name) >= manifest.nextFile && sequenceRange.next > 0;
-    if (isChecked && sequenceRange.first < expectedSequence) return FOREIGN_FILES_REFUSAL;
-    if (isChecked && sequenceRange.first > expectedSequence) {
+    const mustContinueSequence = fileNumberOf(name) >= manifest.nextFile && sequenceRange.next > 0;
+    if (mustContinueSequence && sequenceRange.first < expectedSequence) return FOREIGN_FILES_REFUSAL;
+    if (mustContinueSequence && sequenceRange.first > expectedSequence) {
       for (const laterLog of logs.slice(position)) {
         removeSpareOf(join(directory, laterLog));
         renameSync(join(directory, laterLog), join(directory, QUARANTINE_PREFIX + laterLog));
@@ -138,8 +139,8 @@ function quarantineLogsAfterGap(
 }
 
 /** Returns the files of one kind, oldest first. */
-function filesOfKind(fileNames: readonly string[], kind: RegExp): string[] {
-  return fileNames.filter((name) => kind.test(name)).sort((a, b) => fileNumberOf(a) - fileNumberOf(b));
+function filesOfKind(fileNames: readonly string[], namePattern: RegExp): string[] {
+  return fileNames.filter((name) => namePattern.test(name)).sort((a, b) => fileNumberOf(a) - fileNumberOf(b));
 }
 
 function fileNumberOf(name: string): number {

@@ -60,10 +60,7 @@ const MIB = 1024 * 1024;
 export const SMALL_COLUMN_BYTES = MIB;
 /** The minimum block size, which is RocksDB's default. A read that misses the cache loads a whole block. */
 const BLOCK_BYTES_MIN = 4096;
-/**
- * A small column's memtable budget holds at least this many keys of maximum length. An SST file has an eighth
- * of the budget, and each file's first and last key stay in memory, so the files must not be tiny.
- */
+/** The memtable budget of a column in `smallColumns` is large enough for this many keys of maximum length. The reason is that an SST file has an eighth of the budget, and each file's first and last key stay in memory. Tiny files would therefore waste memory. */
 const LONGEST_KEYS_PER_MEMTABLE_BUDGET = 512;
 /** The binding reads the size of a cache as 32 bits. */
 const CACHE_BYTES_MAX = 4095 * MIB;
@@ -100,8 +97,8 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
     const { directory, columns, smallColumns = [], createIfMissing = false } = options;
     const largeColumnCount = Math.max(columns.length - smallColumns.length, 1);
     const columnOptions = (name: Column): ColumnOptions => {
-      const columnBudget = (total: number): number =>
-        smallColumns.includes(name) ? SMALL_COLUMN_BYTES : Math.floor(total / largeColumnCount);
+      const columnBudget = (totalBytes: number): number =>
+        smallColumns.includes(name) ? SMALL_COLUMN_BYTES : Math.floor(totalBytes / largeColumnCount);
       const cacheBytesMax = options.columnCacheBytesMax?.[name] ?? Infinity;
       const keyBytesMax = options.keyBytesMax?.[name] ?? 0;
       return {
@@ -172,9 +169,9 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
   sizeBytes(): number {
     let bytes = 0;
     for (const name of readdirSync(this.#database.directory)) {
-      if (name.endsWith(SPARE_SUFFIX)) continue; // a hard link takes no space
+      if (name.endsWith(SPARE_SUFFIX)) continue; // a hard link to a write-ahead log takes no space
       if (name.startsWith(QUARANTINE_PREFIX)) continue; // no longer part of the database
-      // A compaction may delete a file between the two calls.
+      // A compaction may delete a file after the directory was listed.
       bytes += statSync(join(this.#database.directory, name), { throwIfNoEntry: false })?.size ?? 0;
     }
     return bytes;

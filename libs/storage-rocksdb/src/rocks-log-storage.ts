@@ -108,9 +108,9 @@ function logOptions({
 }
 
 /** Closes the store after an error, so that it doesn't stay locked. */
-async function closeOnError<T>(store: AsyncDisposable, use: () => T): Promise<T> {
+async function closeOnError<T>(store: AsyncDisposable, useStore: () => T): Promise<T> {
   try {
-    return use();
+    return useStore();
   } catch (error) {
     await store[Symbol.asyncDispose]();
     throw error;

@@ -31,6 +31,7 @@ const STATE_DIRECTORY = "state";
 const INCOMING_SNAPSHOT_DIRECTORY = "state.incoming";
 /** The directory that holds the old state after a snapshot has replaced it, until it is deleted. */
 const REPLACED_STATE_DIRECTORY = "state.replaced";
+/** The name prefix of the directory of a completely received snapshot. The snapshot's log index follows it. */
 const SEALED_PREFIX = "state.sealed-";
 
 /**
@@ -46,11 +47,8 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
    * the thread.
    */
   #stepQueue: Promise<void> = Promise.resolve();
-  /**
-   * Counts the attempts to receive a snapshot, and rises when a snapshot is discarded. Callbacks of earlier
-   * attempts are not called any more.
-   */
-  #attempt = 0;
+  /** The number of the current attempt to receive a snapshot. It rises when a snapshot is discarded. Callbacks of earlier attempts are not called any more. */
+  #receiveAttempt = 0;
 
   private constructor(options: RocksSnapshotStorageOptions<Column>, store: RocksKeyValueStore<Column>) {
     this.#options = options;
@@ -113,7 +111,7 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
   }
 
   discard(): void {
-    this.#attempt += 1;
+    this.#receiveAttempt += 1;
     this.#enqueueStep(async () => {
       await this.#closeStaging();
       await removeLeftovers(this.#options.directory);
@@ -121,7 +119,7 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#attempt += 1;
+    this.#receiveAttempt += 1;
     await this.#stepQueue;
     await this.#closeStaging();
     await this.#store[Symbol.asyncDispose]();
@@ -134,10 +132,10 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
    *   or the storage closed meanwhile.
    */
   #enqueueStep(work: () => Promise<(() => void) | void>): void {
-    const attempt = this.#attempt;
+    const attempt = this.#receiveAttempt;
     this.#stepQueue = this.#stepQueue.then(async () => {
       const onDone = await work();
-      if (onDone !== undefined && attempt === this.#attempt) onDone();
+      if (onDone !== undefined && attempt === this.#receiveAttempt) onDone();
     });
   }
 

@@ -7,10 +7,7 @@ import { join } from "node:path";
 export interface WalCorruption {
   readonly file: string;
   readonly offset: number;
-  /**
-   * "rot" means that valid records follow, so the corrupt record was once complete. "torn" means that none
-   * follow, as after a crash during a write. A log that has lost its end looks the same.
-   */
+  /** "rot" (bit rot) means that valid records follow, so the corrupt record was once complete. "torn" means that none follow, as after a crash during a write. A truncated log also counts as "torn". */
   readonly kind: "rot" | "torn";
   /**
    * The number of valid records after the corrupt one. RocksDB silently drops them all when it opens the
@@ -45,10 +42,10 @@ export function checkWal(directory: string): readonly WalCorruption[] {
   const files = readdirSync(directory)
     .filter((name) => /^\d+\.log$/.test(name))
     .sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10));
-  const scans = files.map((file) => ({ file, ...scanRecords(readFileSync(join(directory, file))) }));
-  return scans.flatMap(({ file, firstCorruptOffset, soundAfter: validRecordsAfter }, position) => {
+  const scanResults = files.map((file) => ({ file, ...scanRecords(readFileSync(join(directory, file))) }));
+  return scanResults.flatMap(({ file, firstCorruptOffset, soundAfter: validRecordsAfter }, position) => {
     if (firstCorruptOffset === undefined) return [];
-    const validRecordsInLaterFiles = scans
+    const validRecordsInLaterFiles = scanResults
       .slice(position + 1)
       .reduce((sum, { validRecords }) => sum + validRecords, 0);
     const followingValidRecords = validRecordsAfter + validRecordsInLaterFiles;

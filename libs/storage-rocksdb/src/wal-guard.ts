@@ -17,12 +17,14 @@ import { syncDirectory } from "@quorate/files";
 import { HEADER_BYTES } from "./wal-check";
 
 const LOG_SUFFIX = ".log";
+/** The file name suffix of a WAL's spare hard link, from which the WAL is restored after a deletion. */
 export const SPARE_SUFFIX = ".keep";
 /** The value that `sizeOf` returns for a file that doesn't exist. */
 const MISSING_FILE_SIZE = -1;
 
 interface WalNames {
   readonly number: number;
+  /** The path under which RocksDB knows the WAL. */
   readonly log: string;
   /** The path of the hard link from which a deleted WAL is restored. */
   readonly spare: string;
@@ -31,6 +33,7 @@ interface WalNames {
 interface Wal extends WalNames {
   /** The WAL's size after RocksDB's last write to it. */
   bytes: number;
+  /** True if the WAL was truncated or deleted, and could not be restored. */
   isLost: boolean;
 }
 
@@ -74,12 +77,9 @@ export function restoreWals(directory: string, onRestored: (path: string) => voi
 export class WalGuard {
   /** The tracked WALs, oldest first. RocksDB writes to the last one. */
   readonly #wals: Wal[] = [];
-  /**
-   * The number of the first reliable WAL: lower numbers may have lost rows. The value is `Infinity` from a
-   * loss until RocksDB begins a new WAL.
-   */
+  /** The number of the first reliable WAL: WALs with lower numbers may have lost rows. After a loss, the value is `Infinity` until RocksDB begins a new WAL. */
   #firstIntactWal = 0;
-  #pendingRemovals: Promise<unknown> = Promise.resolve();
+  #pendingLinkRemovals: Promise<unknown> = Promise.resolve();
 
   /** The database must have been opened just now. Opening flushes all earlier WALs, and begins a new one. */
   constructor(
@@ -99,19 +99,13 @@ export class WalGuard {
     return this.#firstIntactWal;
   }
 
-  /**
-   * Checks the newest WAL for truncation. That must happen before a write: RocksDB writes at its own offset,
-   * which would give a truncated WAL its size back.
-   */
+  /** Checks the newest WAL for truncation. The check must happen before a write. RocksDB writes at the offset that it remembers, so after the write a truncated WAL would have the expected size again. */
   beforeWrite(): void {
     const wal = this.#wals.at(-1);
     if (wal?.isLost === false && this.#restoreAndGetSize(wal) !== wal.bytes) this.#markLost(wal);
   }
 
-  /**
-   * Checks that the write has reached a WAL. Each write makes the newest WAL grow, or begins a new one. So
-   * this also notices a WAL that was deleted before it had a link.
-   */
+  /** Checks that the write has reached a WAL. Each write makes the newest WAL grow, or begins a new one. So this also notices a WAL that was deleted before its spare hard link was created. */
   afterWrite(): void {
     const wal = this.#wals.at(-1);
     if (wal?.isLost === false) {
@@ -138,20 +132,20 @@ export class WalGuard {
 
   /** Resolves once the guard changes nothing in the directory any more. */
   async whenIdle(): Promise<void> {
-    await this.#pendingRemovals;
+    await this.#pendingLinkRemovals;
   }
 
-  #trackNewWal(bytesMin: number): void {
+  #trackNewWal(expectedBytesMin: number): void {
     const newest = listWals(this.directory, LOG_SUFFIX).at(-1);
     if (newest === undefined || newest.number <= (this.#wals.at(-1)?.number ?? 0)) {
       this.#firstIntactWal = Infinity;
       return;
     }
     createSpareLink(newest);
-    const wal: Wal = { ...newest, bytes: bytesMin, isLost: false };
+    const wal: Wal = { ...newest, bytes: expectedBytesMin, isLost: false };
     this.#wals.push(wal);
     wal.bytes = this.#restoreAndGetSize(wal);
-    if (wal.bytes < bytesMin) this.#markLost(wal);
+    if (wal.bytes < expectedBytesMin) this.#markLost(wal);
     else if (this.#firstIntactWal === Infinity) this.#firstIntactWal = wal.number;
   }
 
@@ -167,7 +161,7 @@ export class WalGuard {
     try {
       restoreFromSpareLink(this.directory, wal);
     } catch (error) {
-      if (hasErrorCode(error, ["EEXIST", "ENOENT"])) return bytes; // the other program is still at work
+      if (hasErrorCode(error, ["EEXIST", "ENOENT"])) return bytes; // the program that deletes the WALs is still at work
       throw error;
     }
     this.dependencies.onRestored(wal.log);
@@ -179,10 +173,7 @@ export class WalGuard {
     if (this.#isNeeded(wal)) this.#firstIntactWal = Infinity;
   }
 
-  /**
-   * Whether a WAL has unflushed rows. This must be called after the file was checked. Otherwise RocksDB could
-   * delete the WAL in between, which would be a false alarm.
-   */
+  /** Whether a WAL has unflushed rows. Call this after checking the WAL's file, not before. In the other order, RocksDB could flush and delete the WAL between the two checks, and the WAL would wrongly count as lost. */
   #isNeeded(wal: Wal): boolean {
     return wal.number >= this.dependencies.oldestNeededWal();
   }
@@ -192,7 +183,7 @@ export class WalGuard {
       // Freeing a large file takes milliseconds, so it runs in the background. If it fails, the next start
       // removes the file.
       const removal = unlink(this.#wals.shift()!.spare).catch(() => undefined);
-      this.#pendingRemovals = this.#pendingRemovals.then(() => removal);
+      this.#pendingLinkRemovals = this.#pendingLinkRemovals.then(() => removal);
     }
   }
 }

@@ -33,10 +33,7 @@ export class StorageIdentityError extends StorageError {
   readonly code = "storage-identity";
 }
 
-/**
- * The directory has no log, or a log that no member was written to. The caller may know that a member's log
- * existed there, and so was lost.
- */
+/** The directory has no log, or a log without a member's identity. If the caller knows that a member's log existed there, this error means that the log was lost. */
 export class EmptyLogError extends StorageIdentityError {}
 
 /** A newer version wrote the store, in a format that this one cannot read. Nothing was changed. */

@@ -72,14 +72,13 @@ export class KeyValueLogStorage implements LogStorage {
   readonly #store: KeyValueStore<LogColumn>;
   readonly #reader: LogReader;
   readonly #batch: KeyValueBatch<LogColumn>;
+  /** The last entry that log compaction has removed. */
   #compacted: EntryId;
   #compactedChainHash: number;
   #lastIndex: number;
-  /**
-   * The chain hash of the last entry. It is `undefined` after a truncation, until the getter `last` reads it
-   * from the store.
-   */
+  /** The chain hash (a running hash over all entries) at the last entry. It is `undefined` after a truncation, until the getter `last` reads it from the store. */
   #lastChainHash: number | undefined;
+  /** The term and index of the first entry of each term in the log, in ascending order. */
   #termRuns: readonly EntryId[];
 
   private constructor(store: KeyValueStore<LogColumn>, reader: LogReader, start: LogStart) {
@@ -227,8 +226,7 @@ export class KeyValueLogStorage implements LogStorage {
       const emptiedColumn = targetIndex >= from - 1 && otherColumn(column);
       if (emptiedColumn) this.#switchColumn(this.#batch);
       this.#batch.write({ sync: true });
-      // The emptied column is cleared after the batch is written, because clearing is not synced. A crash may
-      // then leave compacted entries in the column, but never loses entries that the log still has.
+      // The emptied column is cleared only after the batch is written, because clearing is not synced. In this order a crash may leave compacted entries in the column, but it can't lose entries that the log still needs.
       if (emptiedColumn) this.#store.clearRange(emptiedColumn, entryKey(0), entryKey(targetIndex + 1));
     }
     return { at: this.#compacted, chain: this.#compactedChainHash };
@@ -246,11 +244,11 @@ export class KeyValueLogStorage implements LogStorage {
   }
 
   /**
-   * Removes the entries up to and including `head`. The first remaining entry gets a term run (a row that
+   * Removes the entries up to and including `lastRemovedEntry`. The first remaining entry gets a term run (a row that
    * records its term), so that the log always knows the term of its first entry.
    */
-  #removeUpTo(head: SnapshotHead): void {
-    const firstRemainingIndex = head.index + 1;
+  #removeUpTo(lastRemovedEntry: SnapshotHead): void {
+    const firstRemainingIndex = lastRemovedEntry.index + 1;
     const remainingTermRuns = this.#termRuns.filter((run) => run.index >= firstRemainingIndex);
     for (const run of this.#termRuns)
       if (run.index < firstRemainingIndex) this.#batch.del("meta", termRunKey(run.index));
@@ -265,7 +263,7 @@ export class KeyValueLogStorage implements LogStorage {
       remainingTermRuns.unshift({ term: lastRemovedTermRun.term, index: firstRemainingIndex as LogIndex });
     }
     this.#termRuns = remainingTermRuns;
-    this.#setLogStart(head);
+    this.#setLogStart(lastRemovedEntry);
   }
 
   /** Switches the active column: new entries go to the other of the two entry columns from now on. */

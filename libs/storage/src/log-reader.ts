@@ -18,7 +18,7 @@ import {
 } from "./log-rows";
 import type { LogIdentity, LogStart } from "./log-storage";
 
-const EMPTY_RANGE_START = new Uint8Array(0);
+const LOWEST_KEY = new Uint8Array(0);
 
 export interface LogReaderOptions {
   /** Where the log is, for error texts: usually a directory. */
@@ -119,7 +119,7 @@ export class LogReader {
    * voters. Leaders limit the total size of uncommitted entries.
    */
   #readTail(compacted: EntryId, termRuns: readonly EntryId[], commit: LogIndex): readonly Entry[] {
-    const newestFirst: Entry[] = [];
+    const entriesNewestFirst: Entry[] = [];
     let bytes = 0;
     let termRunIndex = termRuns.length - 1;
     let expectedIndex: number | undefined;
@@ -134,14 +134,14 @@ export class LogReader {
         );
       }
       bytes += entry.data.length;
-      const isNeeded = newestFirst.length === 0 || entry.index > commit;
-      if (!isNeeded && bytes > this.#options.tailBytesMax) return newestFirst.reverse();
-      newestFirst.push(entry);
+      const isRequiredDespiteLimit = entriesNewestFirst.length === 0 || entry.index > commit;
+      if (!isRequiredDespiteLimit && bytes > this.#options.tailBytesMax) return entriesNewestFirst.reverse();
+      entriesNewestFirst.push(entry);
     }
     const highestUnreadIndex = expectedIndex ?? termRuns.at(-1)?.index ?? compacted.index;
     if (highestUnreadIndex > compacted.index)
       throw this.#corruptionError(`log entry ${highestUnreadIndex} is missing`);
-    return newestFirst.reverse();
+    return entriesNewestFirst.reverse();
   }
 
   /**
@@ -158,21 +158,21 @@ export class LogReader {
   }
 
   #readTermRuns(compacted: EntryId): readonly EntryId[] {
-    const runs: EntryId[] = [];
+    const termRuns: EntryId[] = [];
     using rows = this.#store.scan("meta", TERM_RUN_RANGE.from, TERM_RUN_RANGE.to);
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       const run = decodeTermRunRow(row.key, row.value);
       if (run === undefined) throw this.#corruptionError("a term run row is corrupt");
-      const previousRun = runs.at(-1);
+      const previousRun = termRuns.at(-1);
       if (run.term <= (previousRun?.term ?? 0)) {
         throw this.#corruptionError(`term ${run.term} from index ${run.index} on does not rise`);
       }
       if (previousRun === undefined && run.index !== compacted.index + 1) {
         throw this.#corruptionError(`the term of log entry ${compacted.index + 1} is not recorded`);
       }
-      runs.push(run);
+      termRuns.push(run);
     }
-    return runs;
+    return termRuns;
   }
 
   #decodeEntry(key: Uint8Array, row: Uint8Array): Entry {
@@ -195,7 +195,7 @@ export class LogReader {
   }
 
   #isEmpty(column: LogColumn): boolean {
-    using rows = this.#store.scan(column, EMPTY_RANGE_START, undefined, { expect: 1, keysOnly: true });
+    using rows = this.#store.scan(column, LOWEST_KEY, undefined, { expect: 1, keysOnly: true });
     return rows.next() === undefined;
   }
 

@@ -48,6 +48,7 @@ export const LOG_COLUMNS: readonly LogColumn[] = [...ENTRY_COLUMNS, "meta"];
 export const LOG_FORMAT = 2;
 
 const CHECKSUM_BYTES = 4;
+/** The size of an entry's term, type and chain hash, which precede its data in the row. */
 const ENTRY_HEADER_BYTES = 17;
 const ENTRY_TYPES: readonly EntryType[] = ["empty", "command", "configuration"];
 
@@ -57,7 +58,9 @@ export const META_KEYS = {
   hardState: utf8("hard-state"),
   compacted: utf8("compacted"),
   configuration: utf8("configuration"),
+  /** This row exists once an anchor file was written for the log. */
   anchored: utf8("anchored"),
+  /** This row says which of the two entry columns is active, and from which index on. */
   turn: utf8("turn"),
 } as const;
 
@@ -172,10 +175,10 @@ export function encodeConfigurationRow(key: Uint8Array, configuration: Configura
     CHECKSUM_BYTES + memberIdLists.reduce((bytes, group) => bytes + 4 + 8 * group.length, 0),
   );
   let offset = CHECKSUM_BYTES;
-  for (const group of memberIdLists) {
-    writeUint32(row, offset, group.length);
+  for (const memberIds of memberIdLists) {
+    writeUint32(row, offset, memberIds.length);
     offset += 4;
-    for (const id of group) {
+    for (const id of memberIds) {
       viewOf(row).setBigUint64(offset, id);
       offset += 8;
     }
@@ -188,7 +191,7 @@ export function decodeConfigurationRow(key: Uint8Array, row: Uint8Array): Config
   if (body === undefined) return undefined;
   const memberIdLists: MemberId[][] = [];
   let offset = 0;
-  for (let group = 0; group < 3; group += 1) {
+  for (let listIndex = 0; listIndex < 3; listIndex += 1) {
     if (offset + 4 > body.length) return undefined;
     const count = readUint32(body, offset);
     offset += 4;

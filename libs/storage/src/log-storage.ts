@@ -23,11 +23,9 @@ export interface LogStart {
   readonly hardState: HardState;
   /** The membership at `compacted`. */
   readonly configuration: Configuration;
-  /**
-   * The last entry that compaction has removed; term 0 and index 0 if none was removed. `compactedChain` is
-   * that entry's chain hash.
-   */
+  /** The last entry that compaction has removed; term 0 and index 0 if none was removed. */
   readonly compacted: EntryId;
+  /** The log's chain hash (a running hash over all entries) at the entry `compacted`. */
   readonly compactedChain: number;
   /**
    * The term and index of the first entry of each term in the log, in ascending order. The term of every
@@ -46,8 +44,9 @@ export interface LogStart {
   readonly anchored: boolean;
 }
 
-/** One durable step of the log, as in Raft's `persist` effect. */
+/** Changes to the log and the hard state that become durable together. The Raft core requests them with its `persist` effect. */
 export interface LogWrite {
+  /** If set, the log begins anew after a snapshot. */
   readonly restart?: LogRestart | undefined;
   readonly truncateFrom: LogIndex | undefined;
   readonly entries: readonly Entry[];
@@ -58,14 +57,15 @@ export interface LogWrite {
 export interface LogPosition {
   /** The term and index of the entry at this position; both are 0 before the first entry. */
   readonly at: EntryId;
-  /** The log's chain hash at this position. */
+  /** The log's chain hash (a running hash over all entries) at this position. */
   readonly chain: number;
 }
 
 /** The present beginning and end of a log. */
 export interface LogExtent {
-  /** The last entry that compaction has removed. `chain` is that entry's chain hash. */
+  /** The last entry that compaction has removed. */
   readonly compacted: EntryId;
+  /** The log's chain hash (a running hash over all entries) at the entry `compacted`. */
   readonly chain: number;
   readonly last: LogIndex;
 }
@@ -78,6 +78,7 @@ export type LogCompacted = LogPosition;
  * Every stored entry has its own crc32. A corrupt entry causes an error and is never returned.
  */
 export interface LogStorage extends AsyncDisposable {
+  /** The state that was read from the log when it was opened. */
   readonly start: LogStart;
   readonly extent: LogExtent;
   /** Approximate bytes on disk; 0 in memory. */

@@ -53,7 +53,8 @@ export class MemoryDisk<Column extends string = string> {
   /** Earlier durable states, oldest first. */
   #earlierDurableStates: Map<Column, MemoryTree>[] = [];
   readonly #earlierDurableStatesMax: number;
-  #user: MemoryDiskUser | undefined;
+  #openStore: MemoryDiskUser | undefined;
+  /** Whether writes fail. "first-reaches": they fail, but the next write is stored anyway. */
   #writeFailureMode: "no" | "first-reaches" | "yes" = "no";
 
   constructor(columns: readonly Column[], options: MemoryDiskOptions = {}) {
@@ -84,8 +85,8 @@ export class MemoryDisk<Column extends string = string> {
     this.#currentTrees = cloneTrees(this.#durableTrees);
     this.#unsyncedBatches = [];
     this.#writeFailureMode = "no";
-    const user = this.#user;
-    this.#user = undefined;
+    const user = this.#openStore;
+    this.#openStore = undefined;
     user?.end();
   }
 
@@ -115,7 +116,7 @@ export class MemoryDisk<Column extends string = string> {
    */
   loseSyncs(syncs: number): void {
     invariant(
-      this.#user === undefined && syncs <= this.#earlierDurableStates.length,
+      this.#openStore === undefined && syncs <= this.#earlierDurableStates.length,
       "a closed disk loses what it kept",
       {
         syncs,
@@ -135,15 +136,15 @@ export class MemoryDisk<Column extends string = string> {
    * @throws {StorageLockedError} The disk is already open.
    */
   lock(user: MemoryDiskUser): void {
-    if (this.#user !== undefined)
+    if (this.#openStore !== undefined)
       throw new StorageLockedError("Cannot open the memory disk: it is open already");
-    this.#user = user;
+    this.#openStore = user;
   }
 
   /** Closes the disk normally, without loss. */
   unlock(user: MemoryDiskUser): void {
-    invariant(this.#user === user, "only its user unlocks a disk");
-    this.#user = undefined;
+    invariant(this.#openStore === user, "only its user unlocks a disk");
+    this.#openStore = undefined;
     this.#sync();
   }
 

@@ -16,7 +16,7 @@ export class MemoryIterator implements KeyValueIterator {
   readonly #assertStoreOpen: () => void;
   #tree: MemoryTree | undefined;
   #rows: IterableIterator<[string, Uint8Array]>;
-  #lastKey: string | undefined;
+  #lastReturnedKey: string | undefined;
 
   constructor(options: MemoryIteratorOptions, tree: MemoryTree, assertStoreOpen: () => void) {
     this.#options = options;
@@ -36,7 +36,7 @@ export class MemoryIterator implements KeyValueIterator {
       this.#rows = [][Symbol.iterator]();
       return undefined;
     }
-    this.#lastKey = key;
+    this.#lastReturnedKey = key;
     return { key: binaryStringToBytes(key), value: this.#options.keysOnly === true ? EMPTY_BYTES : value };
   }
 
@@ -44,14 +44,14 @@ export class MemoryIterator implements KeyValueIterator {
     const tree = this.#requireOpenTree();
     const { from, to, reverse = false, seeksBack = false } = this.#options;
     const key = binaryString(target);
-    if (seeksBack) this.#lastKey = undefined;
+    if (seeksBack) this.#lastReturnedKey = undefined;
     // A seek only moves forward. A target that the iterator has passed, or that is before the range, has no
     // effect.
     if (!reverse) {
-      if (key <= (this.#lastKey ?? from)) return;
+      if (key <= (this.#lastReturnedKey ?? from)) return;
       this.#rows = tree.entries(key);
     } else {
-      const end = this.#lastKey ?? to;
+      const end = this.#lastReturnedKey ?? to;
       if (end !== undefined && key >= end) return;
       this.#rows = tree.entriesReversed(key);
     }

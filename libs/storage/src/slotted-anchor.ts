@@ -35,7 +35,7 @@ export class SlottedAnchor implements Anchor {
   readonly recordAtOpen: AnchorRecord | undefined;
   readonly corruptSlots: number;
   readonly #medium: AnchorMedium;
-  #sequence: number;
+  #lastWriteSequence: number;
   /** The slot to write next. */
   #nextSlot: number;
 
@@ -53,7 +53,7 @@ export class SlottedAnchor implements Anchor {
     });
     this.recordAtOpen = newestRecord;
     this.corruptSlots = slots.filter(({ kind }) => kind === "damaged").length;
-    this.#sequence = newestSequence;
+    this.#lastWriteSequence = newestSequence;
     this.#nextSlot = newestSlotIndex === 0 ? 1 : 0;
   }
 
@@ -78,8 +78,8 @@ export class SlottedAnchor implements Anchor {
   }
 
   write(record: AnchorRecord): void {
-    this.#sequence += 1;
-    this.#medium.write(this.#nextSlot * ANCHOR_SLOT_BYTES, encodeAnchorSlot(this.#sequence, record));
+    this.#lastWriteSequence += 1;
+    this.#medium.write(this.#nextSlot * ANCHOR_SLOT_BYTES, encodeAnchorSlot(this.#lastWriteSequence, record));
     this.#nextSlot = 1 - this.#nextSlot;
   }
 

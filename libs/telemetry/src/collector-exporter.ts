@@ -13,7 +13,7 @@ interface Exporter<Items, Result> {
 }
 
 const PARTIAL_SUCCESS_LOG_MESSAGE = "Received Partial Success response:";
-const MESSAGE_LENGTH_MAX = 300;
+const COLLECTOR_MESSAGE_LENGTH_MAX = 300;
 
 /**
  * The `partial_success` field of the OTLP response that is being handled, as JSON. It is captured from the
@@ -27,6 +27,7 @@ export class CollectorExporter<Items, Result> implements Exporter<Items, Result>
   constructor(
     createExporter: (options: ExporterOptions) => Exporter<Items, Result>,
     private readonly collector: Collector,
+    /** Called when the collector rejects some items of an export, or warns about them. */
     private readonly notify: (notice: PartialSuccess) => void,
   ) {
     const ignore = (): void => undefined;
@@ -67,6 +68,6 @@ export class CollectorExporter<Items, Result> implements Exporter<Items, Result>
       `${fields.errorMessage ?? ""}`,
     );
     if (rejectedCount > 0 || message !== "")
-      this.notify({ rejectedCount, reason: printable(message.slice(0, MESSAGE_LENGTH_MAX)) });
+      this.notify({ rejectedCount, reason: printable(message.slice(0, COLLECTOR_MESSAGE_LENGTH_MAX)) });
   }
 }

@@ -23,6 +23,7 @@ export interface ExportOutcome {
   readonly signal: "metrics" | "logs";
   /** The number of log lines in the export. */
   readonly lines: number;
+  /** Why the export failed, or `undefined` if it succeeded. */
   readonly failure: string | undefined;
 }
 
@@ -33,9 +34,7 @@ export interface PartialSuccessMessage {
 
 /** The limit on the total length of the log lines that are queued for the collector, in characters. */
 const QUEUED_LENGTH_MAX = 2 * 1024 * 1024;
-/**
- * How long an exiting process waits for the last export: normally, and if the collector has failed recently.
- */
+/** How long an exiting process waits for the last export. The shorter time (`failing`) applies if the collector has failed recently. */
 const EXIT_WAIT_MS = { usual: 1000, failing: 200 } as const;
 /**
  * How long an exiting process waits for the export thread to start. With little CPU, the process can fail at
@@ -49,7 +48,7 @@ const WORKER_HEAP_LIMITS = { maxYoungGenerationSizeMb: 3, maxOldGenerationSizeMb
 export class ExportThread implements LogDestination {
   #worker: Worker | undefined;
   /** The length of each line whose export has not finished, the oldest first. */
-  readonly #queuedLengths: number[] = [];
+  readonly #queuedLineLengths: number[] = [];
   #totalQueuedLength = 0;
 
   constructor(
@@ -84,13 +83,13 @@ export class ExportThread implements LogDestination {
 
   write(line: string): void {
     const isFull =
-      this.#queuedLengths.length >= (this.settings.logs?.batching.maxQueueSize ?? 0) ||
+      this.#queuedLineLengths.length >= (this.settings.logs?.batching.maxQueueSize ?? 0) ||
       this.#totalQueuedLength + line.length > QUEUED_LENGTH_MAX;
     if (isFull || this.#worker === undefined) {
       this.failures.dropped.logs += 1;
       return;
     }
-    this.#queuedLengths.push(line.length);
+    this.#queuedLineLengths.push(line.length);
     this.#totalQueuedLength += line.length;
     this.#post({ kind: "line", line });
   }
@@ -115,7 +114,7 @@ export class ExportThread implements LogDestination {
   }
 
   #onExportFinished({ signal, lines, failure }: ExportOutcome): void {
-    for (const length of this.#queuedLengths.splice(0, lines)) this.#totalQueuedLength -= length;
+    for (const length of this.#queuedLineLengths.splice(0, lines)) this.#totalQueuedLength -= length;
     if (failure === undefined) return;
     this.failures.dropped.logs += lines;
     this.failures.report(signal, this.settings[signal]!.collector.url, failure);

@@ -46,11 +46,7 @@ export function exportFailureText(error: Error, { proxy }: Pick<Collector, "prox
     : `${text}. The export went through a proxy: to go around it, add the collector to NO_PROXY`;
 }
 
-/**
- * An HTTPS agent that rereads the certificate files for each connection. So renewed certificates take effect,
- * and an unreadable file fails the export. The SDK would read the files only once, and would trust the
- * system's CAs if it couldn't read the configured CA.
- */
+/** An HTTPS agent that rereads the certificate files for each connection. So renewed certificates take effect, and an unreadable file fails the export. The SDK would read the files only once, and would trust the system's CAs if it couldn't read the configured CA. */
 class TlsAgent extends HttpsAgent {
   constructor(private readonly collector: Collector) {
     // TLS session caching is off, because a resumed session would keep using a certificate that has been
@@ -90,10 +86,10 @@ class TlsAgent extends HttpsAgent {
  * Reads a certificate or key file. The error omits the path, because someone may have put the private key
  * itself into the environment variable instead of a path.
  */
-async function readPemFile(path: string | undefined, setting: string): Promise<Buffer | undefined> {
+async function readPemFile(path: string | undefined, variableSuffix: string): Promise<Buffer | undefined> {
   if (path === undefined) return undefined;
   return await readSmallFileAsync(path).catch((error: unknown) => {
     const { code } = error as NodeJS.ErrnoException;
-    throw new Error(`can't read the file of OTEL_EXPORTER_OTLP_${setting}: ${code}`);
+    throw new Error(`can't read the file of OTEL_EXPORTER_OTLP_${variableSuffix}: ${code}`);
   });
 }

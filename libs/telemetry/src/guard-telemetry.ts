@@ -8,15 +8,15 @@ import { asError } from "@quorate/base";
 export type TelemetryPart = "auditing" | "metrics" | "tracing";
 export type TelemetryFailureListener = (part: TelemetryPart, error: Error) => void;
 
-let listener: TelemetryFailureListener | undefined;
+let failureListener: TelemetryFailureListener | undefined;
 
 /** Sets the listener for the telemetry exceptions of this thread. `startLog` does so for each service. */
 export function onTelemetryFailure(newListener: TelemetryFailureListener | undefined): void {
-  listener = newListener;
+  failureListener = newListener;
 }
 
 export function telemetryFailureListener(): TelemetryFailureListener | undefined {
-  return listener;
+  return failureListener;
 }
 
 /**
@@ -24,17 +24,17 @@ export function telemetryFailureListener(): TelemetryFailureListener | undefined
  * that tests and simulations still find the bug.
  */
 export function telemetryFailed(part: TelemetryPart, error: unknown): undefined {
-  if (listener === undefined) throw error;
-  listener(part, asError(error));
+  if (failureListener === undefined) throw error;
+  failureListener(part, asError(error));
 }
 
 /**
  * Runs telemetry code, and returns its result, or `undefined` if it throws. Code that runs for every request
  * uses its own `try` instead, to avoid allocating a closure.
  */
-export function guardTelemetry<T>(part: TelemetryPart, observe: () => T): T | undefined {
+export function guardTelemetry<T>(part: TelemetryPart, telemetryCode: () => T): T | undefined {
   try {
-    return observe();
+    return telemetryCode();
   } catch (error) {
     return telemetryFailed(part, error);
   }

@@ -14,16 +14,16 @@ import { backgroundClock } from "@quorate/base";
 const BUFFERED_BYTES_MAX = 1024 * 1024;
 /** The delay before a write to a full pipe is retried. */
 const FULL_PIPE_RETRY_MS = 20;
-/** The delay before a write is retried that failed for a reason other than a full pipe. */
+/** The delay before a failed write is retried, if the cause was not a full pipe. */
 const FAILURE_RETRY_MS = 1000;
 /** How long an exiting process waits for the reader of its pipe. */
 const FLUSH_TIMEOUT_MS = 500;
 
-let droppedLines = 0;
+let totalDroppedLines = 0;
 
 /** Returns how many log lines all outputs of this process have dropped. */
 export function droppedLogLines(): number {
-  return droppedLines;
+  return totalDroppedLines;
 }
 
 /** Appends lines to a file, a pipe, a socket or a terminal, without blocking. */
@@ -55,15 +55,14 @@ export class LogOutput {
     const bytes = Buffer.from(line);
     if (this.#unreportedDroppedLines > 0 || this.#bufferedBytes + bytes.length > BUFFERED_BYTES_MAX) {
       this.#unreportedDroppedLines += 1;
-      droppedLines += 1;
+      totalDroppedLines += 1;
     } else {
       this.#bufferedChunks.push(bytes);
       this.#bufferedBytes += bytes.length;
     }
     if (this.#isWritePending) return;
     this.#isWritePending = true;
-    // The write to a file is deferred to the end of this event loop iteration. If the process exits before
-    // then, `flush` still writes the iteration's lines in order.
+    // The write to a file is deferred to the end of this event loop iteration. If the process exits before then, no asynchronous write has begun, so `flush` can write the iteration's lines in order.
     if (this.#isFile) setImmediate(() => this.#writeNext());
     else this.#writeNext();
   }

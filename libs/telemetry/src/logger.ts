@@ -83,8 +83,8 @@ export function createLogger(options: LoggerOptions, destination?: LogDestinatio
   };
   const deduplicator = new RepeatedLines(backgroundClock);
   if (destination === undefined) flushAtExit(() => deduplicator.summarize());
-  const stream = createLogStream(options, destination, (lines) =>
-    logger.warn("the log could not be written, and lines were dropped", { lines }),
+  const stream = createLogStream(options, destination, (droppedLines) =>
+    logger.warn("the log could not be written, and lines were dropped", { lines: droppedLines }),
   );
   const { mirror } = options;
   const logger: Logger = new PinoLogger(
@@ -232,8 +232,8 @@ function resolveOutput(output: string): number | string {
   return ["stdout", "default", "systemd/journal"].includes(output) ? 1 : output;
 }
 
-function outputStream(dest: number | string, onRecovered: (dropped: number) => void): LogDestination {
-  const output = new LogOutput(dest, onRecovered);
+function outputStream(descriptorOrPath: number | string, onRecovered: (dropped: number) => void): LogDestination {
+  const output = new LogOutput(descriptorOrPath, onRecovered);
   flushAtExit(() => output.flush());
   return output;
 }

@@ -36,6 +36,7 @@ export interface Batching {
   readonly maxExportBatchSize: number;
 }
 
+/** The export settings of a signal that is sent in batches: traces or logs. */
 export interface BatchedSignal {
   readonly collector: Collector;
   readonly batching: Batching;
@@ -43,6 +44,7 @@ export interface BatchedSignal {
 
 /** The export settings of a process. A signal that is off is `undefined`. */
 export interface OtlpSettings {
+  /** The resource attributes, which identify the process in all exports. */
   readonly resource: Readonly<Record<string, string>>;
   readonly traces?: BatchedSignal | undefined;
   readonly logs?: BatchedSignal | undefined;
@@ -183,12 +185,12 @@ class VariableReader {
         `${signal} can't be sent by ${unsupported.join(", ")}: ${variable} must be otlp or none`,
       );
     if (exporters.length > 0) return exporters.includes("otlp");
-    // An endpoint alone turns on only traces, so that an upgrade doesn't begin to send metrics and logs.
+    // Setting an endpoint enables only the export of traces. Metrics and logs must be enabled explicitly, so that a process doesn't begin to send them after an upgrade.
     if (signal === "traces")
       return this.#readVariable(this.#chooseVariableName(signal, "ENDPOINT")) !== undefined;
-    const endpoint = signalVariable(signal, "ENDPOINT");
-    if (this.#readVariable(endpoint) !== undefined)
-      this.warnings.add(`${endpoint} has no effect without ${variable}=otlp`);
+    const endpointVariable = signalVariable(signal, "ENDPOINT");
+    if (this.#readVariable(endpointVariable) !== undefined)
+      this.warnings.add(`${endpointVariable} has no effect without ${variable}=otlp`);
     return false;
   }
 

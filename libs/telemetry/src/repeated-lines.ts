@@ -15,7 +15,7 @@ const TRACKED_LINES_MAX = 1000;
 interface RepeatState {
   /** How many more repeats of the line may be written before it is suppressed. */
   allowance: number;
-  /** The number of lines that were suppressed. */
+  /** The number of lines that were suppressed since the last summary. */
   count: number;
   /** Writes the last suppressed line, with the number of repeats. */
   write: ((repeats: number) => void) | undefined;
@@ -26,10 +26,7 @@ interface RepeatState {
  * are written. Further repeats are only counted, and are written as one summary line.
  */
 export class RepeatedLines {
-  /**
-   * The repeat state of each tracked line, keyed by the whole line or by a warning's message. The most
-   * recently suppressed line is last in the map.
-   */
+  /** The repeat state of each tracked line. The key is the whole line, or only the message if equal warnings are counted. The most recently suppressed line is last in the map. */
   readonly #repeatStates = new Map<string, RepeatState>();
 
   constructor(private readonly clock: Pick<Clock, "setTimer">) {}

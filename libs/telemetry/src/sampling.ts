@@ -33,14 +33,14 @@ export function createSampler(
   env: Readonly<Record<string, string | undefined>>,
   random: () => number,
 ): Sampler {
-  const name = env.OTEL_TRACES_SAMPLER || "parentbased_always_on";
-  const rootName = name.replace(/^parentbased_/, "");
+  const samplerName = env.OTEL_TRACES_SAMPLER || "parentbased_always_on";
+  const rootSamplerName = samplerName.replace(/^parentbased_/, "");
   const rootSampler =
-    rootName === "traceidratio" ? ratioSampler(parseRatio(env), random) : CONSTANT_SAMPLERS.get(rootName);
-  if (rootSampler !== undefined) return rootName === name ? rootSampler : parentBasedSampler(rootSampler);
+    rootSamplerName === "traceidratio" ? ratioSampler(parseRatio(env), random) : CONSTANT_SAMPLERS.get(rootSamplerName);
+  if (rootSampler !== undefined) return rootSamplerName === samplerName ? rootSampler : parentBasedSampler(rootSampler);
   throw new TracingConfigurationError(
     "OTEL_TRACES_SAMPLER",
-    name,
+    samplerName,
     "always_on, always_off or traceidratio, or one of these after parentbased_",
   );
 }

@@ -57,15 +57,15 @@ function createSamplerLeniently(env: Variables, random: () => number): Sampler {
 }
 
 async function withShutdownTimeout(shutdown: Promise<void>, url: string): Promise<void> {
-  const timedOut = Promise.withResolvers<undefined>();
+  const timeoutSignal = Promise.withResolvers<undefined>();
   const timer = setTimeout(() => {
     EXPORT_FAILURES.report(
       "traces",
       url,
       `no response within ${SHUTDOWN_TIMEOUT_MS} ms, and the process ends`,
     );
-    timedOut.resolve(undefined);
+    timeoutSignal.resolve(undefined);
   }, SHUTDOWN_TIMEOUT_MS);
-  await Promise.race([shutdown.catch(() => undefined), timedOut.promise]);
+  await Promise.race([shutdown.catch(() => undefined), timeoutSignal.promise]);
   clearTimeout(timer);
 }

@@ -20,6 +20,7 @@ function threadStates(pid: number): string[] {
   });
 }
 
+/** Returns the result of `read`, or `undefined` if the process or thread has exited. */
 function unlessExited<T>(read: () => T): T | undefined {
   try {
     return read();

@@ -46,18 +46,18 @@ export async function startNatsServer(options: NatsServerOptions = {}): Promise<
   const configFile = join(directory, "nats.conf");
   await writeFile(configFile, `host: "127.0.0.1"\nport: ${port}\nmax_payload: ${maxPayload}\n${config}\n`);
   let ready = Promise.withResolvers<void>();
-  let log = "";
+  let brokerOutput = "";
   let pid = 0;
   const broker = new SupervisedProcess({
     launch: () => ({
       command: [findNatsServer() ?? "nats-server", "--config", configFile],
-      env: { GOGC: "400", ...process.env }, // the same value as when `quorate` starts it
+      env: { GOGC: "400", ...process.env }, // the garbage collector setting with which `quorate` also starts a broker
       output: (line) => {
-        if (log.length < 100_000) log += `${line}\n`; // only the beginning matters
+        if (brokerOutput.length < 100_000) brokerOutput += `${line}\n`; // only the beginning matters
         if (line.endsWith("Server is ready")) ready.resolve();
       },
     }),
-    exited: ({ reason }) => void ready.reject(new Error(`Cannot start nats-server: ${reason}\n${log}`)),
+    exited: ({ reason }) => void ready.reject(new Error(`Cannot start nats-server: ${reason}\n${brokerOutput}`)),
   });
   const server: NatsServer = {
     url: `nats://127.0.0.1:${port}`,

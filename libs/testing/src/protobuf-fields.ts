@@ -4,8 +4,8 @@ const WIRE_TYPE = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;
  * The fields of an encoded protobuf message, by their numbers. A missing field reads as protobuf's default.
  */
 export class ProtobufFields {
-  readonly #varints = new Map<number, bigint>();
-  readonly #bytes = new Map<number, Buffer[]>();
+  readonly #varintsByField = new Map<number, bigint>();
+  readonly #bytesByField = new Map<number, Buffer[]>();
 
   /** @throws {RangeError} The bytes are no protobuf message. */
   constructor(message: Buffer) {
@@ -20,15 +20,15 @@ export class ProtobufFields {
     };
     const readBytes = (field: number, length: number): void => {
       if (offset + length > message.length) throw new RangeError(`The field ${field} is cut off`);
-      if (!this.#bytes.has(field)) this.#bytes.set(field, []);
-      this.#bytes.get(field)!.push(message.subarray(offset, offset + length));
+      if (!this.#bytesByField.has(field)) this.#bytesByField.set(field, []);
+      this.#bytesByField.get(field)!.push(message.subarray(offset, offset + length));
       offset += length;
     };
     while (offset < message.length) {
       const tag = Number(readVarint());
       const field = tag >>> 3;
       const type = tag & 7;
-      if (type === WIRE_TYPE.varint) this.#varints.set(field, readVarint());
+      if (type === WIRE_TYPE.varint) this.#varintsByField.set(field, readVarint());
       else if (type === WIRE_TYPE.fixed64) readBytes(field, 8);
       else if (type === WIRE_TYPE.fixed32) readBytes(field, 4);
       else if (type === WIRE_TYPE.bytes) readBytes(field, Number(readVarint()));
@@ -37,11 +37,11 @@ export class ProtobufFields {
   }
 
   has(field: number): boolean {
-    return this.#varints.has(field) || this.#bytes.has(field);
+    return this.#varintsByField.has(field) || this.#bytesByField.has(field);
   }
 
   integer(field: number): number {
-    return Number(BigInt.asIntN(64, this.#varints.get(field) ?? 0n));
+    return Number(BigInt.asIntN(64, this.#varintsByField.get(field) ?? 0n));
   }
 
   text(field: number, encoding: BufferEncoding = "utf8"): string {
@@ -53,7 +53,7 @@ export class ProtobufFields {
   }
 
   messages(field: number): ProtobufFields[] {
-    return (this.#bytes.get(field) ?? []).map((bytes) => new ProtobufFields(bytes));
+    return (this.#bytesByField.get(field) ?? []).map((bytes) => new ProtobufFields(bytes));
   }
 
   doubles(field: number): number[] {
@@ -65,6 +65,6 @@ export class ProtobufFields {
   }
 
   #concatenatedBytes(field: number): Buffer {
-    return Buffer.concat(this.#bytes.get(field) ?? []);
+    return Buffer.concat(this.#bytesByField.get(field) ?? []);
   }
 }

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-const DIRECTORY = join(__dirname, "../certificates");
+const CERTIFICATE_DIRECTORY = join(__dirname, "../certificates");
 
 export type TestCertificateName =
   "authority" | "server" | "replacement" | "client" | "intruder" | "revoked" | "revocations";
@@ -11,9 +11,9 @@ export type TestCertificateName =
  * `intruder` is signed by another CA, and `revoked` is listed in the revocation list `revocations`.
  */
 export function testCertificate(name: TestCertificateName): string {
-  return join(DIRECTORY, `${name}.pem`);
+  return join(CERTIFICATE_DIRECTORY, `${name}.pem`);
 }
 
 export function testKey(name: Exclude<TestCertificateName, "authority" | "revocations">): string {
-  return join(DIRECTORY, `${name}.key`);
+  return join(CERTIFICATE_DIRECTORY, `${name}.key`);
 }

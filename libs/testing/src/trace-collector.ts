@@ -22,7 +22,9 @@ import {
 export class TraceCollector implements AsyncDisposable {
   /** The body of each request. */
   readonly exports: Buffer[] = [];
+  /** The URL path of each request. */
   readonly paths: (string | undefined)[] = [];
+  /** The headers of each request. */
   readonly headers: IncomingHttpHeaders[] = [];
   /** The HTTP status of the next responses, or "hang" for no response. */
   response: number | "hang" = 200;

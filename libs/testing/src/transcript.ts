@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 
-/** A command line of a transcript: `name positional key=value`. Values are single words without quotes. */
+/** A command line of a transcript (a text file with test commands and their expected output). The syntax is `name positional key=value`. Values are single words without quotes. */
 export interface TranscriptCommand {
   readonly name: string;
   readonly positional: readonly string[];
@@ -27,7 +27,7 @@ export class TranscriptError extends Error {
   }
 }
 
-const SEPARATOR = "----";
+const OUTPUT_SEPARATOR = "----";
 
 /**
  * Runs a transcript and returns it with the real output of its commands.
@@ -41,24 +41,24 @@ const SEPARATOR = "----";
 export function replayTranscript(text: string, run: TranscriptRunner): string {
   const lines = text.split("\n");
   const replayedLines: string[] = [];
-  let index = 0;
-  while (index < lines.length) {
-    const line = lines[index]!;
-    index += 1;
+  let lineIndex = 0;
+  while (lineIndex < lines.length) {
+    const line = lines[lineIndex]!;
+    lineIndex += 1;
     replayedLines.push(line);
     if (line === "" || line.startsWith("#")) continue;
-    const output = [...runCommand(line, index, run)];
-    while (index < lines.length && lines[index] !== SEPARATOR) {
-      const nextLine = lines[index]!;
-      index += 1;
-      if (nextLine === "") throw new TranscriptError(`a block of commands ends in ${SEPARATOR}`, index);
+    const output = [...runCommand(line, lineIndex, run)];
+    while (lineIndex < lines.length && lines[lineIndex] !== OUTPUT_SEPARATOR) {
+      const nextLine = lines[lineIndex]!;
+      lineIndex += 1;
+      if (nextLine === "") throw new TranscriptError(`a block of commands ends in ${OUTPUT_SEPARATOR}`, lineIndex);
       replayedLines.push(nextLine);
-      if (!nextLine.startsWith("#")) output.push(...runCommand(nextLine, index, run));
+      if (!nextLine.startsWith("#")) output.push(...runCommand(nextLine, lineIndex, run));
     }
-    if (index === lines.length) throw new TranscriptError(`a block of commands ends in ${SEPARATOR}`, index);
-    replayedLines.push(SEPARATOR, ...(output.length === 0 ? ["ok"] : output));
+    if (lineIndex === lines.length) throw new TranscriptError(`a block of commands ends in ${OUTPUT_SEPARATOR}`, lineIndex);
+    replayedLines.push(OUTPUT_SEPARATOR, ...(output.length === 0 ? ["ok"] : output));
     // Skips the expected output, which the actual output has replaced.
-    while (index < lines.length && lines[index] !== "") index += 1;
+    while (lineIndex < lines.length && lines[lineIndex] !== "") lineIndex += 1;
   }
   return replayedLines.join("\n");
 }

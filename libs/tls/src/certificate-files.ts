@@ -24,7 +24,7 @@ export interface CertificateFiles {
   readonly flags?: TlsFlags | undefined;
 }
 
-/** The contents of the files, as plain PEM. */
+/** The contents of the certificate, key and CA files, as PEM text. */
 export interface Certificates {
   readonly cert?: string;
   readonly key?: string;
@@ -60,8 +60,8 @@ const CLIENT_PORT_FLAGS: TlsFlags = {
   trustedCa: "--trusted-ca-file",
 };
 
-const CERTIFICATE_START = /(?=-----BEGIN (?:TRUSTED )?CERTIFICATE-----)/;
-const KEY_START = /-----BEGIN (?:[A-Z0-9]+ )?PRIVATE KEY-----/;
+const PEM_CERTIFICATE_START = /(?=-----BEGIN (?:TRUSTED )?CERTIFICATE-----)/;
+const PEM_KEY_START = /-----BEGIN (?:[A-Z0-9]+ )?PRIVATE KEY-----/;
 const ENCRYPTED_KEY = /-----BEGIN ENCRYPTED PRIVATE KEY-----|^Proc-Type: *4, *ENCRYPTED/m;
 
 /**
@@ -103,8 +103,8 @@ export function readTlsFile<Content>(
 export function parseCertificates(file: Buffer): X509Certificate[] {
   const blocks = file
     .toString("latin1")
-    .split(CERTIFICATE_START)
-    .filter((block) => CERTIFICATE_START.test(block));
+    .split(PEM_CERTIFICATE_START)
+    .filter((block) => PEM_CERTIFICATE_START.test(block));
   if (blocks.length === 0) throw new Error("it holds no certificate in PEM");
   try {
     return blocks.map((block) => new X509Certificate(block));
@@ -139,7 +139,7 @@ function parsePrivateKey(file: Buffer): KeyObject {
   const text = file.toString("latin1");
   if (ENCRYPTED_KEY.test(text))
     throw new Error("the key is encrypted. Remove its passphrase with: openssl pkey -in OLD -out NEW");
-  const start = text.search(KEY_START);
+  const start = text.search(PEM_KEY_START);
   if (start < 0) throw new Error("it holds no private key in PEM");
   try {
     return createPrivateKey(text.slice(start));

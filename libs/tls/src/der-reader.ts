@@ -50,6 +50,7 @@ export class DerReader {
     return this.read(tag).toHex();
   }
 
+  /** Reads the next value, which must have this tag, and returns a reader for the values inside it. */
   enter(tag: number): DerReader {
     return new DerReader(this.read(tag));
   }

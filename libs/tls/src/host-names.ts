@@ -11,16 +11,13 @@ export function isForHost(certificate: X509Certificate, host: string): boolean {
   const address = host.replace(/^\[(.*)\]$/, "$1").replace(/%.*/, "");
   if (isIP(address) !== 0) return certificate.checkIP(address) !== undefined;
   const name = host.toLowerCase().replace(/\.$/, "");
-  const wildcard = name.replace(/^[^.]+(?=\.)/, "*");
+  const wildcardName = name.replace(/^[^.]+(?=\.)/, "*");
   // Splitting at commas is safe, because Node escapes any comma inside a name.
   const names = (certificate.subjectAltName ?? "").toLowerCase().split(", ");
-  return names.includes(`dns:${name}`) || names.includes(`dns:${wildcard}`);
+  return names.includes(`dns:${name}`) || names.includes(`dns:${wildcardName}`);
 }
 
-/**
- * Verifies a server's host name for the command line and the client library. A match in subjectAltName is
- * accepted, and so is a match in the common name, as in Node.
- */
+/** Verifies a server's host name. Quorate's command line tool and the client library use this check. A match in subjectAltName is accepted, and so is a match in the common name, as in Node. */
 export function isForServer(certificate: X509Certificate, host: string): boolean {
   return (
     isForHost(certificate, host) || checkServerIdentity(host, certificate.toLegacyObject()) === undefined

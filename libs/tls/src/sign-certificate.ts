@@ -160,6 +160,7 @@ function subjectName({ commonName }: CertificateRequest): Name {
   );
 }
 
+/** Returns the "to be signed" (TBS) part of a certificate: all its fields except the signature. */
 function parseTbsCertificate({ cert }: CertificatePair): TBSCertificate {
   return AsnConvert.parse(new X509Certificate(cert).raw, Certificate).tbsCertificate;
 }
@@ -169,15 +170,15 @@ function buildExtensions(
   publicKey: Uint8Array,
   issuerCertificate: TBSCertificate | undefined,
 ): Extensions {
-  const extension = (extnID: string, critical: boolean, value: object): Extension =>
+  const createExtension = (extnID: string, critical: boolean, value: object): Extension =>
     new Extension({ extnID, critical, extnValue: new OctetString(AsnConvert.serialize(value)) });
-  const names = [...new Set(hosts)].map((host) =>
+  const subjectAltNames = [...new Set(hosts)].map((host) =>
     isIP(host) === 0 ? new GeneralName({ dNSName: host }) : new GeneralName({ iPAddress: host }),
   );
   const isCa = uses === "authority";
   return new Extensions([
-    extension(id_ce_basicConstraints, true, new BasicConstraints({ cA: isCa })),
-    extension(
+    createExtension(id_ce_basicConstraints, true, new BasicConstraints({ cA: isCa })),
+    createExtension(
       id_ce_keyUsage,
       true,
       new KeyUsage(
@@ -189,7 +190,7 @@ function buildExtensions(
     ...(isCa
       ? []
       : [
-          extension(
+          createExtension(
             id_ce_extKeyUsage,
             false,
             new ExtendedKeyUsage([
@@ -198,11 +199,11 @@ function buildExtensions(
             ]),
           ),
         ]),
-    extension(id_ce_subjectKeyIdentifier, false, new SubjectKeyIdentifier(keyIdOf(publicKey))),
+    createExtension(id_ce_subjectKeyIdentifier, false, new SubjectKeyIdentifier(keyIdOf(publicKey))),
     ...(issuerCertificate === undefined
       ? []
       : [
-          extension(
+          createExtension(
             id_ce_authorityKeyIdentifier,
             false,
             new AuthorityKeyIdentifier({
@@ -212,9 +213,9 @@ function buildExtensions(
             }),
           ),
         ]),
-    ...(names.length === 0
+    ...(subjectAltNames.length === 0
       ? []
-      : [extension(id_ce_subjectAltName, false, new SubjectAlternativeName(names))]),
+      : [createExtension(id_ce_subjectAltName, false, new SubjectAlternativeName(subjectAltNames))]),
   ]);
 }
 

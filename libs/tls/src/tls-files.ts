@@ -17,7 +17,7 @@ export interface TlsFiles extends CertificateFiles {
   readonly crl?: string | undefined;
 }
 
-/** The contents of the files. */
+/** The contents of the TLS files: certificate, key, trusted CAs and revoked certificates. */
 export interface TlsSecrets extends Certificates {
   readonly revocations?: Revocations;
 }

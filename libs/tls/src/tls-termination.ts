@@ -39,10 +39,7 @@ export interface TlsDependencies extends TlsVerifierDependencies {
   readonly opened: (socket: Socket) => void;
 }
 
-/**
- * The internals of a TLS socket that Node's `tls.Server` uses, and that `TlsTermination` uses in its place.
- * `tls.Server` itself is unsuitable: it discards the client's certificate chain, and trusts only root CAs.
- */
+/** The internals of a server's TLS socket. Node's `tls.Server` normally uses them, but here `TlsTermination` does that work. `tls.Server` itself is unsuitable: it discards the client's certificate chain, and trusts only root CAs. */
 interface ServerSocket extends TLSSocket {
   readonly ssl: { verifyError(): NodeJS.ErrnoException | null };
   secureConnecting: boolean;
@@ -78,8 +75,7 @@ export class TlsTermination {
     const { clientCertificates, files } = options;
     this.#verifier = new TlsVerifier(options, dependencies, {
       honorCipherOrder: true,
-      // A client presents its certificate chain only in a full handshake, and must not change the chain
-      // later. So renegotiation is disabled, and with mTLS session tickets are disabled too.
+      // A client presents its certificate chain only in a full handshake, and must not change the chain later. So renegotiation is disabled. With mTLS, session tickets are disabled too, because they skip the full handshake.
       secureOptions:
         constants.SSL_OP_NO_RENEGOTIATION | (clientCertificates ? constants.SSL_OP_NO_TICKET : 0),
       sessionIdContext: "quorate",
@@ -136,8 +132,7 @@ export class TlsTermination {
       closeTimer = startTimer(ALERT_READ_GRACE_MS, () => socket.destroy());
     });
     const acceptConnection = (): void => {
-      // The connection may have been closed during the DNS lookup, because its certificate was revoked
-      // meanwhile.
+      // The connection may have been closed meanwhile. For example, its certificate may be revoked while a DNS lookup checks the peer's address.
       if (isAcceptedOrRefused || socket.destroyed) return;
       isAcceptedOrRefused = true;
       closeTimer.cancel();

@@ -36,10 +36,7 @@ export interface TlsVerifierDependencies {
   /** Logs reloaded certificates, and why connections are refused or closed. */
   readonly logger?:
     Record<"info" | "warn", (message: string, fields?: Record<string, unknown>) => void> | undefined;
-  /**
-   * Called when a new CRL revokes a certificate that was accepted earlier, after that certificate's
-   * connections were closed. The call also happens if the certificate has no open connection.
-   */
+  /** Called when a new CRL revokes a certificate that was accepted earlier. The certificate's connections are closed before the call. The call also happens if the certificate has no open connection. */
   readonly revoked?: (() => void) | undefined;
 }
 
@@ -62,10 +59,7 @@ export type TlsVerdict =
   | { readonly reason: string; readonly certificate?: undefined }
   | { readonly reason?: undefined; readonly certificate: X509Certificate };
 
-/**
- * How many accepted certificate chains are remembered, to check them against later CRLs. That is more than
- * members and applications use at a time. The oldest chains are forgotten first.
- */
+/** How many accepted certificate chains are remembered, to check them against later CRLs. A cluster's members and applications use fewer chains than this at one time. The oldest chains are forgotten first. */
 const ACCEPTED_CHAINS_MAX = 4096;
 const FILE_POLL_MS = 500;
 
@@ -91,6 +85,7 @@ export function lacksTrustedCa(chainError: string): boolean {
  * Replaced files take effect within a second, and connections are closed when their certificate is revoked.
  */
 export class TlsVerifier {
+  /** The TLS files in groups that are reloaded separately: certificate and key, trusted CAs, and CRL. */
   readonly #fileGroups: readonly { readonly files: TlsFiles; readonly watch: TlsFileWatch }[];
   /**
    * The certificate chain that each open connection has presented. Tracked only if a CRL file is configured.
@@ -218,9 +213,9 @@ export class TlsVerifier {
     const { logger } = this.dependencies;
     for (const { files, watch } of this.#fileGroups) {
       try {
-        const read = await watch.readIfChanged();
-        if (read === undefined) continue;
-        this.#context = this.#applySecrets({ ...this.#secrets, ...readTlsFiles(files, read) });
+        const readNewContent = await watch.readIfChanged();
+        if (readNewContent === undefined) continue;
+        this.#context = this.#applySecrets({ ...this.#secrets, ...readTlsFiles(files, readNewContent) });
         logger?.info("replaced certificate files are in use");
         this.#closeRevokedConnections();
       } catch (error) {

@@ -21,8 +21,8 @@ export async function trialHandshake(
   role: TlsRole,
   verifier: Pick<TlsVerifierOptions, "files" | "allowedNames">,
 ): Promise<string | undefined> {
-  const ownerOptions = { files: { cert, key, flags } };
-  const peerOptions = { ...verifier, files: { ...verifier.files, ...ownerOptions.files } };
+  const certificateOwnerOptions = { files: { cert, key, flags } };
+  const peerOptions = { ...verifier, files: { ...verifier.files, ...certificateOwnerOptions.files } };
   const isClient = role === "client";
   const [clientEnd, serverEnd] = duplexPair();
   const now = (): number => 0;
@@ -32,11 +32,11 @@ export async function trialHandshake(
         if (reason !== undefined) resolve(reason);
       };
       new TlsTermination(
-        { ...(isClient ? peerOptions : ownerOptions), ...TLS_VERSION_RANGE, clientCertificates: isClient },
+        { ...(isClient ? peerOptions : certificateOwnerOptions), ...TLS_VERSION_RANGE, clientCertificates: isClient },
         { now, logger: { info: () => undefined, warn }, opened: () => isClient && resolve(undefined) },
       ).accept(serverEnd);
       new TlsDialer(
-        isClient ? { ...ownerOptions, expects: "anybody" } : { ...peerOptions, expects: "any-host" },
+        isClient ? { ...certificateOwnerOptions, expects: "anybody" } : { ...peerOptions, expects: "any-host" },
         {},
       )
         .connect({ socket: clientEnd }, () => !isClient && resolve(undefined))

@@ -24,6 +24,7 @@ export class UnreadableKeyError extends TokenSettingsError {}
 
 /** The parsed JWT settings of `--auth-token`, which has etcd's syntax. */
 export interface JwtSettings {
+  /** The paths of the key files. */
   readonly paths: readonly string[];
   readonly algorithm: Algorithm;
   readonly ttlMs: number;
@@ -45,6 +46,7 @@ const DEFAULT_TTL = "5m";
 const VERIFIED_CACHE_SIZE = 10_000;
 /** The lifetime of the test token that checks whether the two keys match. */
 const TEST_TOKEN_TTL_MS = 60_000;
+/** How many hexadecimal digits of the token key's hash go into the JWT claim `cluster`. */
 const KEY_HASH_CHARACTERS = 16;
 
 /**
@@ -52,9 +54,9 @@ const KEY_HASH_CHARACTERS = 16;
  *
  * @throws {TokenSettingsError}
  */
-export function parseJwtSettings(setting: string, read?: (path: string) => Buffer): JwtSettings {
+export function parseJwtSettings(authTokenFlagValue: string, read?: (path: string) => Buffer): JwtSettings {
   const fields = new Map(
-    setting
+    authTokenFlagValue
       .split(",")
       .slice(1)
       .map((field): [string, string] => {
@@ -149,10 +151,7 @@ export class JwtTokens implements TokenProvider {
     }
   }
 
-  /**
-   * Returns the value of the JWT claim `cluster`. Clusters that were bootstrapped with the same flags have
-   * the same id, so the value also contains a hash of the cluster's token key.
-   */
+  /** Returns the value of the JWT claim `cluster`, which starts with the cluster id. Clusters that were bootstrapped with the same flags have the same id. So the value also contains a hash of the cluster's token key (its random key for signing simple tokens). */
   #clusterClaim({ tokenKey }: AuthState): string {
     if (this.#cachedTokenKeyHash.tokenKey !== tokenKey) {
       const hash = createHash("sha256").update(tokenKey).digest("hex").slice(0, KEY_HASH_CHARACTERS);

@@ -16,7 +16,7 @@ const SECRET_BYTES_MIN = 16;
  */
 export class RotatingJwtTokens implements TokenProvider {
   readonly #initialSettings: JwtSettings;
-  #tokens: JwtTokens;
+  #currentTokenProvider: JwtTokens;
 
   /**
    * @param setting The value of `--auth-token`.
@@ -27,15 +27,15 @@ export class RotatingJwtTokens implements TokenProvider {
     private readonly dependencies: TokenDependencies,
   ) {
     this.#initialSettings = parseJwtSettings(setting);
-    this.#tokens = new JwtTokens(this.#initialSettings, dependencies);
+    this.#currentTokenProvider = new JwtTokens(this.#initialSettings, dependencies);
   }
 
   issue(state: AuthState, user: Pick<User, "name">): IssuedToken {
-    return this.#tokens.issue(state, user);
+    return this.#currentTokenProvider.issue(state, user);
   }
 
   callerOf(state: AuthState, token: string): Caller | undefined {
-    return this.#tokens.callerOf(state, token);
+    return this.#currentTokenProvider.callerOf(state, token);
   }
 
   start(): Subscription & Pick<SecretFiles, "check"> {
@@ -54,6 +54,6 @@ export class RotatingJwtTokens implements TokenProvider {
     const settings = parseJwtSettings(this.setting, (path) => contents[paths.indexOf(path)]!);
     if (settings.verificationKey.length < Math.min(SECRET_BYTES_MIN, verificationKey.length))
       throw new TokenSettingsError(`--auth-token: the new key has less than ${SECRET_BYTES_MIN} bytes`);
-    this.#tokens = new JwtTokens(settings, this.dependencies);
+    this.#currentTokenProvider = new JwtTokens(settings, this.dependencies);
   }
 }

@@ -11,8 +11,9 @@ export interface SimpleTokensOptions {
 
 /** How many verified tokens are cached. The oldest are evicted first. */
 const VERIFIED_CACHE_SIZE = 100_000;
-/** A token's use is recorded at most this many times per TTL, and at most once in `USE_INTERVAL_MS_MIN`. */
+/** A token's use is recorded at most this many times per TTL. */
 const RECORDED_USES_PER_TTL = 100;
+/** The minimum interval between two recorded uses of a token. */
 const USE_INTERVAL_MS_MIN = 100;
 const TOKEN_ID_LENGTH = 22;
 
@@ -54,8 +55,7 @@ export class SimpleTokens implements TokenProvider {
     { isSession } = { isSession: false },
   ): { readonly token: string } {
     const issuedAt = this.dependencies.now();
-    // A session token gets a negative issue time. So the token counts as expired at any process that has no
-    // record of its use.
+    // A session token is valid only while some process remembers a use of it. So it gets a negative issue time, which makes it count as expired at any process that has no record of its use.
     const encodedIssueTime = isSession ? -issuedAt : issuedAt;
     const claims = [
       Buffer.from(name).toString("base64url"),
@@ -64,8 +64,7 @@ export class SimpleTokens implements TokenProvider {
     ];
     const signedText = `${claims.join(".")}-${formatClusterId(this.dependencies)}`;
     const signature = signatureOf(tokenKey, signedText);
-    // The issue time comes from this machine's clock. Other processes are sent the token's age instead, which
-    // doesn't depend on synchronized clocks.
+    // Other processes are told the token's age. The issue time in the token comes from this machine's clock, whereas the age doesn't depend on synchronized clocks.
     this.#uses.recordIssue(tokenIdOf(signature), issuedAt);
     return { token: `${signedText}.${signature.toString("base64url")}` };
   }

@@ -32,10 +32,12 @@ interface WatcherReservation {
  * reservations.
  */
 interface QuotaRound {
+  /** The round's sequence number, which the responses repeat. */
   readonly number: number;
   readonly reservations: Set<WatcherReservation>;
   /** The ids of the processes that have not responded in this round yet. */
   readonly awaited: Set<string>;
+  /** The watcher limit of each user, as the other processes have reported it in this round. */
   readonly reportedLimits: Map<string, number>;
   readonly timer: Timer;
 }
@@ -43,6 +45,7 @@ interface QuotaRound {
 /** The last watcher counts of another gateway or fan-out. */
 interface PeerWatcherCounts {
   readonly lastSeenAt: number;
+  /** True if that process knows of a user with a watcher limit. */
   readonly hasLimits: boolean;
   /**
    * By user: the number of open watchers (`held`), and the number that the peer is currently trying to
@@ -51,7 +54,7 @@ interface PeerWatcherCounts {
   readonly counts: ReadonlyMap<string, { readonly held: number; readonly claimed: number }>;
 }
 
-const HEARTBEAT_MS = 1000;
+const HEARTBEAT_INTERVAL_MS = 1000;
 /**
  * A process that has sent nothing for this long is considered down. Its watchers then no longer count against
  * quotas, so that its clients can watch elsewhere.
@@ -167,24 +170,21 @@ export class WatcherQuotas {
     const { reservations, awaited, reportedLimits, timer } = this.#currentRound!;
     timer.cancel();
     const limits = this.dependencies.limits?.() ?? reportedLimits;
-    const totals = this.#totalsByUser(true);
+    const openAndReservedCounts = this.#totalsByUser(true);
     const openCounts = this.#totalsByUser(false);
     const deferredReservations: WatcherReservation[] = [];
     for (const reservation of reservations) {
       const { user, count, done } = reservation;
       const limit = limits.get(user) ?? Infinity;
-      const usedCount = totals.get(user) ?? 0;
+      const usedCount = openAndReservedCounts.get(user) ?? 0;
       const fitsQuota = usedCount + count <= limit;
-      if (fitsQuota) totals.set(user, usedCount + count);
-      // The refusal is deferred if a process with watchers of this user hasn't responded. That process may
-      // have just exited, and the new watcher may be replacing one that it had. A wrong refusal is costly,
-      // because clients don't retry a refused watch.
+      if (fitsQuota) openAndReservedCounts.set(user, usedCount + count);
+      // The refusal is deferred if a process with watchers of this user hasn't responded. That process may have just exited, and the new watcher may replace one of that process's watchers. A wrong refusal is costly, because clients don't retry a refused watch.
       else if ([...awaited].some((id) => this.#peers.get(id)?.counts.has(user) === true)) {
         deferredReservations.push(reservation);
         continue;
       }
-      // The usage in the error message excludes other pending reservations that exceed the limit, because
-      // those reservations will be refused too.
+      // The usage for the error message. It leaves out other pending reservations that exceed the limit, because they will be refused too.
       const reportedUsage = Math.min(usedCount, Math.max(limit, openCounts.get(user) ?? 0));
       done(
         fitsQuota ? undefined : { prefix: EMPTY_BYTES, user, name: "watchers", limit, use: reportedUsage },
@@ -199,6 +199,7 @@ export class WatcherQuotas {
     this.#startRound();
   }
 
+  /** Sums each user's open watchers over all live processes. Optionally adds the pending reservations of the processes that have priority over this one, which are those with a lower id. */
   #totalsByUser(withPriorReservations: boolean): Map<string, number> {
     const totals = new Map(this.dependencies.countOpenWatchers());
     for (const [id, { counts }] of this.#livePeers())
@@ -258,7 +259,7 @@ export class WatcherQuotas {
     );
     const watchers = { ...extraFields, sender: this.id, hasLimits: this.#hasLimits, users };
     this.#heartbeatTimer?.cancel();
-    this.#heartbeatTimer = this.isActive ? clock.setTimer(HEARTBEAT_MS, () => this.#publish({})) : undefined;
+    this.#heartbeatTimer = this.isActive ? clock.setTimer(HEARTBEAT_INTERVAL_MS, () => this.#publish({})) : undefined;
     transport.publish(subjects.tokenUses, TokenUsesMessage.encode({ watchers }).finish());
   }
 }

@@ -27,11 +27,11 @@ export interface BrokerAccess extends Pick<
   NatsTransportOptions,
   "servers" | "user" | "pass" | "authenticator" | "credentialsFile" | "tls"
 > {
-  /** The subject token that identifies the user's inboxes, or `undefined` for an anonymous user. */
+  /** The part of a NATS subject that identifies the user's inboxes (the inbox token), or `undefined` for an anonymous user. */
   readonly login: string | undefined;
 }
 
-/** How many characters of a user's public key form the user's inbox token. That is enough to be unique. */
+/** How many characters of a user's public key go into the subjects of the user's inboxes. That many are enough to be unique. */
 const INBOX_TOKEN_LENGTH = 16;
 /** The size limit of a credentials file. A broker would not accept a larger JWT anyway. */
 const CREDENTIALS_BYTES_MAX = 2 ** 20;
@@ -60,13 +60,13 @@ export function brokerAccess(settings: BrokerSettings): BrokerAccess {
   const servers = urls.map(({ server }) => server);
   const tls = BrokerTls.of(servers, settings);
   const [urlLogin] = urls.flatMap(({ user, pass }) => (user === undefined ? [] : [{ user, pass }]));
-  const access = { servers, ...(tls && { tls }) };
+  const serverOptions = { servers, ...(tls && { tls }) };
   if (brokerCredentials !== undefined) {
     if (urlLogin !== undefined)
       throw new BrokerAccessError("Give the broker's credentials as a file or in its URL, not both");
-    return { ...access, ...loadCredentials(brokerCredentials) };
+    return { ...serverOptions, ...loadCredentials(brokerCredentials) };
   }
-  if (urlLogin === undefined) return { ...access, login: undefined };
+  if (urlLogin === undefined) return { ...serverOptions, login: undefined };
   const urlsWithOtherLogin = urls.filter(
     ({ user, pass }) => user !== urlLogin.user || pass !== urlLogin.pass,
   );
@@ -74,7 +74,7 @@ export function brokerAccess(settings: BrokerSettings): BrokerAccess {
     throw new BrokerAccessError("All broker URLs must have the same user and password");
   if (urlLogin.user === "" || urlLogin.user.length > 64)
     throw new BrokerAccessError("The user in a broker's URL must have 1 to 64 characters");
-  return { ...access, ...urlLogin, login: inboxTokenForUser(urlLogin.user) };
+  return { ...serverOptions, ...urlLogin, login: inboxTokenForUser(urlLogin.user) };
 }
 
 /** Creates credentials for a new user: the seed for its file, and the public key for the broker. */
@@ -216,8 +216,8 @@ function readCredentialsFile(path: string): string {
  */
 function parseUserKey(content: string, path: string): UserKey {
   const lines = content.split("\n").map((line) => line.trim());
-  const candidates = lines.length === 1 || USER_JWT.test(content) ? lines : [];
-  const key = candidates.map((line) => UserKey.ofSeed(line)).find((candidate) => candidate !== undefined);
+  const candidateSeedLines = lines.length === 1 || USER_JWT.test(content) ? lines : [];
+  const key = candidateSeedLines.map((line) => UserKey.ofSeed(line)).find((candidate) => candidate !== undefined);
   if (key === undefined)
     throw new BrokerAccessError(
       `${path} contains no user credentials: it must have the seed of an nkey (SU...) or USER:PASSWORD in one line, or be a creds file from nsc`,

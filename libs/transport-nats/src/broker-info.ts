@@ -33,18 +33,18 @@ export async function fetchBrokerInfo(
 ): Promise<BrokerInfo> {
   const server = splitLogin(url).address;
   const abortAllReads = new AbortController();
-  const infoReceived = new AbortController();
+  const abortTlsFirstRead = new AbortController();
   try {
     const tls = settings instanceof BrokerTls ? settings : BrokerTls.of([server], settings);
     const plaintextRead = readBrokerFirstLine(server, {
       timeoutMs,
       signal: abortAllReads.signal,
       beforeClose: async (line, socket) => {
-        infoReceived.abort();
+        abortTlsFirstRead.abort();
         if (/"tls_required": ?true/.test(line)) await closeAfterHandshake(socket, tls?.ownContext);
       },
     }).then((line) => ({ line, isHandshakeFirst: false }));
-    const tlsFirstRead = tls?.readInfoAfterHandshake(server, timeoutMs, infoReceived.signal).then(
+    const tlsFirstRead = tls?.readInfoAfterHandshake(server, timeoutMs, abortTlsFirstRead.signal).then(
       (line) => ({ line, isHandshakeFirst: true }),
       () => plaintextRead,
     );
@@ -54,7 +54,7 @@ export async function fetchBrokerInfo(
     throw new BrokerUnreachableError([server], timeoutMs, { cause });
   } finally {
     abortAllReads.abort();
-    infoReceived.abort();
+    abortTlsFirstRead.abort();
   }
 }
 

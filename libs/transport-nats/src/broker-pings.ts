@@ -19,6 +19,7 @@ interface PingState {
   readonly connection: PingedConnection;
   /** Pings without a response, in a row. */
   unanswered: number;
+  /** The connection's total of received bytes at the last tick. */
   receivedBytes: number;
 }
 
@@ -28,7 +29,7 @@ const UNANSWERED_PINGS_MAX = 2;
  * Each connection is pinged at least once within this many ping intervals. Otherwise the broker would ping
  * the idle connection after its `ping_interval` of 2 s, which would wake this process an extra time.
  */
-const INTERVALS_PER_CYCLE = 3;
+const PING_INTERVALS_PER_CYCLE = 3;
 
 /**
  * Pings a broker to detect that it hangs. The `nats` library can do this too, but there each connection has
@@ -45,9 +46,9 @@ export class BrokerPings {
     private readonly clock: Clock,
   ) {}
 
-  /** True if there is a connection, and the broker has answered all pings before the latest. */
+  /** True if at least one connection is up, and the broker has answered all pings except possibly the latest of each connection. */
   get haveResponses(): boolean {
-    const connected = this.#connected();
+    const connected = this.#connectedPingStates();
     return connected.length > 0 && connected.every(({ unanswered }) => unanswered <= 1);
   }
 
@@ -65,7 +66,7 @@ export class BrokerPings {
     this.#timer = undefined;
   }
 
-  #connected(): PingState[] {
+  #connectedPingStates(): PingState[] {
     return this.#pingStates.filter(({ connection }) => connection.isConnected());
   }
 
@@ -77,11 +78,11 @@ export class BrokerPings {
       if (bytes !== state.receivedBytes || !state.connection.isConnected()) state.unanswered = 0;
       state.receivedBytes = bytes;
     }
-    const connected = this.#connected();
+    const connected = this.#connectedPingStates();
     const isResponseMissing = connected.some(({ unanswered }) => unanswered > 0);
     const pingCount = isResponseMissing
       ? connected.length
-      : Math.ceil(connected.length / INTERVALS_PER_CYCLE);
+      : Math.ceil(connected.length / PING_INTERVALS_PER_CYCLE);
     for (let pinged = 0; pinged < pingCount; pinged += 1) {
       this.#roundRobinIndex = (this.#roundRobinIndex + 1) % connected.length;
       this.#pingOrGiveUp(connected[this.#roundRobinIndex]!);
@@ -89,15 +90,15 @@ export class BrokerPings {
   }
 
   #pingOrGiveUp(state: PingState): void {
-    const resetCount = (): void => {
+    const resetUnansweredCount = (): void => {
       state.unanswered = 0;
     };
     if (state.unanswered >= (this.options.pingOutMax ?? UNANSWERED_PINGS_MAX)) {
-      resetCount();
+      resetUnansweredCount();
       return state.connection.onStale();
     }
     state.unanswered += 1;
     // A ping that fails because the connection has ended doesn't count as unanswered.
-    state.connection.ping().then(resetCount, resetCount);
+    state.connection.ping().then(resetUnansweredCount, resetUnansweredCount);
   }
 }

@@ -38,12 +38,13 @@ import type { RestoringStore } from "./restoring-store";
 
 /** What an etcd store holds besides its history. */
 export interface LoadedPosition {
+  /** The last entry that etcd has applied, and the revisions at that entry. */
   readonly position: AppliedPosition;
   readonly membership: Membership;
   readonly leases: readonly {
     readonly id: LeaseId;
     readonly ttlSeconds: number;
-    /** Seconds left at the last checkpoint; 0: the full TTL. */
+    /** The lease's remaining TTL at its last checkpoint. 0 means that the full TTL applies. */
     readonly remainingSeconds: number;
   }[];
   readonly alarms: readonly Alarm[];
@@ -53,16 +54,13 @@ export interface LoadedPosition {
 }
 
 export interface StateLoaderOptions {
-  /** For tests, because their values are small. Default: {@link LOADED_LAYOUT}. */
+  /** The size limits that decide where a value is stored. Tests lower them, because their values are small. Default: {@link LOADED_LAYOUT}. */
   readonly layout?: ValueLayout;
 }
 
-/**
- * The storage format version of a store that was loaded from etcd, until its first entry is applied. All
- * members that take over from an etcd cluster must use the same format. Data that was prepared for a takeover
- * earlier is continued in its existing layout. So changing this format needs a new `FORMATS.prepared`.
- */
+/** The storage format version of a store that was loaded from etcd. The store keeps this version until its first entry is applied. All members that take over from an etcd cluster must use the same format. A member may have loaded part of etcd's data ahead of the takeover, and the loading then continues in the layout of that data. So changing this format needs a new `FORMATS.prepared`. */
 const LOADED_FORMAT = 3;
+/** The size limits that decide where the values of a store that is loaded from etcd are stored. */
 const LOADED_LAYOUT: ValueLayout = { inlineBytesMax: 1024, updatedInlineBytesMax: 1024, linksValues: false };
 
 export interface LoadOptions<Progress> {
@@ -73,6 +71,7 @@ export interface LoadOptions<Progress> {
    * gaps.
    */
   readonly hasGaps: boolean;
+  /** The caller's resume point after these changes. It is stored together with them. */
   readonly progress: Progress;
 }
 
@@ -82,8 +81,10 @@ export interface LoadOptions<Progress> {
  */
 const LOADING_ROW_KEY = utf8("loading");
 
+/** The loader's state as it is stored in `meta`, so that the loading can resume after a crash. */
 interface LoadingRow<Progress> extends LoadingSums {
   readonly storedBytes: number;
+  /** The caller's resume point. */
   readonly note: Progress | undefined;
 }
 
@@ -105,6 +106,7 @@ export class StateLoader<Progress> {
   readonly #layout: ValueLayout;
   readonly #hash: LoadingHash;
   #storedBytes: number;
+  /** The caller's last stored resume point. */
   #progress: Progress | undefined;
 
   /** @param store Must be empty, or have the progress of an unfinished loading. */
@@ -124,7 +126,7 @@ export class StateLoader<Progress> {
     return this.#progress;
   }
 
-  /** The sum of `hashOfVersion` over the current versions, modulo 2^32. */
+  /** A checksum of the loaded keys: the sum of `hashOfVersion` over the current version of each key, modulo 2^32. */
   get currentSum(): number {
     return this.#hash.current;
   }
@@ -143,14 +145,14 @@ export class StateLoader<Progress> {
     session.prefetch(changes.map(({ kv }) => kv.key));
     for (const change of changes) {
       const { kind, main, kv } = change;
-      const superseded = session.load(change);
-      const created = kind === "put" ? kv : undefined;
+      const supersededVersion = session.load(change);
+      const createdVersion = kind === "put" ? kv : undefined;
       this.#hash.recordChange(
         main,
-        superseded && hashOfVersion(superseded),
-        created && hashOfVersion(created),
+        supersededVersion && hashOfVersion(supersededVersion),
+        createdVersion && hashOfVersion(createdVersion),
       );
-      this.#moveToLease(batch, kv.key, superseded?.lease ?? NO_LEASE, created?.lease ?? NO_LEASE);
+      this.#moveToLease(batch, kv.key, supersededVersion?.lease ?? NO_LEASE, createdVersion?.lease ?? NO_LEASE);
     }
     this.#storedBytes += session.flush();
     this.#hash.flush(batch);
@@ -182,17 +184,17 @@ export class StateLoader<Progress> {
    * @param compactRevision All changes up to it must be loaded.
    * @returns True if more steps are needed.
    */
-  compactStep(compactRevision: Revision, budget: number): boolean {
+  compactStep(compactRevision: Revision, workBudget: number): boolean {
     const previousProgress = loadCompaction(this.#store);
     if (previousProgress.done >= compactRevision) return false;
     const batch = this.#store.batch();
-    const limits = { budget, inlineBytesMax: this.#layout.updatedInlineBytesMax };
+    const compactionLimits = { budget: workBudget, inlineBytesMax: this.#layout.updatedInlineBytesMax };
     const { progress, freedBytes } = compactEvents(
       this.#store,
       batch,
       previousProgress,
       compactRevision,
-      limits,
+      compactionLimits,
     );
     this.#storedBytes -= freedBytes;
     storeCompaction(batch, progress);
@@ -226,10 +228,7 @@ export class StateLoader<Progress> {
     return storedLeaseKeys(this.#store, id);
   }
 
-  /**
-   * Ends the loading. If the process crashes between this call and `LoadedState.seal` or `adopt`, the store
-   * must be deleted.
-   */
+  /** Ends the loading. The caller must then call `seal` or `adopt` on the result. If the process crashes before that, the store must be deleted. */
   finish({ position, membership, leases, alarms, auth, quotas = [] }: LoadedPosition): LoadedState {
     const batch = this.#store.batch();
     batch.del("meta", LOADING_ROW_KEY);
@@ -254,9 +253,7 @@ export class StateLoader<Progress> {
   }
 
   /**
-   * Handles gaps that a compaction has left in etcd's history. If a put doesn't directly follow the known
-   * version of its key, that version was superseded within a gap. The stale version must not stay readable up
-   * to the put, so it is removed, as it was in etcd.
+   * Handles gaps that a compaction has left in etcd's history. If a put doesn't directly follow the known version of its key, the known version was superseded within a gap. Reads at revisions before the put must not return that stale version. So it is removed here, as etcd has removed it.
    *
    * @returns The changes, without those that precede a gap in the history of their key.
    */
@@ -278,23 +275,20 @@ export class StateLoader<Progress> {
     return changes.filter(({ kv }, index) => index >= (gapIndexByKey.get(binaryString(kv.key)) ?? 0));
   }
 
-  #moveToLease(batch: StateBatch, key: Uint8Array, from: LeaseId, to: LeaseId): void {
-    if (from === to) return;
-    if (from !== NO_LEASE) batch.del("lease", attachmentKey(from, key));
-    if (to !== NO_LEASE) batch.put("lease", attachmentKey(to, key), EMPTY_BYTES);
-    const attachmentCountDelta = Number(to !== NO_LEASE) - Number(from !== NO_LEASE);
+  #moveToLease(batch: StateBatch, key: Uint8Array, oldLease: LeaseId, newLease: LeaseId): void {
+    if (oldLease === newLease) return;
+    if (oldLease !== NO_LEASE) batch.del("lease", attachmentKey(oldLease, key));
+    if (newLease !== NO_LEASE) batch.put("lease", attachmentKey(newLease, key), EMPTY_BYTES);
+    const attachmentCountDelta = Number(newLease !== NO_LEASE) - Number(oldLease !== NO_LEASE);
     this.#storedBytes += attachmentCountDelta * (ATTACHMENT_BYTES + key.length);
   }
 
-  /**
-   * Detaches the keys whose lease doesn't exist. As in etcd, such a key never expires. The attachments of
-   * existing leases are skipped by a seek.
-   */
-  #detachKeysOfMissingLeases(batch: StateBatch, leases: ReadonlySet<LeaseId>): void {
+  /** Detaches the keys whose lease doesn't exist. As in etcd, such a key never expires. The scan goes over the attachments (the rows that link a key to its lease), and seeks past those of existing leases. */
+  #detachKeysOfMissingLeases(batch: StateBatch, existingLeaseIds: ReadonlySet<LeaseId>): void {
     using rows = this.#store.scan("lease", ALL_ATTACHMENTS.from, ALL_ATTACHMENTS.to, { keysOnly: true });
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       const id = idOfRecordKey(row.key);
-      if (leases.has(id)) {
+      if (existingLeaseIds.has(id)) {
         rows.seek(attachmentRange(id).to);
         continue;
       }

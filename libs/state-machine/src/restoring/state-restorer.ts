@@ -36,13 +36,12 @@ import { repairLeases } from "./restored-leases";
 import { recountQuotas } from "./restored-quotas";
 import { STEP_ROWS, type RestoredRows, type RestoringStore } from "./restoring-store";
 
-/**
- * How many changes are replayed at once, which takes some milliseconds. A single transaction may be larger.
- */
+/** The maximum number and total size of the changes that are replayed together. That many take some milliseconds. A transaction is never split, so it may exceed these limits. */
 const REPLAY_LIMITS = { changes: 2000, bytes: 4 * 1024 * 1024 };
 
 /** The columns that `finish` rewrites. Their size can be counted only after that. */
 const REPAIRED_COLUMNS: readonly StateColumn[] = ["lease"];
+/** The columns whose size is summed up while their rows are restored. */
 const INCREMENTALLY_COUNTED_COLUMNS = DATA_COLUMNS.filter((column) => !REPAIRED_COLUMNS.includes(column));
 
 /** Thrown when the requested state can't be built from the given backups. */
@@ -56,7 +55,7 @@ export interface StateRestorerOptions {
   readonly target: number;
   /** If set, replaces the users, roles and quotas of the last backup. */
   readonly access?: AuthAndQuotas | undefined;
-  /** See `StateMachineOptions`. */
+  /** The size limits that decide where a value is stored. See `StateMachineOptions`. */
   readonly layout?: ValueLayout;
 }
 
@@ -76,11 +75,14 @@ export interface StateRestorerOptions {
 export class StateRestorer {
   readonly #store: RestoringStore;
   readonly #targetRevision: Revision;
+  /** If set, these users, roles and quotas replace those of the last backup. */
   readonly #access: AuthAndQuotas | undefined;
   readonly #layout: ValueLayout;
   readonly #recorder = new EventRecorder({ rowBytesMax: EVENT_ROW_BYTES });
+  /** The rows of `meta` and `lease` from incremental backups, which are not written to the store yet. */
   readonly #bufferedRows: ReplacedRows;
   #currentBackupKind: "full" | "incremental" | undefined;
+  /** The revision that the backups have reached so far, including the changes that are not replayed yet. */
   #revision = 0 as Revision;
   /** The revision at which the current backup began. */
   #backupStartRevision = 0 as Revision;
@@ -156,18 +158,16 @@ export class StateRestorer {
   /** @throws {RestoreError} Rows are missing. */
   end(): void {
     invariant(this.#currentBackupKind !== undefined, "a backup ends after it has begun");
-    if (this.#currentBackupKind === "full") this.#endFull(loadPosition(this.#store));
-    else this.#endIncremental(loadPosition(this.#bufferedRows.view));
+    if (this.#currentBackupKind === "full") this.#endFullBackup(loadPosition(this.#store));
+    else this.#endIncrementalBackup(loadPosition(this.#bufferedRows.view));
     this.#currentBackupKind = undefined;
   }
 
   /**
-   * Repairs leases, finishes the compaction, and applies `bootstrap` if the state is for a new cluster. It
-   * yields between steps, so that a backup agent can continue its backups while it verifies one.
+   * Repairs the leases and finishes the compaction. If the state is for a new cluster, it also stores the cluster id and members that `bootstrap` describes. The generator yields between steps, so that a backup agent can continue its backups while it verifies one.
    *
-   * @param compactionWork The work of one compaction step. Each step reads more than it needs, so large steps
-   *   take a third of the time.
-   * @returns The position of the state.
+   * @param compactionWork The work of one compaction step, in rows. Each step reads more than it needs, so a compaction in large steps takes a third of the time.
+   * @returns The applied position of the restored state.
    * @throws {RestoreError} The backups don't lead to the requested revision.
    */
   *finish(bootstrap?: RestoreBootstrap, compactionWork = STEP_ROWS): Generator<void, AppliedPosition> {
@@ -191,12 +191,12 @@ export class StateRestorer {
       throw new RestoreError(
         `Cannot raise revision ${this.#targetRevision} by ${revision - this.#targetRevision}: above ${RESTORED_REVISION_MAX} the cluster could run out of revisions`,
       );
-    const isBumped = revision > this.#targetRevision;
+    const isRevisionBumped = revision > this.#targetRevision;
     const position: AppliedPosition = {
       index: restoredPosition.index,
       term: bootstrap === undefined ? restoredPosition.term : FIRST_TERM,
       revision,
-      compactRevision: isBumped ? revision : restoredPosition.compactRevision,
+      compactRevision: isRevisionBumped ? revision : restoredPosition.compactRevision,
       effectHash: bootstrap?.seed ?? restoredPosition.effectHash,
     };
     this.#write((batch) => {
@@ -208,7 +208,7 @@ export class StateRestorer {
       batch.del("meta", utf8("size"));
       for (const key of this.#alarmKeys()) batch.del("meta", key);
     });
-    const storedBytes = yield* this.#storedBytes();
+    const storedBytes = yield* this.#countStoredBytes();
     const machine = new StateMachine({ layout: this.#layout, storedBytes }, { view: store });
     let hasMoreSteps = true;
     while (hasMoreSteps)
@@ -241,7 +241,7 @@ export class StateRestorer {
     this.#bufferedRows.flush();
   }
 
-  *#storedBytes(): Generator<undefined, number> {
+  *#countStoredBytes(): Generator<undefined, number> {
     if (this.#countedBytes === undefined) return yield* countStoredBytesInSteps(this.#store, STEP_ROWS);
     return this.#countedBytes + (yield* countStoredBytesInSteps(this.#store, STEP_ROWS, REPAIRED_COLUMNS));
   }
@@ -250,7 +250,7 @@ export class StateRestorer {
     if (this.#countedBytes !== undefined) this.#countedBytes += bytes;
   }
 
-  #endFull({ revision, compactRevision }: AppliedPosition): void {
+  #endFullBackup({ revision, compactRevision }: AppliedPosition): void {
     this.#storedRevision = Math.min(revision, this.#targetRevision) as Revision;
     this.#revision = this.#storedRevision;
     if (revision < this.#targetRevision) return;
@@ -262,7 +262,7 @@ export class StateRestorer {
     if (revision > this.#targetRevision) this.#countedBytes = undefined;
   }
 
-  #endIncremental({ revision }: AppliedPosition): void {
+  #endIncrementalBackup({ revision }: AppliedPosition): void {
     const expectedRevision = Math.min(revision, this.#targetRevision);
     if (this.#revision < expectedRevision)
       throw new RestoreError(
@@ -271,7 +271,7 @@ export class StateRestorer {
   }
 
   #addChanges(key: Uint8Array, row: Uint8Array): void {
-    // Copied, because a view would keep the whole chunk in memory.
+    // The row is copied, because it points into a chunk of the backup, and the events would keep that whole chunk in memory.
     for (const event of decodeEventRow(key, copyBytes(row))) {
       if (event.main <= this.#backupStartRevision || event.main > this.#targetRevision) continue;
       const isBufferFull =
@@ -310,9 +310,9 @@ export class StateRestorer {
     return keys;
   }
 
-  #write(fill: (batch: ReturnType<RestoringStore["batch"]>) => void): void {
+  #write(fillBatch: (batch: ReturnType<RestoringStore["batch"]>) => void): void {
     const batch = this.#store.batch();
-    fill(batch);
+    fillBatch(batch);
     batch.write({ sync: false });
   }
 }

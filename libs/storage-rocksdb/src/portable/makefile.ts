@@ -37,10 +37,7 @@ const INCLUDES = [
   "napi-macros",
   "node-api-headers/include",
 ];
-/**
- * Matches the source files that are not compiled. The binding needs only one file from these directories:
- * `snapshot_checker`.
- */
+/** Matches the directories whose source files are not compiled. The exception is `snapshot_checker`, the only file in them that the binding needs. */
 const UNUSED_SOURCES =
   /\/(?:port\/win|test_util|utilities\/(?:backup|blob_db|checkpoint|persistent_cache|transactions|ttl))\/(?!snapshot_checker)/;
 /**

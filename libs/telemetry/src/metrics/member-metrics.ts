@@ -15,9 +15,9 @@ export function registerMemberMetrics(
 ): void {
   type ReadMetric = (status: NodeStatus) => number | readonly Sample[];
   const createRegistrar =
-    (type: "gauge" | "counter") =>
+    (metricType: "gauge" | "counter") =>
     (name: string, help: string, read: ReadMetric): void =>
-      registry.observe(type, name, help, () => {
+      registry.observe(metricType, name, help, () => {
         const currentStatus = getStatus();
         return currentStatus && read(currentStatus);
       });

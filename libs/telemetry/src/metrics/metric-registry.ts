@@ -34,7 +34,7 @@ interface Family {
  */
 export class MetricRegistry {
   readonly #families = new Map<string, Family>();
-  readonly #includedRegistries: (() => string)[] = [];
+  readonly #includedRegistryTextGetters: (() => string)[] = [];
 
   /**
    * Creates and registers a counter.
@@ -63,7 +63,7 @@ export class MetricRegistry {
    * must use different metric names.
    */
   include(getText: () => string): void {
-    this.#includedRegistries.push(getText);
+    this.#includedRegistryTextGetters.push(getText);
   }
 
   /**
@@ -96,7 +96,7 @@ export class MetricRegistry {
         text += `# HELP ${name} ${escapeHelp(help)}\n# TYPE ${name} ${type}\n${lines.join("\n")}\n`;
       }
     }
-    return this.#includedRegistries.reduce(
+    return this.#includedRegistryTextGetters.reduce(
       (combined, getOtherText) => combined + (guardTelemetry("metrics", getOtherText) ?? ""),
       text,
     );

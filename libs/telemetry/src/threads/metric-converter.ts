@@ -26,7 +26,7 @@ export class MetricConverter {
   /** The readings of the last snapshot, by series. */
   #readings = new Map<string, SeriesReading>();
 
-  /** @param startedAt The start of the process. */
+  /** @param startedAt When the process started, in milliseconds since 1970. */
   constructor(private readonly startedAt: number) {}
 
   convert({ text, readAt }: MetricSnapshot): MetricData[] {

@@ -3,6 +3,7 @@ export interface Series {
   readonly labels: Readonly<Record<string, string>>;
   /** The sample's value. For a histogram, its count. */
   value: number;
+  /** For a histogram, the sum of all observed values. */
   sum: number;
   /** The cumulative buckets of a histogram: each count includes those of the buckets before it. */
   readonly buckets: { readonly bound: number; readonly count: number }[];

@@ -41,13 +41,13 @@ function setFlag(flag: Int32Array): void {
 
 function reportExportOutcome(
   signal: ExportOutcome["signal"],
-  lines: number,
+  logLineCount: number,
   error: Error | undefined,
   collector: Collector,
 ): void {
   parentPort!.postMessage({
     signal,
-    lines,
+    lines: logLineCount,
     failure: error && exportFailureText(error, collector),
   } satisfies ExportOutcome);
 }

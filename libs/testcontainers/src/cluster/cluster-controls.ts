@@ -15,10 +15,7 @@ const ABSENT_KEY = "quorate/testcontainers/ready";
 
 type MemberState = "running" | "killed" | "paused" | "partitioned";
 
-/**
- * For each state of a member, the error message for a call that isn't allowed in that state. The message
- * names the method that ends the state.
- */
+/** The error message for a call that isn't allowed in a member's current state, by state. Each message names the method that ends the state. */
 const STATE_MESSAGES = {
   running: "runs without a failure",
   killed: "is killed: call startMember first",
@@ -26,8 +23,10 @@ const STATE_MESSAGES = {
   partitioned: "is cut off: call reconnect first",
 } as const;
 
+/** The members and the name of a started test cluster, and the function that ends it. */
 export interface ClusterFields {
   readonly members: readonly ControlledMember[];
+  /** The cluster's name. */
   readonly cluster: string;
   /** Stops the members and deletes their data. The client is closed already. */
   readonly end: () => Promise<void>;
@@ -216,20 +215,17 @@ export class ClusterControls implements TestServices {
     return affectedMembers;
   }
 
-  /**
-   * Waits until these members serve and the client can write. Returns at once if too few members run for a
-   * quorum.
-   */
+  /** Waits until these members serve and the client can write. Returns at once if the running members are too few for a quorum. */
   async #untilServing(members: readonly ControlledMember[]): Promise<void> {
     if (!isMajority(this.#membersWithHealthy("raft-node").length, this.fields.members.length)) return;
-    const excludedCheck = this.#membersWithHealthy("watch-fanout").length === 0 ? "watch" : undefined;
+    const excludedReadinessCheck = this.#membersWithHealthy("watch-fanout").length === 0 ? "watch" : undefined;
     for (const { name, clientEndpoint, services } of members) {
       if (this.#memberStates.get(name) !== "running") continue;
       for (const { kind, url } of services?.connected ?? [{ kind: "member", url: clientEndpoint }])
         await until(
           `the ${kind} of ${name} to serve`,
           SERVING_TIMEOUT_MS,
-          async () => (await isReady(url, excludedCheck)) || undefined,
+          async () => (await isReady(url, excludedReadinessCheck)) || undefined,
         );
     }
     if (this.#membersWithHealthy("kv-gateway").length > 0) await untilWritable(this.client);

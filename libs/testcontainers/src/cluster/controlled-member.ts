@@ -6,7 +6,7 @@ export interface ControlledMember {
   /** `http://HOST:PORT` for etcd clients. */
   readonly clientEndpoint: string;
   readonly natsUrl: string;
-  /** Set if the member consists of separate services. */
+  /** The member's processes, if the member consists of separate services. */
   readonly services?: ProcessGroup | undefined;
   /** Kills the member, even if it is paused or partitioned. */
   kill(): Promise<void>;
@@ -29,10 +29,7 @@ export interface ControlledProcess extends Pick<ControlledMember, "kill" | "star
   stop(): Promise<void>;
 }
 
-/**
- * A member that consists of a broker and other processes. A fault of the whole member skips the services that
- * were stopped individually.
- */
+/** A member that consists of a broker and other processes. A fault that is injected into the whole member doesn't affect the services that `stopService` has stopped. */
 export class ProcessGroup implements ControlledMember {
   readonly clientEndpoint: string;
   readonly natsUrl: string;
@@ -46,6 +43,7 @@ export class ProcessGroup implements ControlledMember {
     this.natsUrl = this.find("broker")!.url;
   }
 
+  /** This group, if it consists of separate services; `undefined` if one `member` process runs them all. */
   get services(): ProcessGroup | undefined {
     return this.find("member") === undefined ? this : undefined;
   }

@@ -11,7 +11,7 @@ export interface MemberSettings {
   readonly listenClientUrl: string;
   /** The address of the member's broker, as the member reaches it. */
   readonly natsUrl: string;
-  /** The address at which etcd clients outside reach the member. */
+  /** The URL at which etcd clients outside the cluster reach the member. */
   readonly advertisedClientUrl: string;
 }
 
@@ -22,7 +22,7 @@ export interface MemberSettings {
 const ELECTION_TIMEOUT_MS = 500;
 /** The election timeout of a single-member cluster, which need not wait for others. */
 const SINGLE_MEMBER_ELECTION_TIMEOUT_MS = 100;
-const HEARTBEATS_PER_ELECTION = 5;
+const HEARTBEATS_PER_ELECTION_TIMEOUT = 5;
 const NO_BACKGROUND_WORK_FLAGS = { "ballast-bytes": 0, "corrupt-check-time": 0, "scrub-interval": 0 };
 /** How long a service waits for its broker. A test may start a service while its broker is stopped. */
 const BROKER_WAIT_MS = 3_600_000;
@@ -41,7 +41,7 @@ export function memberArguments(settings: MemberSettings): string[] {
     "initial-cluster": [...peerUrls].map(([member, url]) => `${member}=${url}`).join(),
     "nats-url": settings.natsUrl,
     "election-timeout": electionTimeoutMs,
-    "heartbeat-interval": electionTimeoutMs / HEARTBEATS_PER_ELECTION,
+    "heartbeat-interval": electionTimeoutMs / HEARTBEATS_PER_ELECTION_TIMEOUT,
     ...NO_BACKGROUND_WORK_FLAGS,
   };
   return commandLine("member", flags);

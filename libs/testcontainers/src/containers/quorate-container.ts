@@ -47,10 +47,7 @@ interface ContainerPlan {
   /** The host name of each member's broker in the Docker network, by member name. */
   readonly hosts: ReadonlyMap<string, string>;
   readonly network: string | undefined;
-  /**
-   * Ports on the host: the member's ports for etcd clients and for NATS, and (`pages`) the port for this
-   * container's health endpoints.
-   */
+  /** Ports on the host. `clients` is the member's port for etcd clients, and `nats` its port for NATS. `pages` is the port for this container's health endpoints. */
   readonly ports: { readonly clients: number; readonly nats: number; readonly pages: number };
 }
 
@@ -63,6 +60,7 @@ interface ContainerPlan {
 export class QuorateContainer extends GenericContainer {
   private memberCount = 1;
   private clusterName = DEFAULT_CLUSTER_NAME;
+  /** The options for separate services; `undefined` if each member runs in one container. */
   private services: SeparateServicesOptions | undefined;
 
   /**
@@ -127,14 +125,14 @@ export class QuorateContainer extends GenericContainer {
       );
     await this.checkImage();
     const memberNameList = memberNames(this.memberCount);
-    const ownNetwork =
+    const createdNetwork =
       (memberNameList.length > 1 || this.services !== undefined) && this.networkMode === undefined
         ? await new Network().start()
         : undefined;
     // The host names contain a random id, because several clusters may share a network.
     const randomClusterId = randomBytes(4).toString("hex");
     const hosts = new Map(memberNameList.map((name) => [name, `quorate-${randomClusterId}-${name}`]));
-    const network = ownNetwork?.getName() ?? this.networkMode;
+    const network = createdNetwork?.getName() ?? this.networkMode;
     const reservedPorts = new PortReservations();
     const plans = await this.planContainers(hosts, network, reservedPorts);
     const startResults = await Promise.allSettled(plans.map((plan) => this.startContainerOf(plan)));
@@ -158,10 +156,10 @@ export class QuorateContainer extends GenericContainer {
         end: async () => reservedPorts[Symbol.dispose](), // StartedQuorateContainer stops the containers
       });
       const [firstContainer, ...otherContainers] = startedContainers;
-      return new StartedQuorateContainer([firstContainer!, ...otherContainers], controls, ownNetwork, plans);
+      return new StartedQuorateContainer([firstContainer!, ...otherContainers], controls, createdNetwork, plans);
     } catch (error) {
       await Promise.all(startedContainers.map((container) => container.stop()));
-      await ownNetwork?.stop();
+      await createdNetwork?.stop();
       reservedPorts[Symbol.dispose]();
       throw error;
     }
@@ -220,8 +218,8 @@ export class QuorateContainer extends GenericContainer {
       copy.withExposedPorts({ container: NATS_PORT, host: ports.nats });
       if (network !== undefined) copy.withNetworkAliases(hosts.get(name)!);
     }
-    const suffix = (hosts.size > 1 ? `-${name}` : "") + (kind === "member" ? "" : `-${kind}`);
-    if (this.createOpts.name !== undefined) copy.withName(this.createOpts.name + suffix);
+    const containerNameSuffix = (hosts.size > 1 ? `-${name}` : "") + (kind === "member" ? "" : `-${kind}`);
+    if (this.createOpts.name !== undefined) copy.withName(this.createOpts.name + containerNameSuffix);
     return copy;
   }
 
@@ -290,19 +288,19 @@ function toControlledMember(
     readonly container: StartedTestContainer;
   })[],
 ): ControlledMember {
-  const first = containers[0]!;
-  if (first.kind === "member")
+  const firstContainer = containers[0]!;
+  if (firstContainer.kind === "member")
     return new ContainerMember(
-      first.name,
-      httpUrlOf(first.container),
-      natsUrlOf(first.container),
-      first.container,
+      firstContainer.name,
+      httpUrlOf(firstContainer.container),
+      natsUrlOf(firstContainer.container),
+      firstContainer.container,
     );
   const processes = containers.map(
     ({ kind, container }) =>
       new ContainerProcess(kind, (kind === "broker" ? natsUrlOf : httpUrlOf)(container), container),
   );
-  return new ProcessGroup(first.name, processes);
+  return new ProcessGroup(firstContainer.name, processes);
 }
 
 function httpUrlOf(container: StartedTestContainer): string {

@@ -3,18 +3,18 @@ import { findNatsServer, findProgram, pathDirectories } from "@quorate/programs"
 import { TestClusterError } from "../cluster/errors";
 
 /**
- * Returns the path of the program `quoratePath`. Looks in `node_modules/.bin` of `directory`, of this package
+ * Returns the path of the program `quorate`. Looks in `node_modules/.bin` of `directory`, of this package
  * and of their parent directories, and then in the PATH.
  *
  * @throws {TestClusterError} The program isn't installed.
  */
-export function findQuorate(directory = process.cwd(), path = process.env["PATH"] ?? ""): string {
+export function findQuorate(directory = process.cwd(), searchPath = process.env["PATH"] ?? ""): string {
   // `__dirname` is undefined if this code is bundled as an ES module.
   const projectDirectories = [directory, ...(typeof __dirname === "string" ? [__dirname] : [])].flatMap(
     withParentDirectories,
   );
   const directories = projectDirectories.map((project) => join(project, "node_modules/.bin"));
-  const program = findProgram("quorate", [...directories, ...pathDirectories(path)]);
+  const program = findProgram("quorate", [...directories, ...pathDirectories(searchPath)]);
   if (program !== undefined) return program;
   throw new TestClusterError(
     "start",

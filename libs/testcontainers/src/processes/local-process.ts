@@ -31,9 +31,9 @@ export class LocalProcess implements ControlledProcess {
   ) {
     this.member = name;
     this.#logFile = join(directory, `${name}-${kind}.log`);
-    const guard = { signal: "KILL", directory } as const;
+    const cleanupOnParentExit = { signal: "KILL", directory } as const;
     this.#process = new SupervisedProcess({
-      launch: () => ({ command, env, output: this.#logFile, guard, isBackground: true }),
+      launch: () => ({ command, env, output: this.#logFile, guard: cleanupOnParentExit, isBackground: true }),
     });
   }
 

@@ -65,11 +65,11 @@ async function startProcesses(
   options: TestClusterOptions,
   services: SeparateServicesOptions | undefined,
 ): Promise<ClusterControls> {
-  const { members: count = 1, cluster = "test", program = findQuorate() } = options;
-  checkMemberCount(count);
+  const { members: memberCount = 1, cluster = "test", program = findQuorate() } = options;
+  checkMemberCount(memberCount);
   checkClusterName(cluster);
   const natsServer = findBroker(program);
-  const names = memberNames(count);
+  const allMemberNames = memberNames(memberCount);
   const reservedPorts = new PortReservations();
   const directory = mkdtempSync(join(tmpdir(), "quorate-test-"));
   const backupTargetEnv = services && { QUORATE_TARGET: join(directory, "backups") };
@@ -82,12 +82,12 @@ async function startProcesses(
   };
   try {
     processes = await planProcesses(
-      { names, cluster, program, natsServer, env, folder: directory, services },
+      { names: allMemberNames, cluster, program, natsServer, env, folder: directory, services },
       reservedPorts,
     );
     await Promise.all(processes.map((localProcess) => localProcess.start()));
     await untilStarted(processes);
-    const members = names.map(
+    const members = allMemberNames.map(
       (name) =>
         new ProcessGroup(
           name,
@@ -101,20 +101,23 @@ async function startProcesses(
   }
 }
 
-function refuseUnknownOptions(options: TestClusterOptions, names: readonly string[]): void {
+function refuseUnknownOptions(options: TestClusterOptions, knownNames: readonly string[]): void {
   for (const [name, value] of Object.entries(options)) {
-    if (value === undefined || names.includes(name)) continue;
-    throw new TestClusterError("usage", `There is no option "${name}". There are: ${names.join(", ")}.`);
+    if (value === undefined || knownNames.includes(name)) continue;
+    throw new TestClusterError("usage", `There is no option "${name}". There are: ${knownNames.join(", ")}.`);
   }
 }
 
 interface ClusterPlan {
+  /** The names of the members. */
   readonly names: readonly string[];
   readonly cluster: string;
+  /** The path of the program `quorate`. */
   readonly program: string;
   readonly natsServer: string;
   readonly env: NodeJS.ProcessEnv;
   readonly folder: string;
+  /** The options for separate services; `undefined` if each member is one process beside its broker. */
   readonly services: SeparateServicesOptions | undefined;
 }
 
@@ -162,7 +165,7 @@ function withoutClusterVariables(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 
 async function untilStarted(processes: readonly LocalProcess[]): Promise<void> {
   for (const { kind, member, url } of processes) {
-    // No need to wait: the other services become ready only after their broker.
+    // There is no need to wait for a broker, because the other services become ready only after it.
     if (kind === "broker") continue;
     await until(`the ${kind} of ${member} to serve`, START_TIMEOUT_MS, async () => {
       for (const localProcess of processes) localProcess.checkRunning();
