@@ -11,6 +11,7 @@ import type { KeyRange, ReadRanges, StoredKey } from "./queue-store";
 
 /** The binary search stops at a range with at most this many jobs, and reads all keys of that range. */
 const JOBS_PER_READ_MAX = 256;
+/** The parts of a queue (PART in the key `NAME/PART/ID`) whose keys the search counts. */
 const COUNTED_KEY_PARTS = ["jobs", "ready", "taken"] as const;
 
 /** The range of job ids to search for abandoned jobs. */
@@ -18,10 +19,7 @@ export interface SearchedIds {
   readonly from?: string;
   /** The exclusive end of the range. */
   readonly to?: string | undefined;
-  /**
-   * True if another queue, such as `NAME/jobs`, has keys among the keys of this queue. See
-   * `QueueLayout.nested`.
-   */
+  /** True if the keys of another queue lie within this queue's key range. For example, the queue `app/jobs` is nested in `app`. See `QueueLayout.nested`. */
   readonly hasNested: boolean;
 }
 
@@ -36,7 +34,7 @@ export function findAbandonedJobs(
 ): AsyncGenerator<readonly StoredKey[], void> {
   const idOffset = encodeUtf8(layout.of("jobs")).length;
 
-  async function* search(start: Uint8Array, end?: Uint8Array): AsyncGenerator<readonly StoredKey[], void> {
+  async function* searchIdRange(start: Uint8Array, end?: Uint8Array): AsyncGenerator<readonly StoredKey[], void> {
     const ranges = COUNTED_KEY_PARTS.map((part): KeyRange => {
       const wholePartRange = layout.all(part);
       return {
@@ -55,8 +53,8 @@ export function findAbandonedJobs(
     }
     const [first, last] = firstAndLastJob.map(({ keyValues }) => keyValues[0]!.key.subarray(idOffset));
     const middle = midpointId(first!, last!);
-    yield* search(start, middle);
-    yield* search(middle, end);
+    yield* searchIdRange(start, middle);
+    yield* searchIdRange(middle, end);
   }
 
   async function readAbandoned(ranges: readonly KeyRange[]): Promise<StoredKey[]> {
@@ -67,14 +65,14 @@ export function findAbandonedJobs(
   }
 
   const endId = hasNested && (to === undefined || to > AFTER_DIGITS) ? AFTER_DIGITS : to;
-  return search(encodeUtf8(from), endId === undefined ? undefined : encodeUtf8(endId));
+  return searchIdRange(encodeUtf8(from), endId === undefined ? undefined : encodeUtf8(endId));
 }
 
 /** Returns an id roughly halfway between two ids: greater than `first`, and at most `last`. */
 function midpointId(first: Uint8Array, last: Uint8Array): Uint8Array {
-  const firstDifference = last.findIndex((byte, index) => byte !== first[index]);
+  const firstDifferingIndex = last.findIndex((byte, index) => byte !== first[index]);
   return Uint8Array.of(
-    ...last.subarray(0, firstDifference),
-    Math.ceil(((first[firstDifference] ?? -1) + last[firstDifference]!) / 2),
+    ...last.subarray(0, firstDifferingIndex),
+    Math.ceil(((first[firstDifferingIndex] ?? -1) + last[firstDifferingIndex]!) / 2),
   );
 }

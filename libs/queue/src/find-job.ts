@@ -47,10 +47,7 @@ export class JobFinder {
       ?.keyText;
   }
 
-  /**
-   * Finds the full stored id of a job, given only the generated prefix of that id. By default, a tracing span
-   * shows only this prefix for a job with a caller-chosen id.
-   */
+  /** Finds the full stored id (`GENERATED~CHOSEN`) of a job, given only its generated part. An operator may know only that part, because by default tracing spans omit the caller-chosen part. */
   async #findByGeneratedId(generatedId: string): Promise<string | undefined> {
     const { layout, store } = this;
     const parts = ["jobs", "dead"] as const;
@@ -73,16 +70,16 @@ export class JobFinder {
       tx.get(layout.of("ids", id)),
     ]);
     if ((job ?? deadKey) !== undefined) return id;
-    const byGeneratedId =
+    const idFoundByGeneratedPart =
       isGeneratedId(id) && nameKey === undefined ? await this.#findByGeneratedId(id) : undefined;
-    if (byGeneratedId !== undefined) return byGeneratedId;
-    const hasId = (storedId: string): boolean => chosenPartOf(storedId) === escapedId(id);
+    if (idFoundByGeneratedPart !== undefined) return idFoundByGeneratedPart;
+    const hasWantedChosenId = (storedId: string): boolean => chosenPartOf(storedId) === escapedId(id);
     if (choice === "newest") {
       // The key in `names` may be missing: a worker may have deleted it when it finished an older job with
       // the same id.
       if (!isOfUnnamedJob(idKey, nameKey)) return (nameKey ?? idKey)?.text || undefined;
       const jobs = await jobsAddedWith(idKey!, layout, store);
-      const matchingId = jobs.map((key) => layout.idOf("jobs", key)!).find(hasId);
+      const matchingId = jobs.map((key) => layout.idOf("jobs", key)!).find(hasWantedChosenId);
       if (matchingId !== undefined) return matchingId;
     }
     for (let remainingRange = layout.all("dead"); ;) {
@@ -90,7 +87,7 @@ export class JobFinder {
         { ...remainingRange, limit: DEAD_JOB_KEYS_PER_READ, keysOnly: true },
       ]);
       const { keyValues } = results[0]!;
-      const storedId = keyValues.map((key) => layout.idOf("dead", key)!).find(hasId);
+      const storedId = keyValues.map((key) => layout.idOf("dead", key)!).find(hasWantedChosenId);
       if (storedId !== undefined || keyValues.length < DEAD_JOB_KEYS_PER_READ) return storedId;
       remainingRange = { ...remainingRange, start: successorOf(keyValues.at(-1)!.key) };
     }

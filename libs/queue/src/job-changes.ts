@@ -31,14 +31,14 @@ export class JobChanges {
     if (stateOf(job) === "running") return false;
     const { layout } = this;
     deleteAll(tx, [...JOB_PARTS.map((part) => job[part]), job.delayed]);
-    const name = layout.nameOf(job.id);
-    if (name === undefined) return true;
-    const [nameKey, idKey] = await Promise.all([tx.get(name), tx.get(layout.of("ids", toPublicId(job.id)))]);
+    const nameKeyText = layout.nameOf(job.id);
+    if (nameKeyText === undefined) return true;
+    const [nameKey, idKey] = await Promise.all([tx.get(nameKeyText), tx.get(layout.of("ids", toPublicId(job.id)))]);
     if (nameKey !== undefined && nameKey.text !== job.id) return true;
     const previousJobId = job.jobs && parseExcused(job.jobs, job.excused).after;
     if (previousJobId !== undefined && (await tx.get(layout.of("jobs", previousJobId))) !== undefined)
-      tx.put(name, previousJobId);
-    else tx.delete(name);
+      tx.put(nameKeyText, previousJobId);
+    else tx.delete(nameKeyText);
     if (idKey !== undefined && (idKey.text === job.id || isWithoutValue(idKey))) tx.delete(idKey.keyText);
     return true;
   }
@@ -58,9 +58,9 @@ export class JobChanges {
   async retry(tx: JobTransaction, job: StoredJobKeys): Promise<boolean> {
     const { id, ready, taken, dead, causes, excused } = job;
     if (dead === undefined) return false;
-    const name = this.layout.nameOf(id);
-    // The key in `names` keeps pointing to a newer job with the same id.
-    if (name !== undefined && !(await this.leadsToLiveJob(tx, await tx.get(name)))) tx.put(name, id);
+    const nameKeyText = this.layout.nameOf(id);
+    // If a newer live job has the same caller-chosen id, the key in `names` must keep pointing to that job.
+    if (nameKeyText !== undefined && !(await this.leadsToLiveJob(tx, await tx.get(nameKeyText)))) tx.put(nameKeyText, id);
     deleteAll(tx, [dead, causes, excused]);
     if (!hasPayloadCopy(job)) tx.put(this.layout.of("jobs", id), dead.value);
     const storedTraceparent = parseCause(dead, causes)?.traceparent;
@@ -74,8 +74,8 @@ export class JobChanges {
    * Returns whether a key in `names` points to a job that still exists. Such a key can be stale: it is not
    * deleted when its job becomes dead, and a worker in another language may leave it behind.
    */
-  async leadsToLiveJob(tx: JobTransaction, name: StoredKey | undefined): Promise<boolean> {
-    return name !== undefined && (await tx.get(this.layout.of("jobs", name.text))) !== undefined;
+  async leadsToLiveJob(tx: JobTransaction, nameKey: StoredKey | undefined): Promise<boolean> {
+    return nameKey !== undefined && (await tx.get(this.layout.of("jobs", nameKey.text))) !== undefined;
   }
 
   /**
@@ -86,9 +86,9 @@ export class JobChanges {
   enqueue(tx: JobTransaction, id: string, delayMs: number, readyValue: string): void {
     const { layout } = this;
     if (delayMs <= 0) return tx.put(layout.of("ready", id), readyValue);
-    const time = formatDueTime(this.dependencies.wallClock() + delayMs);
-    tx.put(layout.of("taken", id), time);
-    tx.put(layout.delayedUntil(time, id), readyValue);
+    const dueTime = formatDueTime(this.dependencies.wallClock() + delayMs);
+    tx.put(layout.of("taken", id), dueTime);
+    tx.put(layout.delayedUntil(dueTime, id), readyValue);
   }
 }
 

@@ -14,10 +14,7 @@ export interface Cause {
   readonly stack?: string | undefined;
   readonly time: string;
   readonly attempts: number;
-  /**
-   * Set if the job has run out of attempts. A worker that was cut off by a partition may still report that
-   * one attempt doesn't count (excuse it), which revives the job.
-   */
+  /** The job's excused takes: deliveries that don't count as attempts. Set if the job has run out of attempts. A worker that was cut off by a partition may still excuse one more take, and that revives the job. */
   readonly excused?: Excused;
   /** The trace context of the `add` call that created the job. */
   readonly traceparent?: string | undefined;
@@ -28,14 +25,11 @@ export interface Cause {
  * count as an attempt, because it ended through no fault of the job.
  */
 export interface Excused {
-  /**
-   * The number of excused takes (deliveries that don't count as attempts). It is negative if the job's key
-   * was recreated, so that the earlier attempts still count.
-   */
+  /** The number of excused takes (deliveries that don't count as attempts). Attempts are computed from the version of the job's key, minus this number. Recreating the key resets its version, so this number is then negative, to keep the earlier attempts counted. */
   readonly takes: number;
   /** The revisions of the most recent excused takes, so that no take is excused twice. */
   readonly revisions: readonly number[];
-  /** The first revision at which a take of the job is counted. */
+  /** Takes of the job are counted from this store revision on. */
   readonly since: number;
   /** Set once a take was excused because the worker's client was closed. */
   readonly wasClosed?: true | undefined;
@@ -48,11 +42,7 @@ export interface Excused {
   readonly after?: string | undefined;
 }
 
-/**
- * Returns whether a job has the same payload in both `jobs` and `dead`. That is the case between the two
- * transactions that move a large payload. The payloads are compared because another producer may have reused
- * a dead job's key.
- */
+/** Returns whether a job has the same payload in both `jobs` and `dead`. A large payload is moved in two transactions, and exists twice between them. The bytes are compared, because another producer may have added a different job under a dead job's id. */
 export function hasPayloadCopy({ jobs, dead }: JobKeys): boolean {
   if (jobs === undefined || jobs.value.length !== dead?.value.length) return false;
   return jobs.value.every((byte, index) => byte === dead.value[index]);

@@ -12,7 +12,7 @@ export const PAGE_JOBS_MAX = 1000;
 const DEFAULT_PAGE_JOBS = 100;
 /** The size limit of a page's payloads. The job that exceeds the limit is the last job of the page. */
 const PAGE_BYTES_MAX = 4 * 1024 * 1024;
-/** The maximum number of jobs that one transaction reads. Each job takes two operations. */
+/** The maximum number of jobs that one transaction reads. Each job needs two range reads in it. */
 const JOBS_PER_READ = 32;
 /**
  * The maximum number of keys that the search for running jobs reads at once from each end of the key range.
@@ -37,7 +37,9 @@ interface ListedJob {
   readonly id: string;
   /** The job's sort key in the list, if that isn't its id. */
   readonly position?: string;
+  /** When a delayed job is due, in milliseconds since 1970. */
   readonly untilMs?: number;
+  /** A running job's key in `taken`, which is attached to its worker's lease. */
   readonly taken?: StoredKey;
 }
 
@@ -71,28 +73,28 @@ export async function readPage(
 ): Promise<RecordPage> {
   if (!Number.isInteger(limit) || limit < 1 || limit > PAGE_JOBS_MAX)
     throw new RangeError(`A page has 1 to ${PAGE_JOBS_MAX} jobs, not ${limit}`);
-  const problem = cursorProblem(state, after);
-  if (problem !== undefined) throw new RangeError(problem);
+  const cursorError = cursorProblem(state, after);
+  if (cursorError !== undefined) throw new RangeError(cursorError);
   const read = atOneRevision(store);
   const from = after === undefined ? "" : `${cursorPosition(after)}\0`;
   const listedJobs = await JOB_FINDERS_BY_STATE[state](from, limit + 1, layout, read);
   const jobsOnPage = listedJobs.slice(0, limit);
   const jobs: JobRecord[] = [];
-  let bytes = 0;
+  let payloadBytes = 0;
   let jobsRead = 0;
-  while (jobsRead < jobsOnPage.length && bytes <= PAGE_BYTES_MAX) {
+  while (jobsRead < jobsOnPage.length && payloadBytes <= PAGE_BYTES_MAX) {
     for (const job of await readJobs(state, firstBatch(jobsOnPage.slice(jobsRead)), layout, read)) {
       jobsRead += 1;
       if (job === undefined) continue;
       jobs.push(job);
-      bytes += job.value.length;
-      if (bytes > PAGE_BYTES_MAX) break;
+      payloadBytes += job.value.length;
+      if (payloadBytes > PAGE_BYTES_MAX) break;
     }
   }
-  const last = listedJobs[jobsRead - 1];
+  const lastJobRead = listedJobs[jobsRead - 1];
   return {
     jobs,
-    ...(jobsRead < listedJobs.length && { next: encodeCursor(state, last!.position ?? last!.id) }),
+    ...(jobsRead < listedJobs.length && { next: encodeCursor(state, lastJobRead!.position ?? lastJobRead!.id) }),
   };
 }
 
@@ -143,15 +145,15 @@ async function findWaiting(...[from, count, layout, read]: Parameters<FindListed
     { ...layout.between("ready", from), limit: count, keysOnly: true },
     layout.nested,
   ]);
-  const entries = ready!.keyValues.map((key) => ({ id: layout.idOf("ready", key)! }));
-  const idRange = { from, to: entries[count - 1]?.id, hasNested: layout.nestedCountOf(nested!) > 0 };
+  const waitingJobs = ready!.keyValues.map((key) => ({ id: layout.idOf("ready", key)! }));
+  const idRange = { from, to: waitingJobs[count - 1]?.id, hasNested: layout.nestedCountOf(nested!) > 0 };
   let abandonedCount = 0;
   for await (const jobs of findAbandonedJobs(idRange, layout, read)) {
-    for (const job of jobs) entries.push({ id: layout.idOf("jobs", job)! });
+    for (const job of jobs) waitingJobs.push({ id: layout.idOf("jobs", job)! });
     abandonedCount += jobs.length;
     if (abandonedCount >= count) break;
   }
-  return firstById(entries, count);
+  return firstById(waitingJobs, count);
 }
 
 async function findDelayed(...[from, count, layout, read]: Parameters<FindListedJobs>): Promise<ListedJob[]> {
@@ -171,8 +173,8 @@ async function findDelayed(...[from, count, layout, read]: Parameters<FindListed
  * scans inward from both ends, and stops when it has found them all.
  */
 async function findRunning(...[from, count, layout, read]: Parameters<FindListedJobs>): Promise<ListedJob[]> {
-  const counts = [layout.all("taken"), layout.delays].map((range) => ({ ...range, countOnly: true }));
-  const [taken, delayed] = await read(counts);
+  const countRequests = [layout.all("taken"), layout.delays].map((range) => ({ ...range, countOnly: true }));
+  const [taken, delayed] = await read(countRequests);
   const runningCount = taken!.count - delayed!.count;
   const runningJobs = new Map<string, ListedJob>();
   const collectRunning = (keys: readonly StoredKey[]): number => {
@@ -181,7 +183,7 @@ async function findRunning(...[from, count, layout, read]: Parameters<FindListed
     return leased.length;
   };
   let remainingRange = layout.between("taken", from);
-  let foundAtFront = 0;
+  let runningFoundAtFront = 0;
   for (let limit = count; ; limit = Math.min(KEYS_PER_SCAN_MAX, 2 * limit)) {
     const readsFromBothEnds = [false, true].map((isDescending) => ({
       ...remainingRange,
@@ -190,9 +192,9 @@ async function findRunning(...[from, count, layout, read]: Parameters<FindListed
       isDescending,
     }));
     const [front, back] = await read(readsFromBothEnds);
-    foundAtFront += collectRunning(front!.keyValues);
+    runningFoundAtFront += collectRunning(front!.keyValues);
     collectRunning(back!.keyValues);
-    if (foundAtFront >= count || runningJobs.size >= runningCount || front!.count <= 2 * limit)
+    if (runningFoundAtFront >= count || runningJobs.size >= runningCount || front!.count <= 2 * limit)
       return firstById([...runningJobs.values()], count);
     remainingRange = { start: successorOf(front!.keyValues.at(-1)!.key), end: back!.keyValues.at(-1)!.key };
   }

@@ -38,7 +38,7 @@ export interface JobRecord {
 }
 
 /** The latest time that a `Date` can hold. A delay may be longer. */
-const TIME_MS_MAX = 8.64e15;
+const DATE_MS_MAX = 8.64e15;
 
 export function stateOf({ jobs, taken }: Partial<JobKeys>): JobState {
   if (jobs === undefined) return "dead";
@@ -58,17 +58,17 @@ export function toJobRecord(uniqueId: string, keys: Partial<JobKeys>, untilMs?: 
   const payload = jobs ?? dead!;
   const job = { id: toPublicId(uniqueId), uniqueId, state, value: payload.value, payload, keys };
   if (jobs !== undefined) {
-    const due = untilMs !== undefined && { dueTime: new Date(Math.min(untilMs, TIME_MS_MAX)) };
+    const due = untilMs !== undefined && { dueTime: new Date(Math.min(untilMs, DATE_MS_MAX)) };
     return { ...job, attempts: countAttempts(jobs, excused), ...due };
   }
   const cause = parseCause(dead!, causes);
   if (cause === undefined) return job;
   // A worker in another language may have written other fields.
-  const time = new Date(cause.time);
+  const deathTime = new Date(cause.time);
   return {
     ...job,
     reason: String(cause.reason),
-    ...(!Number.isNaN(time.getTime()) && { time }),
+    ...(!Number.isNaN(deathTime.getTime()) && { time: deathTime }),
     ...(typeof cause.attempts === "number" && { attempts: cause.attempts }),
     ...(typeof cause.stack === "string" && { stack: cause.stack }),
   };

@@ -22,7 +22,7 @@ interface TxnJson {
  * How often a transaction is tried when it conflicts. A job changes only a few times in its life, so a
  * conflict seldom repeats.
  */
-const ATTEMPTS_MAX = 10;
+const TRANSACTION_ATTEMPTS_MAX = 10;
 
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
@@ -44,7 +44,7 @@ export function jsonQueueStore(send: SendTxn): QueueStore {
       return { results, revision: Number(header.revision) };
     },
     async transact(run) {
-      for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
+      for (let attempt = 0; attempt < TRANSACTION_ATTEMPTS_MAX; attempt += 1) {
         const tx = new JsonTransaction(store);
         const result = await run(tx);
         const request = await tx.request();
@@ -72,7 +72,7 @@ class JsonTransaction implements JobTransaction {
   readonly #reads = new Map<string, Promise<StoredKey | undefined>>();
   /** The buffered writes, by key. The value `undefined` deletes the key. */
   readonly #writes = new Map<string, Uint8Array | undefined>();
-  #revision: Promise<number> | undefined;
+  #pinnedRevision: Promise<number> | undefined;
 
   constructor(private readonly store: QueueStore) {}
 
@@ -109,11 +109,11 @@ class JsonTransaction implements JobTransaction {
   async #read(key: string): Promise<StoredKey | undefined> {
     const reads = [{ start: encodeUtf8(key) }];
     const result =
-      this.#revision?.then((revision) => this.store.read(reads, revision)) ?? this.store.read(reads);
-    if (this.#revision === undefined) {
-      this.#revision = result.then(({ revision }) => revision);
+      this.#pinnedRevision?.then((revision) => this.store.read(reads, revision)) ?? this.store.read(reads);
+    if (this.#pinnedRevision === undefined) {
+      this.#pinnedRevision = result.then(({ revision }) => revision);
       // Prevents an unhandled rejection; the `await` below throws the error.
-      this.#revision.catch(() => undefined);
+      this.#pinnedRevision.catch(() => undefined);
     }
     return (await result).results[0]!.keyValues[0];
   }
@@ -137,8 +137,8 @@ function rangeJson(read: Read, revision: number): object {
   };
 }
 
-function unchangedCompareJson(key: string, versionRead: StoredKey | undefined): object {
-  return { key: toBase64(key), target: "MOD", result: "EQUAL", mod_revision: versionRead?.modRevision ?? 0 };
+function unchangedCompareJson(key: string, keyAsRead: StoredKey | undefined): object {
+  return { key: toBase64(key), target: "MOD", result: "EQUAL", mod_revision: keyAsRead?.modRevision ?? 0 };
 }
 
 function writeJson(key: string, value: Uint8Array | undefined): object {

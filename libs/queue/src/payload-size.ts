@@ -9,6 +9,6 @@ const ID_WITH_PAYLOAD_SIZE = /^\d{16}-[0-9a-z]{14}-[0-9a-z]{8}([0-9a-z])(?:~|$)/
  * most twice the real size.
  */
 export function estimatePayloadBytes(id: string): number | undefined {
-  const digit = ID_WITH_PAYLOAD_SIZE.exec(id)?.[1];
-  return digit === undefined ? undefined : 2 ** parseInt(digit, 36);
+  const sizeDigit = ID_WITH_PAYLOAD_SIZE.exec(id)?.[1];
+  return sizeDigit === undefined ? undefined : 2 ** parseInt(sizeDigit, 36);
 }

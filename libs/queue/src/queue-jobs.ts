@@ -75,12 +75,12 @@ export class QueueJobs {
   /** Makes a waiting or delayed job due `delayMs` from now. */
   async reschedule(id: string, delayMs: number): Promise<boolean> {
     if (Number.isNaN(delayMs)) throw new RangeError("A delay must be a number of milliseconds");
-    return this.#change(id, "newest", (tx, job) => this.#changes.reschedule(tx, job, delayMs));
+    return this.#changeJob(id, "newest", (tx, job) => this.#changes.reschedule(tx, job, delayMs));
   }
 
   /** Deletes the oldest dead job with this id. */
   deleteDead(id: string): Promise<boolean> {
-    return this.#change(id, "oldest dead", (tx, job) => this.#changes.deleteDead(tx, job));
+    return this.#changeJob(id, "oldest dead", (tx, job) => this.#changes.deleteDead(tx, job));
   }
 
   /**
@@ -89,20 +89,19 @@ export class QueueJobs {
    */
   async retry(id: string): Promise<boolean> {
     const { layout, store } = this;
-    let dead: StoredKey | undefined;
+    let deadKey: StoredKey | undefined;
     try {
-      return await this.#change(id, "oldest dead", (tx, job) => {
-        dead = job.dead;
+      return await this.#changeJob(id, "oldest dead", (tx, job) => {
+        deadKey = job.dead;
         return this.#changes.retry(tx, job);
       });
     } catch (error) {
-      if (!store.isTooLarge(error) || dead === undefined) throw error;
+      if (!store.isTooLarge(error) || deadKey === undefined) throw error;
     }
-    const uniqueId = layout.idOf("dead", dead)!;
-    if (!(await store.copy(dead, layout.of("jobs", uniqueId)))) return false;
-    // To workers, the copied payload looks like an abandoned job. So a worker completes the retry if the
-    // following transaction fails, and a worker may also complete it first.
-    await this.#change(
+    const uniqueId = layout.idOf("dead", deadKey)!;
+    if (!(await store.copy(deadKey, layout.of("jobs", uniqueId)))) return false;
+    // To workers, the copied payload looks like a job that a dead worker has abandoned, so they requeue it. The retry therefore completes even if the next transaction fails. A worker may also requeue the job before that transaction runs.
+    await this.#changeJob(
       uniqueId,
       "newest",
       (tx, job) => job.jobs !== undefined && this.#changes.retry(tx, job),
@@ -134,7 +133,7 @@ export class QueueJobs {
     });
   }
 
-  #change(
+  #changeJob(
     id: string,
     choice: JobChoice,
     write: (tx: JobTransaction, job: StoredJobKeys) => boolean | Promise<boolean>,

@@ -36,11 +36,7 @@ export const PARTS = [
 ] as const;
 export type Part = (typeof PARTS)[number];
 
-/**
- * The suffix, after the queue's name, of the key that marks the queue as paused. No caller-chosen id can
- * collide with this key, because slashes in such ids are escaped. The key is under `names/` because of nested
- * queues: any other new key of the queue `app/jobs` would look like a job to the workers of the queue `app`.
- */
+/** The key that marks a queue as paused is the queue's name plus this suffix. The key is under `names/`, because any other new key of a queue `app/jobs` would look like a job to the workers of a queue `app`. It can't collide with the caller-chosen ids under `names/`, because slashes in those ids are escaped. */
 export const PAUSE_SUFFIX = "/names/queue/paused";
 
 /** A string that sorts after all ids that begin with a digit. */
@@ -102,9 +98,9 @@ export class QueueLayout {
 
   /** Returns the job id in a key, or `undefined` if the key is not under `NAME/PART/`. */
   idOf(part: Part, { keyText }: StoredKey): string | undefined {
-    const start = this.of(part);
-    if (!keyText.startsWith(start)) return undefined;
-    const id = keyText.slice(start.length);
+    const partPrefix = this.of(part);
+    if (!keyText.startsWith(partPrefix)) return undefined;
+    const id = keyText.slice(partPrefix.length);
     // An id with invalid UTF-8 would encode back to a different key, so workers would try to take the job for
     // ever.
     if (id.includes("\uFFFD")) throw this.refusal(`the id of a job must be UTF-8: ${keyText}`);
@@ -123,6 +119,7 @@ export class QueueLayout {
     return { ...this.between("jobs", AFTER_DIGITS), limit: 1, keysOnly: true };
   }
 
+  /** Returns how many keys belong to a nested queue, given the result of the read request {@link nested}. */
   nestedCountOf({ keyValues, count }: Found): number {
     return NESTED_KEY.test(keyValues[0]?.keyText.slice(this.of("jobs").length) ?? "") ? count : 0;
   }
@@ -132,9 +129,10 @@ export class QueueLayout {
     return this.of("delayed", `${time}/${id}`);
   }
 
+  /** Parses a key under `delayed/` into the job's due time and id. */
   delayOf(key: StoredKey): { readonly untilMs: number; readonly id: string } {
-    const name = this.idOf("delayed", key)!;
-    return { untilMs: Number(name.slice(0, TIME_DIGITS)) || 0, id: name.slice(TIME_DIGITS + 1) };
+    const timeAndId = this.idOf("delayed", key)!;
+    return { untilMs: Number(timeAndId.slice(0, TIME_DIGITS)) || 0, id: timeAndId.slice(TIME_DIGITS + 1) };
   }
 
   /** Returns the key in `names` for a job's caller-chosen id, or `undefined` if the job has no such id. */

@@ -4,8 +4,10 @@
 /** One version of a key. */
 export interface StoredKey {
   readonly key: Uint8Array;
+  /** The key, decoded as UTF-8. */
   readonly keyText: string;
   readonly value: Uint8Array;
+  /** The value, decoded as UTF-8. */
   readonly text: string;
   readonly createRevision: number;
   readonly modRevision: number;
@@ -72,5 +74,5 @@ export interface QueueStore {
   copy(from: StoredKey, to: string): Promise<boolean>;
 }
 
-/** Reads ranges, always at the same revision or always at the current one. */
+/** Reads key ranges. Depending on the implementation, all calls read at one pinned revision, or each call reads at the current revision. */
 export type ReadRanges = (reads: readonly Read[]) => Promise<readonly Found[]>;

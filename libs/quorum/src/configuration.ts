@@ -38,8 +38,8 @@ export function membersOf<Id>(configuration: Configuration<Id>): Id[] {
 
 /** Returns the role of one of the configuration's members. */
 export function roleIn<Id>({ learners }: Pick<Configuration<Id>, "learners">, member: Id): MemberRole {
-  const isListed: Omit<ByRole<boolean>, "voter"> = { learner: learners.includes(member) };
-  return (Object.keys(isListed) as (keyof typeof isListed)[]).find((role) => isListed[role]) ?? "voter";
+  const isListedByRole: Omit<ByRole<boolean>, "voter"> = { learner: learners.includes(member) };
+  return (Object.keys(isListedByRole) as (keyof typeof isListedByRole)[]).find((role) => isListedByRole[role]) ?? "voter";
 }
 
 /**

@@ -25,7 +25,7 @@ export function faultToleranceOverLinks<Voter>(
       (voter) => liveVoters.filter((other) => other === voter || canTalk(voter, other)).length - votersNeeded,
     )
     .sort((left, right) => right - left);
-  const [bestMargin = -votersNeeded] = spareVoterCounts;
-  if (bestMargin < 0) return witness.isHalfUp ? 0 : bestMargin;
-  return spareVoterCounts.findLastIndex((margin, lost) => margin >= lost);
+  const [mostSpareVoters = -votersNeeded] = spareVoterCounts;
+  if (mostSpareVoters < 0) return witness.isHalfUp ? 0 : mostSpareVoters;
+  return spareVoterCounts.findLastIndex((spareVoters, lostVoters) => spareVoters >= lostVoters);
 }

@@ -14,11 +14,7 @@ export type Claims<Id> = ReadonlyMap<string, readonly Id[]>;
 
 export type VoteResult = "won" | "lost" | "pending";
 
-/**
- * Returns the greatest value that a quorum has reached. For match indexes, this is the index that may be
- * committed. For acknowledged heartbeat rounds, it is the round that is confirmed. Takes O(n^2) for n voters,
- * but voters are few, and no sorting is needed.
- */
+/** Returns the greatest value that a quorum has reached. If the values are match indexes, the result is the index that may be committed. If they are acknowledged heartbeat rounds, it is the last confirmed round. It takes O(n^2) for n voters, which is cheap for so few voters and avoids sorting. */
 export function quorumValue<Id>(
   configuration: VoterSets<Id>,
   valueOf: (member: Id) => number,
@@ -80,10 +76,7 @@ export function couldBeQuorum<Id>(
   );
 }
 
-/**
- * Whether every quorum of each voter set contains a member that `isIncluded` selects, whichever half may
- * claim the set's witness object.
- */
+/** Whether every possible quorum contains at least one member that `isIncluded` selects. This must hold in each voter set, and for any half of the voters that might claim the witness. */
 export function intersectsEveryQuorum<Id>(
   configuration: VoterSets<Id>,
   isIncluded: (member: Id) => boolean,
@@ -141,26 +134,26 @@ function voteInSet<Id>(
 function majorityValue<Id>(voters: readonly Id[], valueOf: (member: Id) => number): number {
   if (voters.length === 0) return Infinity;
   const majority = majorityOf(voters.length);
-  let best = -Infinity;
+  let bestMajorityValue = -Infinity;
   const values = voters.map(valueOf);
   for (const value of values) {
-    if (value <= best) continue;
+    if (value <= bestMajorityValue) continue;
     let votersAtOrAbove = 0;
     for (const other of values) if (other >= value) votersAtOrAbove += 1;
-    if (votersAtOrAbove >= majority) best = value;
+    if (votersAtOrAbove >= majority) bestMajorityValue = value;
   }
-  return best;
+  return bestMajorityValue;
 }
 
 function majorityVote<Id>(voters: readonly Id[], voteOf: (member: Id) => boolean | undefined): VoteResult {
   const majority = majorityOf(voters.length);
-  let granted = 0;
-  let refused = 0;
+  let grantedCount = 0;
+  let refusedCount = 0;
   for (const member of voters) {
     const vote = voteOf(member);
-    if (vote === true) granted += 1;
-    else if (vote === false) refused += 1;
+    if (vote === true) grantedCount += 1;
+    else if (vote === false) refusedCount += 1;
   }
-  if (voters.length === 0 || granted >= majority) return "won";
-  return voters.length - refused < majority ? "lost" : "pending";
+  if (voters.length === 0 || grantedCount >= majority) return "won";
+  return voters.length - refusedCount < majority ? "lost" : "pending";
 }

@@ -8,14 +8,12 @@
  */
 export type Standing = "joining" | "spare" | "standby";
 
-/**
- * Messages and status reports carry this flag in place of a {@link Standing}. In a member's description of
- * itself, the flag means that the member was started with `--standby`.
- */
+/** Messages and status reports mark a standby with this flag, instead of a {@link Standing}. When a member describes itself, the flag means that it was started with `--standby`. */
 export interface StandbyFlag {
   readonly isStandby?: boolean | undefined;
 }
 
+/** A member in any form that can mark it as a standby: with a flag or with a `standing`. */
 type MaybeStandby = StandbyFlag & {
   readonly standing?: Standing | undefined;
   readonly site?: string | undefined;

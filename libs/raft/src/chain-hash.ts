@@ -7,15 +7,15 @@ export type ChainHash = (previousChain: number, entry: Omit<Entry, "chain">) => 
 const TYPE_CODES: Readonly<Record<EntryType, number>> = { empty: 0, command: 1, configuration: 2 };
 
 // Reused by every call: one buffer per entry would double the allocations of an append.
-const header = new Uint8Array(17);
+const entryHeaderBuffer = new Uint8Array(17);
 
 /**
  * CRC-32 over term, index, type and data, seeded with the previous hash. It detects corruption and bugs, not
  * forgery.
  */
 export const crcChainHash: ChainHash = (previousChain, entry) => {
-  writeUint64(header, 0, entry.term);
-  writeUint64(header, 8, entry.index);
-  header[16] = TYPE_CODES[entry.type];
-  return crc32(entry.data, crc32(header, previousChain));
+  writeUint64(entryHeaderBuffer, 0, entry.term);
+  writeUint64(entryHeaderBuffer, 8, entry.index);
+  entryHeaderBuffer[16] = TYPE_CODES[entry.type];
+  return crc32(entry.data, crc32(entryHeaderBuffer, previousChain));
 };

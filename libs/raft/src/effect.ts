@@ -71,6 +71,7 @@ export type RaftEffect =
    * the snapshot, so there is no way back.
    */
   | { readonly kind: "install-snapshot"; readonly transfer: number; readonly index: LogIndex }
+  /** The proposal `id` was appended to the leader's log at `index`. It is not committed yet. */
   | { readonly kind: "proposed"; readonly id: number; readonly index: LogIndex; readonly term: Term }
   /** The proposal was refused. Its command is in no member's log and never will be. */
   | { readonly kind: "proposal-refused"; readonly id: number; readonly reason: RefusalReason }
@@ -90,20 +91,13 @@ export type RaftEffect =
       /** Leader only: an entry of its own term is committed, so reads and lease expiry may begin. */
       readonly established: boolean;
     }
-  /**
-   * A message of the leader shows that this member once acknowledged an entry that its log no longer holds.
-   * Repair mode begins without a restart. Store `lost`, and pass it as `repairUntil` at the next start.
-   */
+  /** A message from the leader shows that this member's log has lost an entry that it once acknowledged. The member enters repair mode, in which it doesn't campaign until the entry is back. Store `lost`, and pass it as `repairUntil` at the next start. */
   | { readonly kind: "loss-noticed"; readonly lost: EntryId }
   /**
    * Repair mode has ended: the durable log is again at least as up-to-date as it was before it lost entries.
    */
   | { readonly kind: "repaired"; readonly last: EntryId }
-  /**
-   * Read a witness object, and report `witness-answered`. `claim` lists half of the voters. If it is given
-   * and the object is unclaimed, first store the list in the object by an atomic and durable
-   * compare-and-swap. Never create the object.
-   */
+  /** Read the witness object with the key `object`, and report `witness-answered`. `claim`, if given, lists the half of the voters that wants to claim the object. If the object is unclaimed, first store that list in it, with an atomic and durable compare-and-swap. Never create the object. */
   | { readonly kind: "ask-witness"; readonly object: string; readonly claim?: readonly MemberId[] }
   /** The response to `transfer-leadership`. */
   | { readonly kind: "transfer-ended"; readonly id: number; readonly outcome: TransferOutcome };

@@ -1,5 +1,7 @@
 export interface ForwardedReadLimits {
+  /** The maximum number of reads that are queued or in flight. */
   readonly pendingMax: number;
+  /** How long a forwarded batch waits for the leader's response. */
   readonly timeoutTicks: number;
 }
 

@@ -26,8 +26,10 @@ export type Message =
        * `last-resort.ts`.
        */
       readonly unsure?: true;
+      /** The end of the voter's log, offered to a candidate that lacks those entries. */
       readonly tail?: AppendMessage;
     }
+  /** `transfer` is true if the old leader asked for this election, to transfer its leadership. */
   | { readonly kind: "vote"; readonly term: Term; readonly last: EntryId; readonly transfer: boolean }
   | { readonly kind: "vote-response"; readonly term: Term; readonly granted: boolean; readonly unsure?: true }
   | AppendMessage
@@ -64,9 +66,7 @@ export type Message =
 /**
  * The last entry that the sender knows to be committed. Members of older versions send `undefined`.
  *
- * The receiver may hold this entry without knowing that it is committed, and so may not have applied an
- * earlier membership change. Without the hint, the receiver would ask the wrong members for votes, and could
- * refuse its own vote to a candidate with the current configuration.
+ * The receiver may hold this entry without knowing that it is committed. It may then not have applied an earlier membership change. With its outdated configuration it would ask the wrong members for votes. It could also refuse its vote to a candidate with the current configuration.
  */
 export type CommittedHint = EntryId | undefined;
 

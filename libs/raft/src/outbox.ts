@@ -6,7 +6,7 @@ interface QueuedMessage {
   readonly envelope: Envelope;
   /** The member's term when the message was created. Once the term has changed, the message is dropped. */
   readonly term: Term;
-  /** The message is sent once this write is durable. */
+  /** The id of the disk write that must be durable before the message is sent. */
   readonly afterWriteId: number;
 }
 

@@ -4,10 +4,7 @@ import type { Entry, HardState, LogIndex } from "./types";
 
 interface OutstandingWrite {
   readonly id: number;
-  /**
-   * The last index that this write makes durable, lowered by any later truncation. 0 if there is no such
-   * entry.
-   */
+  /** The last log index that this write makes durable, or 0 if it makes no entry durable. A later truncation of the log lowers it. */
   validTo: LogIndex;
 }
 
@@ -26,6 +23,7 @@ export class Persistence {
   #durableIndex: LogIndex;
   readonly #outstandingWrites = new Deque<OutstandingWrite>();
 
+  /** The `#draft` fields collect the changes of this turn for the next write. */
   #draftEntries: Entry[] = [];
   #draftTruncateFrom: LogIndex | undefined;
   #draftHasHardState = false;
@@ -34,6 +32,7 @@ export class Persistence {
    * The index of the last entry that was issued to the disk, lowered by a truncation that is still pending.
    */
   #lastIssuedIndex: LogIndex;
+  /** The commit index in the newest write. */
   #lastIssuedCommit: LogIndex;
   /** The write that contains the current term and vote. */
   #hardStateWriteId = 0;
@@ -74,9 +73,9 @@ export class Persistence {
   }
 
   truncateFrom(index: LogIndex): void {
-    const firstDrafted = this.#draftEntries[0]?.index;
-    if (firstDrafted !== undefined)
-      this.#draftEntries.length = Math.min(this.#draftEntries.length, Math.max(0, index - firstDrafted));
+    const firstDraftIndex = this.#draftEntries[0]?.index;
+    if (firstDraftIndex !== undefined)
+      this.#draftEntries.length = Math.min(this.#draftEntries.length, Math.max(0, index - firstDraftIndex));
     if (index <= this.#lastIssuedIndex) {
       this.#draftTruncateFrom = index;
       this.#lastIssuedIndex = (index - 1) as LogIndex;
@@ -106,13 +105,10 @@ export class Persistence {
     this.#hardStateWriteId = this.#lastIssuedWriteId + 1;
   }
 
-  /**
-   * Forces a write of the commit index, because that index now covers configuration entries. `first` is the
-   * index of the first such entry. `firstUnsettled` returns `first` until the write is durable.
-   */
-  persistCommit(first: LogIndex): void {
+  /** Forces a write of the commit index, because it has just passed one or more configuration entries. Until the write is durable, `firstUnsettled` returns the index of the first of these entries. */
+  persistCommit(firstConfigurationIndex: LogIndex): void {
     this.#draftHasHardState = true;
-    this.#unsyncedConfigurationCommits.push({ first, writeId: this.latestId });
+    this.#unsyncedConfigurationCommits.push({ first: firstConfigurationIndex, writeId: this.latestId });
   }
 
   /** The first configuration entry whose commit a crash could still undo, if there is one. */

@@ -38,7 +38,7 @@ export class Raft {
   readonly #incarnations = new Map<MemberId, number>();
   #role: RoleBehaviour;
   #reportedLeadership: LeadershipEffect;
-  #corruptAppends = 0;
+  #corruptAppendCount = 0;
 
   constructor(
     options: RaftOptions,
@@ -161,10 +161,7 @@ export class Raft {
     this.#reportLeadership();
   }
 
-  /**
-   * Returns the actions for all inputs since the last call, in the order in which the shell must perform
-   * them.
-   */
+  /** Returns the effects of all inputs since the last call. The shell (the I/O layer) must perform them in this order. */
   takeEffects(): readonly RaftEffect[] {
     this.#role.flush();
     const effects = this.#member.takeEffects();
@@ -209,7 +206,7 @@ export class Raft {
       configuration,
       transferee: this.#member.transfer.to,
       pendingReads: this.#role.pendingReads,
-      corruptAppends: this.#corruptAppends,
+      corruptAppends: this.#corruptAppendCount,
       peers: this.#role.peers,
       witness: this.#role.witnessPolicy?.status,
     };
@@ -232,24 +229,22 @@ export class Raft {
       return;
     }
 
-    // A pre-vote doesn't raise the voter's term, so a response may have an older term. If such a response
-    // carries an "unsure" vote or missing log entries (see `last-resort.ts`), it must still be handled.
+    // A pre-vote doesn't raise the voter's term, so a response may have an older term. Such a response must still be handled if it carries log entries that this member lacks, or an "unsure" vote from a voter that has lost entries. See `last-resort.ts`.
     if (message.kind === "pre-vote-response" && message.term < this.#member.term) {
       if (message.unsure ?? message.tail) this.#role.receive(from, message);
       return;
     }
 
-    // Ignore a `timeout-now` of another term: it is late, or this member can't have the sender's complete
-    // log.
+    // Ignore a `timeout-now` of another term. With an older term, it is late. With a newer term, this member can't have the sender's complete log.
     if (message.kind === "timeout-now" && message.term !== this.#member.term) return;
 
     if (message.term < this.#member.term) return this.#respondToStaleMessage(from, message);
-    const fromLeader = isFromLeader(message);
-    if (fromLeader) this.#member.witness.leaderSeen();
+    const isLeaderMessage = isFromLeader(message);
+    if (isLeaderMessage) this.#member.witness.leaderSeen();
     if (message.term > this.#member.term) {
       if (message.kind === "vote" && !message.transfer && isLeaderSticky(this.#member, this.#role)) return;
-      this.#follow(message.term, fromLeader ? from : undefined);
-    } else if (fromLeader && (this.#role.role === "candidate" || this.#role.role === "pre-candidate")) {
+      this.#follow(message.term, isLeaderMessage ? from : undefined);
+    } else if (isLeaderMessage && (this.#role.role === "candidate" || this.#role.role === "pre-candidate")) {
       this.#follow(message.term, from);
     }
     if (message.kind === "vote") respondToVote(this.#member, this.#role, from, message);
@@ -336,7 +331,7 @@ export class Raft {
   }
 
   #newFollower(leader: MemberId | undefined): FollowerRole {
-    const onCorruption = (): void => void (this.#corruptAppends += 1);
+    const onCorruption = (): void => void (this.#corruptAppendCount += 1);
     return new FollowerRole(this.#member, leader, {
       transitions: this.#transitions,
       incoming: this.#incomingSnapshot,

@@ -29,25 +29,27 @@ export interface PeerRead {
 
 /** A batch of reads that are confirmed together or fail together. */
 export interface ReadBatch {
+  /** The ids of the leader's own reads. */
   readonly local: readonly number[];
   readonly peers: readonly PeerRead[];
 }
 
 interface ReadRound {
   readonly number: number;
+  /** The read index: the commit index when the round began. */
   readonly index: LogIndex;
   readonly reads: ReadBatch;
 }
 
 /** The reads that wait at the leader: those of the round under way, and those for the next round. */
 export class ReadIndexQueue {
-  readonly #pendingMax: number;
+  readonly #pendingReadsMax: number;
   #localReads: number[] = [];
   #peerReads: PeerRead[] = [];
   #roundInProgress: ReadRound | undefined;
 
   constructor(pendingMax: number) {
-    this.#pendingMax = pendingMax;
+    this.#pendingReadsMax = pendingMax;
   }
 
   get pending(): number {
@@ -65,14 +67,14 @@ export class ReadIndexQueue {
 
   /** @returns False if too many reads are pending. */
   addLocal(id: number): boolean {
-    if (this.pending >= this.#pendingMax) return false;
+    if (this.pending >= this.#pendingReadsMax) return false;
     this.#localReads.push(id);
     return true;
   }
 
   /** @returns False if too many reads are pending. */
   addPeer(read: PeerRead): boolean {
-    if (this.pending >= this.#pendingMax) return false;
+    if (this.pending >= this.#pendingReadsMax) return false;
     this.#peerReads.push(read);
     return true;
   }

@@ -9,10 +9,12 @@ export interface RaftStatus {
   readonly term: Term;
   readonly vote: MemberId | undefined;
   readonly leader: MemberId | undefined;
+  /** True for a leader that has committed an entry of its own term. */
   readonly established: boolean;
   readonly last: EntryId;
   /** The last entry that was removed from the log. */
   readonly compacted: LogIndex;
+  /** The index up to which the log is on disk. */
   readonly durable: LogIndex;
   readonly commit: LogIndex;
   /** The newest entry that this member may report to other members as committed. */
@@ -50,13 +52,12 @@ export interface WitnessStatus {
    */
   readonly stopping: readonly MemberId[];
   /**
-   * Whether every voter has durably stored the current voter set and witness object, and so would use them
-   * after a crash. Earlier witness objects can then be deleted. If the current object is unclaimed, the
-   * cluster then also survives the loss of either half of the voters, provided that the other half can apply
-   * entries. The leader's Raft core doesn't know whether other members can.
+   * Whether every voter has durably stored the current voter set and witness object, and so would use them after a crash. Earlier witness objects can then be deleted.
+   *
+   * If the current object is also unclaimed, the cluster survives the loss of either half of the voters. That requires that the remaining half can apply entries, which the leader's Raft core can't know.
    */
   readonly isChangeFinished: boolean;
-  /** Whether the shell should create a new witness object, and propose it for the same voters. */
+  /** Whether the witness object should be renewed: the I/O layer then creates a new object, and proposes it for the same voters. */
   readonly isRenewalDue: boolean;
 }
 
@@ -69,6 +70,7 @@ export interface PeerStatus {
    * True if nothing can be sent until a probe gets its response, or until the flow-control window has room.
    */
   readonly paused: boolean;
+  /** The number of unanswered messages to the member. */
   readonly inflight: number;
   /** True if the member has answered a message that was sent within the last election timeout. */
   readonly active: boolean;

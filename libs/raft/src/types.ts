@@ -54,6 +54,7 @@ export type Configuration = ConfigurationOf<MemberId>;
 
 /** The state of a witness object, as the witness store has reported it. */
 export type WitnessObjectState =
+  /** No half of the voters has claimed the object. */
   | { readonly kind: "open" }
   | { readonly kind: "claimed"; readonly half: readonly MemberId[] }
   | { readonly kind: "missing" }

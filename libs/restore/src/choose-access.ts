@@ -40,7 +40,7 @@ export class AccessChoiceError extends Error {
 }
 
 /**
- * Returns the users, roles and quotas of the backup that `usersFrom` selects. Returns `undefined` if no
+ * "Access" means the users, roles and quotas. Returns the users, roles and quotas of the backup that `usersFrom` selects. Returns `undefined` if no
  * choice is needed, because the restore yields the users, roles and quotas of the restore point anyway.
  *
  * @throws {AccessChoiceError}
@@ -65,11 +65,10 @@ export async function chooseAccess(
     earlier: surroundingBackups.earlier && (await readAccessOfBackup(surroundingBackups.earlier)),
     later: await readAccessOfBackup(surroundingBackups.later),
   };
-  // Without an earlier backup, compare with the empty state. Every change of the users is counted in the
-  // state, so an empty later state proves that there were never any users.
+  // Without an earlier backup, compare with the empty state. The state counts every change of the users, so if the later state is empty, there have never been any users.
   if (isDeepStrictEqual(accessBySide.earlier ?? NO_AUTH_OR_QUOTAS, accessBySide.later)) return undefined;
-  const chosen = usersFrom && accessBySide[usersFrom];
-  if (chosen !== undefined) return chosen;
+  const chosenAccess = usersFrom && accessBySide[usersFrom];
+  if (chosenAccess !== undefined) return chosenAccess;
   const choices = (["earlier", "later"] as const).flatMap((side) => {
     const backup = surroundingBackups[side];
     const access = accessBySide[side];

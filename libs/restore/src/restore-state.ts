@@ -31,6 +31,7 @@ export interface StateRestoreRequest {
   readonly directory: string;
   /** The full backup comes first. */
   readonly backups: readonly RestoredBackup[];
+  /** The store revision to restore. */
   readonly revision: number;
   /**
    * The hash to check the restored state against. The check is skipped unless this hash was taken at the
@@ -49,13 +50,11 @@ export interface StateRestoreRequest {
    * milliseconds at a time.
    */
   readonly sharesThread?: boolean;
+  /** Called after each chunk with the number of rows that have been read so far. */
   readonly progress?: (rows: number) => void;
 }
 
-/**
- * Raising the restored revision as requested would make it so high that the cluster could run out of
- * revisions.
- */
+/** The operator has asked to raise the restored revision so far that the cluster could run out of revisions. */
 export class RevisionLimitError extends Error {
   override readonly name = "RevisionLimitError";
   readonly code = "revision-limit";
@@ -83,13 +82,9 @@ export class HashMismatchError extends Error {
   }
 }
 
-/**
- * The number of rows that are hashed before yielding to the event loop: at most 1 MiB for rows of ordinary
- * size. Steps are short because the backup agent may be writing a segment of a continuous backup on the same
- * thread. That write takes dozens of event loop turns, and each turn waits for one step.
- */
+/** The number of rows that are hashed in one step, before yielding to the event loop: at most 1 MiB for rows of ordinary size. Steps are short because the backup agent may be writing a backup segment on the same thread. That write takes dozens of event loop turns, and each turn waits for one step. */
 const HASH_ROWS_PER_STEP = 250;
-/** The compaction work per step for a restore that has its thread to itself: 16 MiB at most. */
+/** How much history compaction runs before yielding to the event loop, if the restore has its thread to itself. One step covers 16 MiB at most. */
 const COMPACTION_WORK_PER_STEP = 4000;
 
 /**
@@ -111,9 +106,9 @@ export async function restoreState(
   await using storage = await openState(directory);
   const restorer = new StateRestorer({ target: revision, access: request.access }, { store: storage.store });
   await readBackups(restorer, request);
-  const isComparable = expected?.revision === revision;
-  const hash = await computeHashKv(restorer, isComparable ? expected.compactRevision : undefined);
-  if (isComparable && hash !== expected.hash) throw new HashMismatchError(hash, expected);
+  const hasExpectedHashAtRevision = expected?.revision === revision;
+  const hash = await computeHashKv(restorer, hasExpectedHashAtRevision ? expected.compactRevision : undefined);
+  if (hasExpectedHashAtRevision && hash !== expected.hash) throw new HashMismatchError(hash, expected);
   const finishSteps = restorer.finish(
     bootstrap,
     request.sharesThread === true ? undefined : COMPACTION_WORK_PER_STEP,
@@ -134,9 +129,9 @@ export async function readBackups(
         restorer.end();
         restorer.begin(kind);
       }
-      for (const section of decodeSnapshotRows(chunk)) {
-        restorer.rows(section);
-        rowCount += section.keys.length;
+      for (const columnRows of decodeSnapshotRows(chunk)) {
+        restorer.rows(columnRows);
+        rowCount += columnRows.keys.length;
       }
       progress?.(rowCount);
     }

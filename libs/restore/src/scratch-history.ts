@@ -39,10 +39,10 @@ export class ScratchHistory implements AsyncDisposable {
   /** @throws As `restoreState`. */
   static async open(request: Omit<ScratchHashRequest, "expected">): Promise<ScratchHistory> {
     await using resources = new AsyncDisposableStack();
-    const scratch = resources.use(
+    const temporaryDirectory = resources.use(
       await mkdtempDisposable(join(request.scratchDirectory, "quorate-scratch-")),
     );
-    const { store } = resources.use(await openState(scratch.path));
+    const { store } = resources.use(await openState(temporaryDirectory.path));
     const restorer = new StateRestorer({ target: request.revision }, { store });
     await readBackups(restorer, request);
     restorer.flush();
@@ -66,10 +66,10 @@ export class ScratchHistory implements AsyncDisposable {
     let reachedRevision = after;
     let scannedInBatch = { events: 0, bytes: 0 };
     const buildBatch = (): EventBatch => {
-      const previous = previousKeyValues(this.view, matchingEvents, after as Revision);
+      const previousVersions = previousKeyValues(this.view, matchingEvents, after as Revision);
       return {
         reachedRevision,
-        events: matchingEvents.map((event, index) => ({ event, previous: previous[index] })),
+        events: matchingEvents.map((event, index) => ({ event, previous: previousVersions[index] })),
       };
     };
     for (const event of readEvents(this.view, (after + 1) as Revision)) {

@@ -25,8 +25,8 @@ export async function hashInScratchDirectory({
   scratchDirectory,
   ...request
 }: ScratchHashRequest): Promise<number> {
-  await using scratch = await mkdtempDisposable(join(scratchDirectory, "quorate-scratch-"));
-  const directory = scratch.path;
+  await using temporaryDirectory = await mkdtempDisposable(join(scratchDirectory, "quorate-scratch-"));
+  const directory = temporaryDirectory.path;
   const { hash } = await restoreState({ ...request, directory, sharesThread: true });
   return hash;
 }
@@ -50,8 +50,8 @@ export async function* rangeInScratchDirectory(
   }: ScratchHashRequest & { readonly check?: (lookUp: KeyLookup) => void },
   { key, rangeEnd }: KeyRange,
 ): AsyncGenerator<readonly KeyValue[], void> {
-  await using scratch = await mkdtempDisposable(join(scratchDirectory, "quorate-scratch-"));
-  const directory = scratch.path;
+  await using temporaryDirectory = await mkdtempDisposable(join(scratchDirectory, "quorate-scratch-"));
+  const directory = temporaryDirectory.path;
   const { position } = await restoreState({ ...request, directory });
   await using storage = await openState(directory);
   const defaultRangeRequest = decodeRangeRequest(etcdserverpb.RangeRequest.encode({}).finish());
@@ -63,9 +63,9 @@ export async function* rangeInScratchDirectory(
     return slice;
   };
   check?.((lookedUpKey) => readSlice({ key: lookedUpKey }).response.kvs[0]);
-  for (let from: Uint8Array | undefined = key; from !== undefined;) {
-    const slice = readSlice({ key: from, rangeEnd });
+  for (let pageStartKey: Uint8Array | undefined = key; pageStartKey !== undefined;) {
+    const slice = readSlice({ key: pageStartKey, rangeEnd });
     yield slice.response.kvs;
-    from = slice.next;
+    pageStartKey = slice.next;
   }
 }

@@ -21,10 +21,7 @@ export interface ServiceBrokerOptions extends BrokerSettings {
   readonly cluster: string;
   /** Longest wait for a broker, in milliseconds; 0: one attempt. */
   readonly brokerWaitMs: number;
-  /**
-   * True if the broker is run by the member that this service belongs to. The service then uses only that
-   * broker, because the other members' brokers don't know its key.
-   */
+  /** True if this service is part of a member that runs its own broker. The service then uses only that broker, because the other members' brokers don't know the service's login key. */
   readonly hasOwnBroker?: boolean;
 }
 
@@ -77,7 +74,7 @@ export async function connectService(
   { service, role, member, purpose, scope, ...connection }: ServiceConnectionOptions,
   { logger, failed, directLink }: ServiceConnectionDependencies,
 ): Promise<Transport> {
-  const { login, ...access } = brokerAccess(options);
+  const { login, ...accessOptions } = brokerAccess(options);
   const user = { roles: [role], user: login, ...(member !== undefined && { member }) };
   const name = ["quorate", service, options.name, purpose].filter((part) => part !== undefined).join(" ");
   // Only connections that receive applications' requests need a memory limit. A raft-node's connections and
@@ -85,7 +82,7 @@ export async function connectService(
   const memory = role === "node" || purpose !== undefined ? undefined : processMemory();
   return connectWithRetry(
     {
-      ...access,
+      ...accessOptions,
       ...brokerUserOptions(parseClusterName(options.cluster), user),
       inboxTag: SERVICE_INBOX_TAG,
       onlyGivenServers: options.hasOwnBroker ?? false,

@@ -18,10 +18,7 @@ export interface PresenceDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
-  /**
-   * Returns how recent the last backups are. Only a backup agent sets this, so that the members know the age
-   * of the last backup even after the agent has exited.
-   */
+  /** Returns how recent the last backups are. Only a backup agent sets this. The result goes to the members, so that they know the age of the last backup even after the agent has exited. */
   readonly backups?: () => BackupRecency;
 }
 
@@ -30,18 +27,14 @@ const DISCOVERY_INTERVAL_MS = 60_000;
 /** A member that has sent no notice for this long is down or removed. */
 const FORGET_MEMBER_AFTER_MS = 3 * DISCOVERY_INTERVAL_MS;
 
-/**
- * Sends periodic heartbeats from a service that runs in its own process to all members. Disposing the result
- * announces a graceful shutdown. The members remember the heartbeats, so every gateway can report a service
- * that has died, even if a member on the same machine has died with it.
- */
+/** Sends periodic heartbeats to all members, for a service that runs in its own process. Disposing the result announces a graceful shutdown. All members remember the heartbeats. So every gateway can report that a service has died, even if a member on the same machine has died with it. */
 export function reportPresence(
   service: Pick<StatusReports["presence"], "kind" | "name" | "clientUrls">,
   { transport, subjects, clock, backups }: PresenceDependencies,
 ): Disposable {
   const senderId = randomBytes(8).toString("hex");
   const startedAt = clock.now();
-  const lastSeenAt = new Map<LeaderNotice["sender"], number>();
+  const lastNoticeTimeByMember = new Map<LeaderNotice["sender"], number>();
   let lastDiscoveryAt = -Infinity;
 
   const sendPresence = (members: Iterable<LeaderNotice["sender"]>, hasStopped = false): void =>
@@ -55,8 +48,7 @@ export function reportPresence(
         hasStopped,
         backups: backups?.(),
       } satisfies StatusReports["presence"]);
-      // A fan-out sends its heartbeat on the `feed` subject (over which it requests applied batches), because
-      // the brokers' permissions don't let it use the `status` subject.
+      // A fan-out sends its heartbeat on a member's `feed` subject, which it otherwise uses to request applied batches. The brokers' permissions don't let it use the `status` subject.
       const isFanout = service.kind === "fan-out";
       const payload = isFanout
         ? encodeFeedRequest({ events: false, ownSubject: "", presence: { sender: senderId, json } })
@@ -67,10 +59,10 @@ export function reportPresence(
 
   const heartbeat = (): void => {
     if (transport.status !== "connected") return;
-    sendPresence(lastSeenAt.keys());
-    for (const [member, seenAt] of lastSeenAt)
-      if (clock.now() - seenAt > FORGET_MEMBER_AFTER_MS) lastSeenAt.delete(member);
-    if (lastSeenAt.size > 0 && clock.now() - lastDiscoveryAt < DISCOVERY_INTERVAL_MS) return;
+    sendPresence(lastNoticeTimeByMember.keys());
+    for (const [member, seenAt] of lastNoticeTimeByMember)
+      if (clock.now() - seenAt > FORGET_MEMBER_AFTER_MS) lastNoticeTimeByMember.delete(member);
+    if (lastNoticeTimeByMember.size > 0 && clock.now() - lastDiscoveryAt < DISCOVERY_INTERVAL_MS) return;
     lastDiscoveryAt = clock.now();
     transport.publish(subjects.leader, EMPTY_BYTES);
   };
@@ -78,8 +70,8 @@ export function reportPresence(
   const noticeSubscription = transport.subscribe(subjects.leader, ({ payload }) => {
     const member = payload.length === 0 ? undefined : tryDecode(decodeLeaderNotice, payload)?.sender;
     if (member === undefined) return;
-    if (!lastSeenAt.has(member)) sendPresence([member]);
-    lastSeenAt.set(member, clock.now());
+    if (!lastNoticeTimeByMember.has(member)) sendPresence([member]);
+    lastNoticeTimeByMember.set(member, clock.now());
   });
   const timer = setAlignedInterval(clock, PRESENCE_INTERVAL_MS, heartbeat);
   heartbeat();
@@ -87,7 +79,7 @@ export function reportPresence(
     [Symbol.dispose]: () => {
       timer.cancel();
       noticeSubscription.unsubscribe();
-      sendPresence(lastSeenAt.keys(), true);
+      sendPresence(lastNoticeTimeByMember.keys(), true);
     },
   };
 }

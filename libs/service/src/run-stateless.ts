@@ -32,6 +32,7 @@ export const STATELESS_EXIT = {
 /** The options that every stateless service has. */
 export interface StatelessOptions extends LogSettings {
   readonly cluster: string;
+  /** The memory limit of the process, in bytes. */
   readonly memoryLimit?: number | undefined;
 }
 

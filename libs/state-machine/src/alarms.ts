@@ -14,7 +14,7 @@ import { rulesForVersion } from "./migrations/old-rules";
 const ALARM_KEY_PREFIX = utf8("alarm");
 const TYPE_OFFSET = ALARM_KEY_PREFIX.length;
 const MEMBER_OFFSET = TYPE_OFFSET + 1;
-const ROW_KEY_BYTES = MEMBER_OFFSET + 8;
+const ALARM_ROW_KEY_BYTES = MEMBER_OFFSET + 8;
 
 /**
  * The stored code of each alarm type. Members of different versions compare these codes, so never reuse or
@@ -92,16 +92,16 @@ export class Alarms {
   }
 
   /**
-   * Encodes the alarm changes from position `from` on, as input for the effect hash (the hash by which
+   * Encodes the alarm changes from position `firstChangeIndex` on, as input for the effect hash (the hash by which
    * members compare their applied changes).
    */
-  encodedChanges(from: number): Uint8Array {
-    const changes = this.#changes.slice(from);
+  encodedChanges(firstChangeIndex: number): Uint8Array {
+    const changes = this.#changes.slice(firstChangeIndex);
     if (changes.length === 0) return EMPTY_BYTES;
-    const bytes = new Uint8Array(changes.length * ROW_KEY_BYTES);
+    const bytes = new Uint8Array(changes.length * ALARM_ROW_KEY_BYTES);
     for (const [index, { action, alarm }] of changes.entries()) {
-      bytes.set(rowKey(alarm), index * ROW_KEY_BYTES);
-      bytes[index * ROW_KEY_BYTES] = action === "activate" ? 1 : 2;
+      bytes.set(rowKey(alarm), index * ALARM_ROW_KEY_BYTES);
+      bytes[index * ALARM_ROW_KEY_BYTES] = action === "activate" ? 1 : 2;
     }
     return bytes;
   }
@@ -116,12 +116,7 @@ export class Alarms {
   }
 }
 
-/**
- * True if every CORRUPT alarm names a known member, and the healthy members are still a majority. Corrupt
- * members are fenced and neither vote nor serve, so writes are as safe as if these members were down. An
- * alarm without a member id means that no majority agrees on the state. Removed members don't count. With a
- * witness, half of the voters is enough.
- */
+/** True if writes may go on despite CORRUPT alarms: every alarm names a known member, and the healthy voters are still a quorum. Corrupt members are fenced and neither vote nor serve, so writes are as safe as if these members were down. An alarm without a member id means that no majority agrees on the state. Alarms of removed members don't count. With a witness, half of the voters is enough. */
 function hasHealthyMajority(
   corruptAlarms: readonly Alarm[],
   { members, removed, configuration }: Membership,
@@ -157,7 +152,7 @@ function loadAlarms(view: StateView): Alarm[] {
 }
 
 function rowKey({ type, memberId }: Alarm): Uint8Array {
-  const key = new Uint8Array(ROW_KEY_BYTES);
+  const key = new Uint8Array(ALARM_ROW_KEY_BYTES);
   key.set(ALARM_KEY_PREFIX);
   key[TYPE_OFFSET] = TYPE_CODES[type];
   new DataView(key.buffer).setBigUint64(MEMBER_OFFSET, memberId);
@@ -165,7 +160,7 @@ function rowKey({ type, memberId }: Alarm): Uint8Array {
 }
 
 function decodeAlarmKey(key: Uint8Array): Alarm {
-  invariant(key.length === ROW_KEY_BYTES, "the key of an alarm has a fixed size", { length: key.length });
+  invariant(key.length === ALARM_ROW_KEY_BYTES, "the key of an alarm has a fixed size", { length: key.length });
   const code = key[TYPE_OFFSET];
   const type = (Object.keys(TYPE_CODES) as AlarmType[]).find((name) => TYPE_CODES[name] === code);
   invariant(type !== undefined, "an alarm is of a known type", { code });

@@ -21,38 +21,38 @@ const AUTH_ROW_KEY = utf8("auth");
 
 /** The users and roles. They are replicated state and changed only by commands. */
 export class AuthStore {
-  #access: AccessControl;
+  #accessControl: AccessControl;
   /** The encoded state, if it has changed in the current batch. */
   #pendingRow: Uint8Array | undefined;
 
   /** @throws {UnsupportedVersionError} A newer build wrote the row. */
   constructor(view: StateView) {
-    this.#access = new AccessControl(loadAuth(view));
+    this.#accessControl = new AccessControl(loadAuth(view));
   }
 
   get access(): AccessControl {
-    return this.#access;
+    return this.#accessControl;
   }
 
   get state(): AuthState {
-    return this.#access.state;
+    return this.#accessControl.state;
   }
 
   change(command: AuthCommand): AuthError | undefined {
     const stateOrError = changeAuth(this.state, command);
     if ("code" in stateOrError) return stateOrError;
     if (stateOrError === this.state) return undefined;
-    this.#access = new AccessControl(stateOrError);
+    this.#accessControl = new AccessControl(stateOrError);
     this.#pendingRow = encodeAuth(stateOrError);
     return undefined;
   }
 
   /**
-   * Returns the encoded state for the effect hash if it has changed since `before`, and otherwise empty
+   * Returns the encoded state for the effect hash if it has changed since `earlierState`, and otherwise empty
    * bytes.
    */
-  encodedSince(before: AuthState): Uint8Array {
-    return before === this.state ? EMPTY_BYTES : this.#pendingRow!;
+  encodedSince(earlierState: AuthState): Uint8Array {
+    return earlierState === this.state ? EMPTY_BYTES : this.#pendingRow!;
   }
 
   /** Puts the state into `batch` if it has changed. */

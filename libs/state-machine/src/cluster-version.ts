@@ -30,11 +30,11 @@ export function assertApplicable(clusterVersion: number, clusterVersionMax: numb
   );
 }
 
-/** @throws {UnsupportedVersionError} A newer build wrote `subject` in a format that this one can't read. */
-export function assertKnownFormat(subject: string, format: number, formatMax: number): void {
+/** @throws {UnsupportedVersionError} A newer build wrote the data in a format that this one can't read. */
+export function assertKnownFormat(dataDescription: string, format: number, formatMax: number): void {
   if (format <= formatMax) return;
   throw new UnsupportedVersionError(
-    `A newer build wrote ${subject} in format ${format}; this one reads up to format ${formatMax}. Nothing was changed. ` +
+    `A newer build wrote ${dataDescription} in format ${format}; this one reads up to format ${formatMax}. Nothing was changed. ` +
       "Start the build that wrote it, or a newer one",
   );
 }

@@ -90,10 +90,7 @@ export const COLUMN_USES = {
   },
 } as const satisfies { readonly [column in StateColumn]: ColumnUse };
 
-/**
- * The rows of the column family `meta`, by key prefix. A "cluster" row is the same on all members. A "member"
- * row may differ between members with the same state, so backups neither compare it nor carry it forward.
- */
+/** The kinds of rows in the column family `meta`, by key prefix. A "cluster" row is the same on all members. A "member" row may differ between members that have the same state. So backups don't compare such rows, and don't carry them forward. */
 export const META_ROWS = {
   format: "cluster",
   applied: "cluster",
@@ -109,8 +106,8 @@ export type MetaRow = keyof typeof META_ROWS;
 
 /** Returns the kind of a row of `meta`, or `undefined` if {@link META_ROWS} doesn't list it. */
 export function metaRowKind(key: Uint8Array): MetaRow | undefined {
-  const text = binaryString(key);
-  return (Object.keys(META_ROWS) as MetaRow[]).find((rowPrefix) => text.startsWith(rowPrefix));
+  const keyText = binaryString(key);
+  return (Object.keys(META_ROWS) as MetaRow[]).find((rowPrefix) => keyText.startsWith(rowPrefix));
 }
 
 export function isMemberLocalRow(column: StateColumn, key: Uint8Array): boolean {
@@ -118,10 +115,7 @@ export function isMemberLocalRow(column: StateColumn, key: Uint8Array): boolean 
   return rowKind !== undefined && META_ROWS[rowKind] === "member";
 }
 
-/**
- * The columns that are exported. A `switch` over them that ends with `assertNever` doesn't compile if a
- * column is missing.
- */
+/** The columns that an export contains. The type lets the compiler check that a `switch` handles each of them. */
 export type ExportedColumn = {
   [column in StateColumn]: (typeof COLUMN_USES)[column]["isExported"] extends true ? column : never;
 }[StateColumn];

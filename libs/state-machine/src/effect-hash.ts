@@ -12,17 +12,15 @@ export interface EntryEffects {
   readonly revision: Revision;
   readonly compactRevision: Revision;
   readonly outcomes: readonly CommandOutcome[];
-  /**
-   * The checksum of the entry's first events, if the entry was applied in several steps and earlier steps
-   * have already written those events.
-   */
+  /** A large entry is applied in several steps. This is the checksum of the events that its earlier steps have already written, and that are no longer in memory. */
   readonly writtenEvents?: Checksum | undefined;
   /** The encoded events of the entry, after `writtenEvents`. */
   readonly events: Uint8Array;
-  /** The encoded changes of leases and of alarms. */
+  /** The encoded changes of leases. */
   readonly leases: Uint8Array;
   /** The encoded membership, if it changed. */
   readonly membership: Uint8Array;
+  /** The encoded changes of alarms. */
   readonly alarms: Uint8Array;
   /** All users and roles, if they changed. */
   readonly auth: Uint8Array;
@@ -41,7 +39,9 @@ export function extendChecksum(previousChecksum: Checksum | undefined, bytes: Ui
   };
 }
 
+/** The hashed bytes of an entry begin with three 8-byte numbers: index, revision and compact revision. */
 const HEADER_BYTES = 24;
+/** Reusable memory for the bytes that are hashed first: those three numbers, and one byte for each command's outcome. */
 const FRAME_SCRATCH = new ScratchMemory();
 
 /**
@@ -51,13 +51,13 @@ const FRAME_SCRATCH = new ScratchMemory();
  */
 export function chainEffects(previousHash: number, effects: EntryEffects): number {
   const { outcomes } = effects;
-  const frame = FRAME_SCRATCH.allocate(HEADER_BYTES + outcomes.length);
-  writeUint64(frame, 0, effects.index);
-  writeUint64(frame, 8, effects.revision);
-  writeUint64(frame, 16, effects.compactRevision + 1);
+  const headerAndOutcomes = FRAME_SCRATCH.allocate(HEADER_BYTES + outcomes.length);
+  writeUint64(headerAndOutcomes, 0, effects.index);
+  writeUint64(headerAndOutcomes, 8, effects.revision);
+  writeUint64(headerAndOutcomes, 16, effects.compactRevision + 1);
   for (let index = 0; index < outcomes.length; index += 1)
-    frame[HEADER_BYTES + index] = outcomeCode(outcomes[index]!);
-  let hash = crc32(frame, previousHash);
+    headerAndOutcomes[HEADER_BYTES + index] = outcomeCode(outcomes[index]!);
+  let hash = crc32(headerAndOutcomes, previousHash);
   hash = chainChecksum(effects.writtenEvents, hash);
   hash = chainBytes(effects.events, hash);
   hash = chainBytes(effects.leases, hash);

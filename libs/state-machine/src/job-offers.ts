@@ -34,18 +34,19 @@ export const OFFER_TTL_MS = 2000;
  * grow with the number of workers.
  */
 export const RESCAN_INTERVAL_MS = 100;
-/**
- * The memory limits of the in-memory tables: one for the job offers, and one for each other table. Above its
- * limit, a table evicts its oldest entries.
- */
+/** The memory limits of the maps in `JobOffers`. `offers` limits the map of offered jobs. `others` limits each of the other two: the workers' last offers, and the queues' cursors. Above its limit, a map evicts its oldest entries. */
 const TABLE_BYTES_MAX = { offers: 4 * 1024 * 1024, others: 512 * 1024 };
 /** The bytes that a table entry uses in addition to its key. */
 const ENTRY_OVERHEAD_BYTES = 160;
 
 export interface JobRequest {
+  /** The id of the worker that asks for jobs. */
   readonly worker: string;
+  /** True if the search must start at the front of the queue, not where the last search stopped. */
   readonly fromFront: boolean;
+  /** Jobs whose key has this value are skipped. An empty string skips none. */
   readonly withoutValue: string;
+  /** True if the worker wants no jobs, and only releases those that it was offered. */
   readonly isLeaving: boolean;
 }
 
@@ -53,7 +54,8 @@ export type OfferingStore = Pick<StateMachine, "read" | "mayReadAndWrite" | "pos
 type RangeRead = Extract<ReadCommand, { readonly kind: "slice" }>;
 
 /** The group of jobs that one response has offered to a worker. */
-interface OfferRound {
+interface OfferGroup {
+  /** True once the worker has sent its next request, which releases the group's jobs. */
   isOver: boolean;
   /** The key of the last job in the group. */
   readonly lastKey: string | undefined;
@@ -65,7 +67,7 @@ interface Offer {
    * revision.
    */
   readonly revision: number;
-  round: OfferRound;
+  round: OfferGroup;
 }
 
 /** Where the last search in a queue has stopped. */
@@ -79,13 +81,14 @@ interface SearchResult {
   readonly jobs: KeyValue[];
   /** True if the search has skipped a job that is offered to another worker. */
   readonly hasSkippedOffered: boolean;
+  /** The key at which the next search continues. */
   readonly stoppedAt: Uint8Array;
 }
 
 export class JobOffers {
   readonly #offers = new ExpiringMap<Offer>(TABLE_BYTES_MAX.offers);
   /** The most recent group of offers of each worker. */
-  readonly #lastRoundByWorker = new ExpiringMap<OfferRound>(TABLE_BYTES_MAX.others);
+  readonly #lastOfferGroupByWorker = new ExpiringMap<OfferGroup>(TABLE_BYTES_MAX.others);
   readonly #cursors = new ExpiringMap<QueueCursor>(TABLE_BYTES_MAX.others);
 
   /**
@@ -105,29 +108,29 @@ export class JobOffers {
     }: { readonly store: OfferingStore; readonly budget: RangeBudget; readonly now: number },
   ): ReadOutcome | undefined {
     const { request, caller } = read;
-    if (!isPlainPage(request) || isSpent(budget) || !store.mayReadAndWrite(caller, request)) return undefined;
-    for (const table of [this.#offers, this.#lastRoundByWorker, this.#cursors]) table.evict(now);
+    if (!isPlainLimitedRange(request) || isSpent(budget) || !store.mayReadAndWrite(caller, request)) return undefined;
+    for (const table of [this.#offers, this.#lastOfferGroupByWorker, this.#cursors]) table.evict(now);
     // The queue's id includes the whole key range, because a cursor must lie in the range for which the
     // caller's permission was checked.
     const queueId = `${request.key.length} ${binaryString(request.key)}${binaryString(request.rangeEnd!)}`;
     const workerId = `${queueId} ${jobRequest.worker}`;
-    const previousRound = this.#lastRoundByWorker.get(workerId);
-    if (previousRound !== undefined) previousRound.isOver = true;
+    const previousOfferGroup = this.#lastOfferGroupByWorker.get(workerId);
+    if (previousOfferGroup !== undefined) previousOfferGroup.isOver = true;
     // The worker has not claimed all jobs of its previous offer, for example because its request was retried.
     // These jobs lie before the cursor, so the cursor is reset.
-    if (previousRound?.lastKey !== undefined && isJobReady(previousRound.lastKey, read, store))
+    if (previousOfferGroup?.lastKey !== undefined && isJobReady(previousOfferGroup.lastKey, read, store))
       this.#cursors.delete(queueId);
     const response = { revision: store.position.revision, kvs: [], more: false, count: 0 };
     if (jobRequest.isLeaving) return { ok: true, kind: "range", response };
 
-    const search = (from: Uint8Array): SearchResult =>
+    const searchFrom = (from: Uint8Array): SearchResult =>
       this.#search({ ...read, request: { ...request, key: from } }, jobRequest, store, budget);
     const cursor = jobRequest.fromFront ? undefined : this.#cursors.get(queueId);
     let lastRescanAt = cursor?.lastRescanAt ?? -Infinity;
     let result =
-      now < lastRescanAt + RESCAN_INTERVAL_MS ? search(binaryStringToBytes(cursor!.key)) : undefined;
+      now < lastRescanAt + RESCAN_INTERVAL_MS ? searchFrom(binaryStringToBytes(cursor!.key)) : undefined;
     if (result === undefined || (result.jobs.length < request.limit && !isSpent(budget))) {
-      result = search(request.key);
+      result = searchFrom(request.key);
       lastRescanAt = now;
     }
     this.#cursors.set(
@@ -136,7 +139,7 @@ export class JobOffers {
       now,
       result.stoppedAt.length,
     );
-    this.#beginRound(workerId, result.jobs, now);
+    this.#recordOfferGroup(workerId, result.jobs, now);
     return {
       ok: true,
       kind: "range",
@@ -144,10 +147,10 @@ export class JobOffers {
     };
   }
 
-  #beginRound(worker: string, jobs: readonly KeyValue[], now: number): void {
+  #recordOfferGroup(worker: string, jobs: readonly KeyValue[], now: number): void {
     const lastKey = jobs.at(-1)?.key;
     const round = { isOver: false, lastKey: lastKey && binaryString(lastKey) };
-    this.#lastRoundByWorker.set(worker, round, now, lastKey?.length);
+    this.#lastOfferGroupByWorker.set(worker, round, now, lastKey?.length);
     for (const job of jobs) this.#offer(job, round, now);
   }
 
@@ -160,22 +163,22 @@ export class JobOffers {
     for (let pageRows = limit; !isSpent(budget); pageRows *= 2) {
       // The row budget equals the request's limit, so the read stops there and doesn't count the rest of the
       // range.
-      const rows = Math.min(pageRows, budget.rows);
-      const pageBudget = { bytes: budget.bytes, rows };
-      const request = { ...read.request, key: from, limit: rows };
+      const rowLimit = Math.min(pageRows, budget.rows);
+      const pageBudget = { bytes: budget.bytes, rows: rowLimit };
+      const request = { ...read.request, key: from, limit: rowLimit };
       if (isEmptyRange(request)) break; // an empty range would fail the permission check
       // The jobs of earlier pages stay valid, because nothing is applied during a search.
       const outcome = store.read({ ...read, request }, pageBudget);
       invariant(outcome.ok && outcome.kind === "range", "a permitted range of current keys is answered");
       budget.bytes = pageBudget.bytes;
-      budget.rows -= rows - pageBudget.rows;
+      budget.rows -= rowLimit - pageBudget.rows;
       for (const job of outcome.response.kvs) {
         if (this.#isOffered(job)) hasSkippedOffered = true;
         else if (excludedValue.length === 0 || !equalBytes(job.value, excludedValue)) jobs.push(job);
         if (jobs.length === limit) return { jobs, hasSkippedOffered, stoppedAt: successorOf(job.key) };
       }
-      const last = outcome.response.kvs.at(-1);
-      if (last !== undefined) from = successorOf(last.key);
+      const lastJobInPage = outcome.response.kvs.at(-1);
+      if (lastJobInPage !== undefined) from = successorOf(lastJobInPage.key);
       if (outcome.next === undefined) break;
     }
     return { jobs, hasSkippedOffered, stoppedAt: from };
@@ -190,7 +193,7 @@ export class JobOffers {
    * Records that a job is offered. A job that is offered again keeps its expiry time. Otherwise a worker that
    * polls but never claims could withhold the job from other workers.
    */
-  #offer({ key, modRevision }: KeyValue, round: OfferRound, now: number): void {
+  #offer({ key, modRevision }: KeyValue, round: OfferGroup, now: number): void {
     const jobKey = binaryString(key);
     const existingOffer = this.#offers.get(jobKey);
     if (existingOffer?.revision === modRevision) existingOffer.round = round;
@@ -208,7 +211,7 @@ function isJobReady(key: string, read: RangeRead, store: OfferingStore): boolean
  * Whether a request simply asks for the first keys of a range at the current revision, without sorting or
  * filters.
  */
-function isPlainPage(request: RangeRequest): boolean {
+function isPlainLimitedRange(request: RangeRequest): boolean {
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision, revision } = request;
   return (
     request.limit > 0 &&
@@ -229,31 +232,31 @@ class ExpiringMap<Value> {
     string,
     { readonly value: Value; readonly expiresAt: number; readonly bytes: number }
   >();
-  #bytes = 0;
+  #totalBytes = 0;
 
   constructor(private readonly bytesMax: number) {}
 
-  get(name: string): Value | undefined {
-    return this.#entries.get(name)?.value;
+  get(key: string): Value | undefined {
+    return this.#entries.get(key)?.value;
   }
 
   /** @param valueBytes The memory of the value, if that may be large. */
-  set(name: string, value: Value, now: number, valueBytes = 0): void {
-    const bytes = ENTRY_OVERHEAD_BYTES + name.length + valueBytes;
-    this.delete(name);
-    this.#bytes += bytes;
-    this.#entries.set(name, { value, expiresAt: now + OFFER_TTL_MS, bytes });
+  set(key: string, value: Value, now: number, valueBytes = 0): void {
+    const bytes = ENTRY_OVERHEAD_BYTES + key.length + valueBytes;
+    this.delete(key);
+    this.#totalBytes += bytes;
+    this.#entries.set(key, { value, expiresAt: now + OFFER_TTL_MS, bytes });
   }
 
-  delete(name: string): void {
-    this.#bytes -= this.#entries.get(name)?.bytes ?? 0;
-    this.#entries.delete(name);
+  delete(key: string): void {
+    this.#totalBytes -= this.#entries.get(key)?.bytes ?? 0;
+    this.#entries.delete(key);
   }
 
   evict(now: number): void {
-    for (const [name, { expiresAt }] of this.#entries) {
-      if (expiresAt > now && this.#bytes <= this.bytesMax) return;
-      this.delete(name);
+    for (const [key, { expiresAt }] of this.#entries) {
+      if (expiresAt > now && this.#totalBytes <= this.bytesMax) return;
+      this.delete(key);
     }
   }
 }

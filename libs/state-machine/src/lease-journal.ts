@@ -4,10 +4,7 @@ import type { StateView } from "./columns";
 import { tryDecodeLeaseRow, recordKey } from "./lease-rows";
 import type { LeaseChange } from "./types";
 
-/**
- * The name of a pseudo column family that replaces `lease` in continuous backups. It holds only the records
- * of the leases that have changed. A lease that has ended has an empty value.
- */
+/** Backup segments store lease changes under this pseudo column name, in place of the column family `lease`. It holds only the records of the leases that have changed. A lease that has ended has an empty value. */
 export const CHANGED_LEASES = "changed-leases";
 
 export interface ChangedLeases {
@@ -57,10 +54,7 @@ export class LeaseJournal {
   }
 }
 
-/**
- * True if these rows of {@link CHANGED_LEASES} include a grant or the end of a lease, and not only
- * checkpoints, which an idle cluster writes too.
- */
+/** True if these rows of {@link CHANGED_LEASES} show that a lease was granted after the log index `afterIndex`, or has ended. Checkpoints of the remaining TTL don't count, because an idle cluster writes them too. */
 export function grantsOrEndsLease({ keys, values }: ChangedLeases, afterIndex: number): boolean {
   return values.some(
     (value, index) => value.length === 0 || tryDecodeLeaseRow(keys[index]!, value)!.sequence > afterIndex,

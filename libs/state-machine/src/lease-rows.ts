@@ -13,6 +13,7 @@ import { keyFromBinaryString } from "@quorate/mvcc";
 const RECORD_TAG = 1;
 const ATTACHMENT_TAG = 2;
 const ID_BYTES = 8;
+/** Where the user key begins in a row key: after the tag and the lease id. */
 const KEY_OFFSET = 1 + ID_BYTES;
 const RECORD_BYTES = 24;
 
@@ -21,10 +22,10 @@ export const LEASE_BYTES = KEY_OFFSET + RECORD_BYTES;
 /** The stored size of the row that attaches a key to a lease, without the user key. */
 export const ATTACHMENT_BYTES = KEY_OFFSET;
 
-/** The range of all lease records. */
+/** The range of row keys that holds all lease records. */
 export const ALL_RECORDS = { from: Uint8Array.of(RECORD_TAG), to: Uint8Array.of(RECORD_TAG + 1) } as const;
 
-/** The range of all attached keys. */
+/** The range of row keys that holds all attachments of keys to leases. */
 export const ALL_ATTACHMENTS = {
   from: Uint8Array.of(ATTACHMENT_TAG),
   to: Uint8Array.of(ATTACHMENT_TAG + 1),

@@ -14,8 +14,7 @@ import type { LeaseChange } from "./types";
 import type { StateBatch, StateView } from "./columns";
 
 /**
- * The leases during one apply batch: those in the store with the changes of the batch. A lease is read when a
- * command names it, so the number of leases doesn't slow down opening a store.
+ * The leases during one apply batch: the stored leases, overlaid with the batch's changes. A lease is read only when a command names it, so the number of leases doesn't slow down opening a store.
  *
  * Nothing is written before `flush`.
  */
@@ -34,7 +33,7 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
   /** The lease whose keys are being deleted. */
   #endingLeaseId = NO_LEASE;
   readonly #changes: LeaseChange[] = [];
-  #growthBytes = 0;
+  #storeGrowthBytes = 0;
 
   constructor(view: StateView) {
     this.#view = view;
@@ -61,7 +60,7 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
   *keysOf(id: LeaseId): Generator<Uint8Array, void, void> {
     const attachmentChanges = this.#attachments.get(id);
     for (const page of this.#storedKeyPages(id))
-      yield* keysFromBinaryStrings(page.filter((name) => attachmentChanges?.has(name) !== true));
+      yield* keysFromBinaryStrings(page.filter((binaryKey) => attachmentChanges?.has(binaryKey) !== true));
     yield* keysFromBinaryStrings(withAttachmentChanges([], attachmentChanges));
   }
 
@@ -89,19 +88,19 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
   /** Creates a lease. No lease with this id may exist. */
   grant(id: LeaseId, ttlSeconds: number, sequence: number): void {
     this.#set(id, { id, ttlSeconds, sequence, remainingSeconds: 0 });
-    this.#growthBytes += LEASE_BYTES;
+    this.#storeGrowthBytes += LEASE_BYTES;
     this.#changes.push({ kind: "granted", id, ttlSeconds, sequence });
   }
 
   /**
    * Ends a lease. Its keys must already be deleted.
    *
-   * @param expiredAt See {@link LeaseChange}.
+   * @param expiredAt The store revision at which the lease expired. Missing if it was revoked.
    */
   end({ id, sequence }: LeaseRecord, expiredAt?: Revision): void {
     this.#endingLeaseId = NO_LEASE;
     this.#set(id, undefined);
-    this.#growthBytes -= LEASE_BYTES;
+    this.#storeGrowthBytes -= LEASE_BYTES;
     this.#changes.push({ kind: "ended", id, sequence, ...(expiredAt !== undefined && { expiredAt }) });
   }
 
@@ -111,20 +110,20 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
     this.#changes.push({ kind: "checkpointed", id, sequence, remainingSeconds });
   }
 
-  onLeaseChange(key: Uint8Array, from: LeaseId, to: LeaseId): void {
-    const bytes = ATTACHMENT_BYTES + key.length;
-    if (from !== NO_LEASE && from === this.#endingLeaseId) {
-      this.#growthBytes -= bytes;
+  onLeaseChange(key: Uint8Array, oldLeaseId: LeaseId, newLeaseId: LeaseId): void {
+    const attachmentBytes = ATTACHMENT_BYTES + key.length;
+    if (oldLeaseId !== NO_LEASE && oldLeaseId === this.#endingLeaseId) {
+      this.#storeGrowthBytes -= attachmentBytes;
       return;
     }
     const binaryKey = binaryString(key);
-    if (from !== NO_LEASE) {
-      this.#attachmentChanges(from).set(binaryKey, false);
-      this.#growthBytes -= bytes;
+    if (oldLeaseId !== NO_LEASE) {
+      this.#attachmentChanges(oldLeaseId).set(binaryKey, false);
+      this.#storeGrowthBytes -= attachmentBytes;
     }
-    if (to !== NO_LEASE) {
-      this.#attachmentChanges(to).set(binaryKey, true);
-      this.#growthBytes += bytes;
+    if (newLeaseId !== NO_LEASE) {
+      this.#attachmentChanges(newLeaseId).set(binaryKey, true);
+      this.#storeGrowthBytes += attachmentBytes;
     }
   }
 
@@ -152,8 +151,8 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
         else batch.del("lease", rowKey);
       }
     }
-    const growth = this.#growthBytes;
-    this.#growthBytes = 0;
+    const growth = this.#storeGrowthBytes;
+    this.#storeGrowthBytes = 0;
     for (const pendingChanges of [this.#endedAttachments, this.#changedLeaseIds, this.#attachments])
       if (pendingChanges.size > 0) pendingChanges.clear();
     return growth;
@@ -187,10 +186,10 @@ function withAttachmentChanges(
   return [...keySet].sort((a, b) => (a < b ? -1 : 1));
 }
 
-/** Removes the keys up to `last` from `attachmentChanges`, and returns them. */
-function takeUpTo(attachmentChanges: Map<string, boolean>, last: string): ReadonlyMap<string, boolean> {
-  const removedChanges = new Map([...attachmentChanges].filter(([name]) => name <= last));
-  for (const name of removedChanges.keys()) attachmentChanges.delete(name);
+/** Removes the changes of all keys up to `lastKey` from `attachmentChanges`, and returns them. */
+function takeUpTo(attachmentChanges: Map<string, boolean>, lastKey: string): ReadonlyMap<string, boolean> {
+  const removedChanges = new Map([...attachmentChanges].filter(([binaryKey]) => binaryKey <= lastKey));
+  for (const binaryKey of removedChanges.keys()) attachmentChanges.delete(binaryKey);
   return removedChanges;
 }
 

@@ -20,7 +20,7 @@ export function storedLeases(view: StateView): LeaseRecord[] {
  */
 const SMALL_LEASE_KEYS_MAX = 100;
 
-/** The maximum number of a lease's keys that one call reads. */
+/** The maximum number of a lease's keys in one page that is read from the store. */
 const READ_KEYS_MAX = 1000;
 
 /** The keys attached to one lease, ascending. O(keys of the lease). */
@@ -70,7 +70,7 @@ export function scanLeaseKeys(view: StateView, id: LeaseId): Iterable<readonly U
 
 export function keysFromBinaryStrings(binaryKeys: readonly string[]): Uint8Array[] {
   const memory = binaryKeys.length > SMALL_LEASE_KEYS_MAX ? new ByteArena() : UNPOOLED_ALLOCATOR;
-  return binaryKeys.map((name) => keyFromBinaryString(name, memory));
+  return binaryKeys.map((binaryKey) => keyFromBinaryString(binaryKey, memory));
 }
 
 /** Yields the keys of a lease as binary strings, in non-empty pages. No scan stays open between two pages. */
@@ -93,13 +93,13 @@ function firstPage(
   prefix: Uint8Array,
   to: Uint8Array | undefined,
 ): Omit<NamedRows, "values"> {
-  const names: string[] = [];
+  const binaryKeys: string[] = [];
   using rows = view.scan("lease", prefix, to, { keysOnly: true });
-  for (let bytes = 0; names.length < SMALL_LEASE_KEYS_MAX && bytes < CHUNK_LIMITS.bytes;) {
+  for (let bytes = 0; binaryKeys.length < SMALL_LEASE_KEYS_MAX && bytes < CHUNK_LIMITS.bytes;) {
     const row = rows.next();
-    if (row === undefined) return { names, isLast: true };
-    names.push(binaryString(row.key.subarray(prefix.length)));
+    if (row === undefined) return { names: binaryKeys, isLast: true };
+    binaryKeys.push(binaryString(row.key.subarray(prefix.length)));
     bytes += row.key.length;
   }
-  return { names, isLast: false };
+  return { names: binaryKeys, isLast: false };
 }

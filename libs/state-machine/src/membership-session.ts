@@ -9,7 +9,7 @@ import { encodeMembership, storeMembership } from "./membership/membership-row";
 /** The membership during one apply batch. */
 export class MembershipSession {
   #membership: Membership;
-  #hadCommand = false;
+  #mustReportToRaft = false;
   #changedInBatch = false;
   #changedInEntry = false;
 
@@ -29,11 +29,11 @@ export class MembershipSession {
    * refused.
    */
   get reported(): Membership | undefined {
-    return this.#hadCommand ? this.#membership : undefined;
+    return this.#mustReportToRaft ? this.#membership : undefined;
   }
 
   run(request: MembershipRequest): CommandOutcome {
-    this.#hadCommand = true;
+    this.#mustReportToRaft = true;
     const result = changeMembership(this.#membership, request, this.clusterVersionMax);
     if (!result.ok) return result;
     if (result.membership !== this.#membership) {
@@ -49,13 +49,10 @@ export class MembershipSession {
     this.#membership = { ...this.#membership, isUnused: undefined };
     this.#changedInEntry = true;
     this.#changedInBatch = true;
-    this.#hadCommand = true;
+    this.#mustReportToRaft = true;
   }
 
-  /**
-   * Returns the encoded membership as input for the effect hash, if the current entry has changed the
-   * membership. The encoding omits `jumpAbove`, the only field in which members may differ.
-   */
+  /** Returns the encoded membership as input for the effect hash, if the current entry has changed the membership. The encoding omits `jumpAbove` (the floor of a pending revision jump), because it is the only field in which members may differ. */
   takeEffects(): Uint8Array {
     const changed = this.#changedInEntry;
     this.#changedInEntry = false;

@@ -33,18 +33,15 @@ import type { StateBatch, StateView } from "./columns";
  */
 export const STATE_FORMAT = 4;
 
-/**
- * The format version that is stored while a large entry is written in several batches (steps). Older builds,
- * which can't undo these steps, don't know this version and so refuse the store.
- */
+/** The format version that is stored temporarily while a large entry is written in several RocksDB batches. After a crash, those batches must be undone. Older builds can't undo them, and this unknown version makes them refuse the store. */
 export const UNFINISHED_FORMAT = 1001;
 
 const FORMAT_KEY = utf8("format");
 const APPLIED_KEY = utf8("applied");
 const COMPACTION_KEY = utf8("compaction");
 const SIZE_KEY = utf8("size");
-const SIZE_BYTES = 8;
-const APPLIED_BYTES = 36;
+const SIZE_ROW_BYTES = 8;
+const APPLIED_ROW_BYTES = 36;
 const COMPACTION_HEADER_BYTES = 20;
 /**
  * A reusable buffer for the rows that every batch writes. Reuse is safe, because a batch copies each row at
@@ -52,7 +49,7 @@ const COMPACTION_HEADER_BYTES = 20;
  */
 const ROW_SCRATCH = new ScratchMemory();
 
-/** The position of an empty store. */
+/** The applied position (log index, term, revisions and effect hash) of an empty store. */
 const INITIAL_POSITION: AppliedPosition = {
   index: 0,
   term: 0,
@@ -82,7 +79,7 @@ export function storeFormat(batch: StateBatch, format: number): void {
 export function loadPosition(view: Pick<StateView, "get">): AppliedPosition {
   const row = view.get("meta", APPLIED_KEY);
   if (row === undefined) return INITIAL_POSITION;
-  invariant(row.length === APPLIED_BYTES, "the applied position has a fixed size", { length: row.length });
+  invariant(row.length === APPLIED_ROW_BYTES, "the applied position has a fixed size", { length: row.length });
   return {
     index: readUint64(row, 0),
     term: readUint64(row, 8),
@@ -98,7 +95,7 @@ export function compactRevisionBytes(appliedRow: Uint8Array): Uint8Array {
 }
 
 export function storePosition(batch: StateBatch, position: AppliedPosition): void {
-  const row = ROW_SCRATCH.allocate(APPLIED_BYTES);
+  const row = ROW_SCRATCH.allocate(APPLIED_ROW_BYTES);
   writeUint64(row, 0, position.index);
   writeUint64(row, 8, position.term);
   writeUint64(row, 16, position.revision);
@@ -110,13 +107,13 @@ export function storePosition(batch: StateBatch, position: AppliedPosition): voi
 export function loadStoredBytes(view: StateView): number {
   const row = view.get("meta", SIZE_KEY);
   if (row === undefined) return 0;
-  invariant(row.length === SIZE_BYTES, "the size of the store has a fixed size", { length: row.length });
+  invariant(row.length === SIZE_ROW_BYTES, "the size of the store has a fixed size", { length: row.length });
   return readUint64(row, 0);
 }
 
 export function storeStoredBytes(batch: StateBatch, bytes: number): void {
   invariant(bytes >= 0, "a store is never smaller than empty", { bytes });
-  const row = ROW_SCRATCH.allocate(SIZE_BYTES);
+  const row = ROW_SCRATCH.allocate(SIZE_ROW_BYTES);
   writeUint64(row, 0, bytes);
   batch.put("meta", SIZE_KEY, row);
 }

@@ -24,14 +24,14 @@ export function collectPointKeys(
   for (let index = from; index < end; index += 1) {
     const { length: keyCountBeforeEntry } = keys;
     for (const command of entries[index]!.commands)
-      if (isOperation(command)) collectOperationKeys(keys, command);
+      if (isKeyValueOperation(command)) collectOperationKeys(keys, command);
     if (keys.length > PREFETCH_KEYS_MAX && index > from)
       return { keys: keys.slice(0, keyCountBeforeEntry), to: index };
   }
   return { keys, to: end };
 }
 
-function isOperation(command: Command): command is Extract<Command, RequestOp> {
+function isKeyValueOperation(command: Command): command is Extract<Command, RequestOp> {
   return command.kind === "put" || command.kind === "delete-range" || command.kind === "txn";
 }
 

@@ -1,8 +1,9 @@
 import type { AnyNestedObject, IMethod, INamespace, IService, IType } from "protobufjs/light";
 import { etcdserverpb, grpc, quorate, v3electionpb, v3lockpb } from "../encoding/messages";
 
-// Every gateway calls these functions at its start. They read the plain JSON description of the protos,
-// because reflection would take a megabyte.
+// The functions of this file look up services and messages in the protos.
+// Every gateway calls them at its start.
+// They read the plain JSON description of the protos, because reflection would take a megabyte.
 
 // `require` and not `import`: the file lies outside of `src`, and bundlers inline it either way.
 // eslint-disable-next-line @typescript-eslint/no-require-imports
@@ -82,8 +83,8 @@ export interface MessageClass {
  */
 export function messageClassOf(fullName: string): MessageClass {
   const packages = { etcdserverpb, grpc, quorate, v3electionpb, v3lockpb };
-  const getMember = (outer: unknown, name: string): unknown => (outer as Record<string, unknown>)[name];
-  return fullName.split(".").reduce(getMember, packages) as MessageClass;
+  const getProperty = (outer: unknown, name: string): unknown => (outer as Record<string, unknown>)[name];
+  return fullName.split(".").reduce(getProperty, packages) as MessageClass;
 }
 
 function findDeclaration(fullName: string): AnyNestedObject | undefined {
@@ -113,8 +114,9 @@ export interface DeclaredRpc extends RpcSchema {
   readonly httpPaths: readonly string[];
 }
 
-/** The option `google.api.http`, as far as the proto files use it. */
+/** The proto option `google.api.http`, which gives a method its HTTP routes. Only the fields that our proto files use are declared. */
 interface HttpRule {
+  /** The URL path for `POST` requests. */
   readonly post?: string;
   /**
    * Further HTTP routes of the method. protobufjs gives a single binding as an object, and several bindings
@@ -136,9 +138,9 @@ export function declaredRpcs(): readonly DeclaredRpc[] {
   );
 }
 
-function findServices(namespace: INamespace, path: readonly string[]): (readonly [string, IService])[] {
+function findServices(namespace: INamespace, namespacePath: readonly string[]): (readonly [string, IService])[] {
   return Object.entries(namespace.nested ?? {}).flatMap(([name, nested]) => {
-    const nestedPath = [...path, name];
+    const nestedPath = [...namespacePath, name];
     if (isService(nested)) return [[nestedPath.join("."), nested] as const];
     return "nested" in nested ? findServices(nested, nestedPath) : [];
   });

@@ -17,10 +17,7 @@ export interface Operation {
    * field whose value it shows.
    */
   readonly logs?: Readonly<Record<string, string>>;
-  /**
-   * The end of the operation's NATS subject. The default is the lower-case service and method, such as
-   * `kv.deleterange`. `none` means that the operation is not served over NATS.
-   */
+  /** The last tokens of the operation's NATS subject. The default is the lower-case service and method, such as `kv.deleterange`. `none` means that the operation is not served over NATS. */
   readonly subject?: NatsSubject | "none";
   /**
    * If set, NATS users with the role `client` may use this operation's subject. Otherwise the brokers allow
@@ -32,7 +29,7 @@ export interface Operation {
    * ignored, and the operation would really be carried out.
    */
   readonly isStrict?: true;
-  /** The operation's call kind in a batch over NATS, if the operation can be batched. */
+  /** NATS clients can send several calls in one batch message. This is the `kind` that marks this operation in such a batch. Missing if the operation can't be batched. */
   readonly inBatch?: BatchCall["kind"];
   /**
    * Exempts the operation from rate limits. By default, a request counts against the rate limits that
@@ -43,10 +40,7 @@ export interface Operation {
    *   backup, or consider the gateway dead
    */
   readonly rate?: "outside-quotas" | "unlimited";
-  /**
-   * Which part of the call may be large. While memory is short, that part waits in a queue with other large
-   * requests or streams. Never set `request` for a call that may block for a long time.
-   */
+  /** Says whether the call's request or its response stream may be large. While memory is short, large requests and streams wait in a queue. Never set `request` for a call that may block for a long time. */
   readonly large?: "request" | "stream";
   /**
    * Set if the call waits for other clients, possibly forever. Such a call must be cancelled when its
@@ -64,18 +58,18 @@ export type NatsSubject = `${ApiService}.${string}`;
  *
  * - `anyone`: callers without a token too
  * - `user`: every user
- * - `health`: the same, and also a caller with a token for health, which needs no leader
- * - `status`: like `health`, but the users of the gateway's own member decide. So no majority is asked
- * - `user-at-member`: every user, for a write, which members check
+ * - `health`: every user, and also a caller with a health token (a restricted token that is issued without a leader)
+ * - `status`: like `health`, but checked against the user list of the gateway's own member, so no quorum is needed
+ * - `user-at-member`: every user. The members check the caller, as for a write
  * - `keys`: a user who may read or write the keys that the request names. Members check this
- * - `recipe`: the same for locks and elections, whose errors have no gRPC code of their own
+ * - `recipe`: like `keys`, for locks and elections, whose errors have no gRPC code of their own
  * - `watch`: every caller may open the stream, and each watch in it is checked by itself
  * - `lease-keys`: a user who may read or write the keys that are attached to the lease. Members check the
  *   keys
  * - `own-user`, `own-role`: a user who reads their own account, or a role that they have
  * - `root-to-change`: every user may read, only root may change
- * - `root`: nobody else
- * - `last-known-root`: the same, but without a leader the last known users count, and so does a token for
+ * - `root`: only root
+ * - `last-known-root`: only root. Without a leader, the last known user list decides, and root may also use a token for
  *   health
  */
 export type Permission =

@@ -5,6 +5,6 @@
 export function spanNameOf(operation: string): string {
   const [service = "", method = ""] = operation.slice(operation.lastIndexOf(".") + 1).split("/");
   const singularService = service.replace(/s$/, "");
-  const action = method.replace(new RegExp(`^${singularService}(?=[A-Z])`), "");
-  return `${singularService}.${action.replace(/(?<=[a-z])(?=[A-Z])/g, "-")}`.toLowerCase();
+  const methodWithoutService = method.replace(new RegExp(`^${singularService}(?=[A-Z])`), "");
+  return `${singularService}.${methodWithoutService.replace(/(?<=[a-z])(?=[A-Z])/g, "-")}`.toLowerCase();
 }

@@ -1,11 +1,7 @@
 import { binaryString, binaryStringToBytes, equalBytes, utf8 } from "@quorate/base";
 import type { PublicSubjects } from "./public-subjects";
 
-/**
- * Matches a key prefix whose changes are published on NATS, in the form that an operator writes. The prefix
- * must end with a slash, because a broker permission can only match whole subject tokens. The length limit
- * keeps the prefix's subject short enough.
- */
+/** Matches an event prefix as an operator writes it. Changes of the keys under an event prefix are published on NATS. The prefix must end with a slash, because a broker permission can only match whole subject tokens. Its length is limited so that its NATS subject doesn't get too long. */
 export const EVENT_PREFIX = /(?:[^%,]|%[0-9a-fA-F]{2}){0,200}\//;
 
 /** Describes a valid event prefix. Error messages print this text after the word "needs". */

@@ -24,20 +24,13 @@ export const SERVICE_NAME = {
   backup: "quorate-backup",
 } as const;
 
-/**
- * A login request sends this value in place of a token, to say that it accepts a limited token if there is no
- * leader. The limited token is valid only for reading the members' health.
- */
+/** A login request sends this value in place of a token. It tells the gateway that the client accepts a health token if the cluster has no leader. A health token is valid only for reading the members' health. */
 export const HEALTH_IS_ENOUGH = "health";
 
 /** The default inbox prefix of clients without credentials. */
 export const ANONYMOUS_INBOX = "_INBOX";
 
-/**
- * The NATS user for clients without credentials. Only a broker that isolates such clients from each other
- * lets them use this user's inbox. So the cluster's other brokers never receive the messages sent to that
- * inbox.
- */
+/** The NATS user for clients without credentials. A broker lets these clients use this user's inbox only if it isolates them from each other. So messages to that inbox never reach the cluster's other brokers. */
 export const ANONYMOUS_USER = "anonymous";
 
 /**
@@ -119,6 +112,7 @@ export class PublicSubjects {
   }
 }
 
+/** The ASCII code of "/". */
 const SLASH = 0x2f;
 
 function keyToSubjectTokens(key: Uint8Array): string {
@@ -136,6 +130,7 @@ function keyToSubjectTokens(key: Uint8Array): string {
   return tokens;
 }
 
+/** The form of each byte value in a subject token: the character itself, or a percent escape. */
 const ENCODED_BYTES = Array.from({ length: 256 }, (_, byte) => {
   const character = String.fromCharCode(byte);
   return /[A-Za-z0-9_-]/.test(character) ? character : `%${byte.toString(16).padStart(2, "0")}`;

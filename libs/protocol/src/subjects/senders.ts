@@ -1,9 +1,10 @@
-// Identifies the sender of a request. Gateways and fan-outs must agree on it.
+// This file identifies the sender of a request. Gateways and fan-outs share it, so that both identify a sender in the same way.
 
 import { ANONYMOUS_USER } from "./public-subjects";
 
 /** The header in which a NATS client gives its name, in UTF-8 or percent-encoded. */
 export const SERVICE_HEADER = "Quorate-Service";
+/** The maximum length of the service name that a client gives itself. Longer names are truncated. */
 export const SERVICE_CHARACTERS_MAX = 64;
 
 /**
@@ -61,7 +62,9 @@ export type FlowKey = readonly [client: string, part: string];
 
 /** What is known about the sender of a request. */
 export interface Sender {
+  /** The authenticated user. Set while authentication is on. */
   readonly caller?: { readonly user: string } | undefined;
+  /** The name in the sender's TLS client certificate. */
   readonly certifiedName?: string | undefined;
   /** The sender's network address or NATS inbox. Absent for calls that the gateway makes itself. */
   readonly address?: string | undefined;
@@ -69,6 +72,7 @@ export interface Sender {
   readonly service?: string | undefined;
 }
 
+/** Begins the client part of a flow key if the client is an authenticated user. */
 const USER_PREFIX = "user ";
 /**
  * Matches the inbox prefix of a NATS client that has logged in to the broker as a user: see
@@ -102,10 +106,7 @@ export function hostOf(address: string): string {
   return address.includes(".") && !USER_INBOX_PATTERN.test(address) ? "nats" : address;
 }
 
-/**
- * How many characters of an inbox's random name are shown, which is enough to distinguish connections. The
- * names that NATS clients generate have 22.
- */
+/** How many characters of an inbox's random name appear in logs and reports. NATS clients generate names of 22 characters, but 8 are enough to tell connections apart. */
 const SHOWN_INBOX_CHARACTERS = 8;
 
 /**
@@ -115,9 +116,9 @@ const SHOWN_INBOX_CHARACTERS = 8;
  * responses.
  */
 export function callerFromReplySubject(reply: string): string {
-  const [firstToken = "", secondToken = "", group, user, name = ""] = reply.split(".", 5);
-  if (firstToken !== "quorate" || group !== "inbox" || name === "")
+  const [firstToken = "", secondToken = "", group, user, randomName = ""] = reply.split(".", 5);
+  if (firstToken !== "quorate" || group !== "inbox" || randomName === "")
     return secondToken === "" ? firstToken : `${firstToken}.${secondToken.slice(-SHOWN_INBOX_CHARACTERS)}`;
   const inbox = `${firstToken}.${secondToken}.${group}.${user}`;
-  return user === ANONYMOUS_USER ? `${inbox}.${name.slice(-SHOWN_INBOX_CHARACTERS)}` : inbox;
+  return user === ANONYMOUS_USER ? `${inbox}.${randomName.slice(-SHOWN_INBOX_CHARACTERS)}` : inbox;
 }

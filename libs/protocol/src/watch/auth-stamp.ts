@@ -1,9 +1,6 @@
 import { toSafeCounter, type WireInt64 } from "../encoding/int64";
 
-/**
- * The auth version of a watch message: the newest version of the users and roles that was in force when any
- * of the message's events was written.
- */
+/** Tells which version of the users and roles a watch message belongs to. If its events were written under different versions, the newest one counts. */
 export interface AuthStamp {
   /** The version of the users and roles. See `authVersionOf`. */
   readonly authVersion: number;

@@ -44,13 +44,13 @@ export function commandTracesFromWire(
 
 /** Encodes each trace as a RevisionTrace. */
 export function encodeRevisionTraces(traces: RevisionTraces | undefined): readonly Uint8Array[] {
-  if (traces === undefined) return NO_TRACES;
+  if (traces === undefined) return NO_ENCODED_TRACES;
   return Array.from(traces, ([revision, traceparent]) =>
     quorate.api.v1.RevisionTrace.encode({ revision, traceparent }).finish(),
   );
 }
 
-const NO_TRACES: readonly Uint8Array[] = [];
+const NO_ENCODED_TRACES: readonly Uint8Array[] = [];
 
 export function revisionTracesFromWire(
   traces: readonly quorate.api.v1.RevisionTrace.$Properties[],

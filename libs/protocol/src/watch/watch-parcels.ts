@@ -2,13 +2,12 @@ import { ParcelKind, type Payload } from "@quorate/base";
 import type { WatchItem } from "@quorate/watch";
 import { encodeWatchControl, encodeWatchDelivery, type WatchDeliveryMessage } from "./watch-stream";
 
+/** Packs watch control messages as parcels: payloads that are encoded only when their bytes are needed. */
 export const WATCH_CONTROLS = new ParcelKind(encodeWatchControl);
+/** Packs watch deliveries as parcels: payloads that are encoded only when their bytes are needed. */
 export const WATCH_DELIVERIES = new ParcelKind(encodeWatchDelivery);
 
-/**
- * The maximum unrelated memory that an unencoded watch delivery may keep alive. A small encoded delivery
- * keeps just as much of Node's buffer pool alive.
- */
+/** The events of an unencoded watch delivery point into larger buffers, and keep them in memory. This is the limit for the extra bytes that are kept so. Encoding saves nothing below it, because a small encoded delivery keeps as much of Node's buffer pool in memory. */
 const RETAINED_BYTES_MAX = 64 * 1024;
 
 /**

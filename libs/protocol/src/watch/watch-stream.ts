@@ -31,6 +31,7 @@ export interface WatchOpen {
   readonly deliver: string;
   /** The flow-control window: the maximum number of bytes that may be unacknowledged. */
   readonly windowBytes: number;
+  /** The stream's first commands, such as the creation of a watcher. */
   readonly commands: readonly WatchCommand[];
   /**
    * True if the subscriber accepts the events of a large revision split over several deliveries. Client
@@ -50,9 +51,12 @@ export interface WatchOpen {
  */
 export interface WatchControl {
   readonly stream: StreamId;
+  /** The sequence number of the last delivery that the subscriber has consumed. */
   readonly ack: number;
+  /** The sequence number of the first command in `commands`. */
   readonly firstCommand: number;
   readonly commands: readonly WatchCommand[];
+  /** True if the subscriber ends the stream. */
   readonly close: boolean;
 }
 
@@ -76,11 +80,12 @@ export interface WatchOrigin extends AuthStamp {
 export type WatchDeliveryMessage =
   | {
       readonly kind: "delivery";
+      /** The id of the fan-out that serves the stream. */
       readonly source: SourceId;
       readonly origin: WatchOrigin;
       readonly delivery: WatchDelivery;
       /**
-       * The trace contexts for applications. Set if some of the events come from writes that were sampled for
+       * The trace contexts of the writes behind the events, passed on to applications. Set if some of the events come from writes that were sampled for
        * tracing.
        */
       readonly traces?: RevisionTraces | undefined;
@@ -173,8 +178,8 @@ export function encodeWatchDelivery(message: WatchDeliveryMessage): Uint8Array {
   );
   const traces = encodeRevisionTraces(message.traces);
   let size = 4 * FIXED_ID_SIZE + packedSize(behind) + repeatedSize(traces);
-  for (const number of [sequence, commands, revision, term, authVersion, lineageMark, cutOffFlag])
-    size += numberSize(number);
+  for (const fieldValue of [sequence, commands, revision, term, authVersion, lineageMark, cutOffFlag])
+    size += numberSize(fieldValue);
   for (const item of items) size += fieldSize("kind" in item ? fieldSize(eventsSize(item)) : item.length);
   const writer = new PartWriter(size, Buffer.allocUnsafe);
   writer.fixedId(1, source);
@@ -289,7 +294,7 @@ function commandFromWire(message: quorate.api.v1.WatchCommand.$Properties): Watc
       kind: "create",
       watcher: toWatcherNumber(create.watcher),
       spec: {
-        // The keys are copied, because a view would keep the whole message alive for as long as the watcher.
+        // The keys are copied. A view into the message's buffer would keep the whole message in memory while the watcher exists.
         range: {
           key: new Uint8Array(create.key ?? []),
           rangeEnd: create.rangeEnd ? new Uint8Array(create.rangeEnd) : undefined,
@@ -357,6 +362,7 @@ function itemFromWire(message: quorate.api.v1.WatchItem.$Properties): WatchItem 
   throw new DecodeError("WatchItem", "its kind is not known");
 }
 
+/** Returns `{ nextSub }`, or `{}` if it is 0. `nextSub` is the sub-revision at which a partly delivered revision continues. */
 function optionalNextSub({ nextSub }: { readonly nextSub?: number | null | undefined }): {
   readonly nextSub?: number;
 } {

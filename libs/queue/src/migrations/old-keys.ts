@@ -15,12 +15,9 @@ export function isWithoutValue({ text }: StoredKey): boolean {
   return text === "";
 }
 
-/**
- * True if no key in `names` points to the newest job with a caller-chosen id, because an earlier release
- * added that job. The arguments are the id's keys in `ids` and `names`.
- */
-export function isOfUnnamedJob(idKey: StoredKey | undefined, name: StoredKey | undefined): boolean {
-  return idKey !== undefined && isWithoutValue(idKey) && idKey.createRevision > (name?.modRevision ?? 0);
+/** True if the newest job with a caller-chosen id has no key in `names`. That is so if an earlier release added the job. The arguments are the chosen id's keys in `ids` and `names`. */
+export function isOfUnnamedJob(idKey: StoredKey | undefined, nameKey: StoredKey | undefined): boolean {
+  return idKey !== undefined && isWithoutValue(idKey) && idKey.createRevision > (nameKey?.modRevision ?? 0);
 }
 
 /** Returns the keys in `jobs` that were created together with a key in `ids`. */

@@ -11,9 +11,9 @@ export class EntryCache {
    */
   #evictedCount = 0;
   #firstIndex: LogIndex;
-  #bytes = 0;
+  #cachedBytes = 0;
   #evictedBytes = 0;
-  /** The chain hash at index `first - 1`. It is unknown if only a part of the log was loaded at startup. */
+  /** The chain hash (the running hash over the log) of the entry before the first cached one. It is unknown if only a part of the log was loaded at startup. */
   #chainHashBeforeFirst: number | undefined;
 
   constructor(first: LogIndex, chainBefore: number | undefined) {
@@ -44,7 +44,7 @@ export class EntryCache {
   append(entry: Entry): void {
     invariant(entry.index === this.last + 1, "the log has no gaps", { last: this.last, index: entry.index });
     this.#entries.push(entry);
-    this.#bytes += entrySize(entry);
+    this.#cachedBytes += entrySize(entry);
   }
 
   /**
@@ -66,7 +66,7 @@ export class EntryCache {
   truncateFrom(index: LogIndex, chainBefore: number): void {
     const keptLength = this.#evictedCount + Math.max(0, index - this.#firstIndex);
     for (let position = keptLength; position < this.#entries.length; position += 1)
-      this.#bytes -= entrySize(this.#entries[position]!);
+      this.#cachedBytes -= entrySize(this.#entries[position]!);
     this.#entries.length = keptLength;
     if (index < this.#firstIndex) {
       this.#firstIndex = index;
@@ -84,16 +84,16 @@ export class EntryCache {
 
   /** Evicts the oldest entries up to `upTo` until at most `bytesMax` bytes remain. */
   evict(upTo: LogIndex, bytesMax: number): void {
-    while (this.#bytes > bytesMax && this.#firstIndex <= upTo) {
+    while (this.#cachedBytes > bytesMax && this.#firstIndex <= upTo) {
       const oldest = this.#entries[this.#evictedCount]!;
-      this.#bytes -= entrySize(oldest);
+      this.#cachedBytes -= entrySize(oldest);
       this.#evictedBytes += entrySize(oldest);
       this.#chainHashBeforeFirst = oldest.chain;
       this.#evictedCount += 1;
       this.#firstIndex = (this.#firstIndex + 1) as LogIndex;
     }
     // Evicted entries keep their memory until they leave the array.
-    if (this.#evictedBytes > this.#bytes / 8) {
+    if (this.#evictedBytes > this.#cachedBytes / 8) {
       this.#entries = this.#entries.slice(this.#evictedCount);
       this.#evictedCount = 0;
       this.#evictedBytes = 0;

@@ -2,12 +2,8 @@ import type { RaftEffect } from "../effect";
 import type { Entry, LogIndex, Term } from "../types";
 import { countEntriesThatFit } from "./entry-size";
 
-/**
- * The maximum number of fetched ranges that are cached. A reader (a follower's replication, or the applier)
- * uses a range when it arrives, and needs at most one older range. So twice the number of readers is enough.
- * A dropped range only costs a second fetch.
- */
-const RANGES_MAX = 16;
+/** The maximum number of fetched ranges that are cached. Their readers are the applier and the replication to each follower. A reader needs at most two ranges: the newest and one older range. Dropping a range that is still needed only costs a second fetch. */
+const CACHED_RANGES_MAX = 16;
 
 /**
  * Entries read back from the log store because they are no longer cached: for followers that lag far behind,
@@ -15,10 +11,11 @@ const RANGES_MAX = 16;
  * after a response has come.
  */
 export class FetchedRanges {
-  readonly #bytesMax: number;
+  readonly #fetchBytesMax: number;
   #ranges: Entry[][] = [];
   /** Requested ranges (first to last index) that the next `takeFetchEffects` turns into fetches. */
   readonly #requestedRanges = new Map<LogIndex, LogIndex>();
+  /** The first index of each fetch that has no response yet. */
   readonly #fetchesInFlight = new Set<LogIndex>();
   /**
    * The first indexes of fetches that returned no entries. These fetches are retried only after a tick:
@@ -27,7 +24,7 @@ export class FetchedRanges {
   readonly #failedFetches = new Set<LogIndex>();
 
   constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
+    this.#fetchBytesMax = bytesMax;
   }
 
   at(index: LogIndex): Entry | undefined {
@@ -53,7 +50,7 @@ export class FetchedRanges {
     const effects: RaftEffect[] = [];
     for (const [from, to] of this.#requestedRanges) {
       this.#fetchesInFlight.add(from);
-      effects.push({ kind: "fetch", from, to, bytesMax: this.#bytesMax });
+      effects.push({ kind: "fetch", from, to, bytesMax: this.#fetchBytesMax });
     }
     this.#requestedRanges.clear();
     return effects;
@@ -75,7 +72,7 @@ export class FetchedRanges {
       return;
     }
     this.#ranges.push(range);
-    if (this.#ranges.length > RANGES_MAX) this.#ranges.shift();
+    if (this.#ranges.length > CACHED_RANGES_MAX) this.#ranges.shift();
   }
 
   /** Allows failed fetches to be repeated. It is called once a tick. */

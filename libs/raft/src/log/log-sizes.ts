@@ -20,10 +20,10 @@ export class LogSizes {
   #groups: EntryGroup[] = [];
 
   append(entry: Entry): void {
-    const last = this.#groups[this.#groups.length - 1];
-    if (last === undefined || last.bytes >= GROUP_BYTES) {
+    const lastGroup = this.#groups[this.#groups.length - 1];
+    if (lastGroup === undefined || lastGroup.bytes >= GROUP_BYTES) {
       this.#groups.push({ first: entry.index, bytes: entrySize(entry) });
-    } else last.bytes += entrySize(entry);
+    } else lastGroup.bytes += entrySize(entry);
   }
 
   /**

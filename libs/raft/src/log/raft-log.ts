@@ -12,9 +12,11 @@ import { LogSizes } from "./log-sizes";
 import { TermRuns } from "./term-runs";
 
 export interface RaftLogOptions {
+  /** The size limit of the in-memory entry cache. */
   readonly cacheBytesMax: number;
   /** Entries that are not applied yet may exceed `cacheBytesMax` by this many bytes. */
   readonly unappliedBytesMax?: number;
+  /** The most bytes that one fetch reads from the log store. */
   readonly fetchBytesMax: number;
 }
 
@@ -46,12 +48,12 @@ export class RaftLog {
     this.#compactedChainHash = start.compactedChain;
     this.#termRuns = new TermRuns(start.compacted, start.termRuns);
     this.#fetchedRanges = new FetchedRanges(options.fetchBytesMax);
-    const first = start.tail[0]?.index ?? ((start.compacted.index + 1) as LogIndex);
-    invariant(first > start.compacted.index, "the log begins after the compacted entry", { first });
+    const firstCachedIndex = start.tail[0]?.index ?? ((start.compacted.index + 1) as LogIndex);
+    invariant(firstCachedIndex > start.compacted.index, "the log begins after the compacted entry", { first: firstCachedIndex });
     invariant(start.tail.length > 0 || start.termRuns.length === 0, "a log that is not empty has a tail");
     this.#cache = new EntryCache(
-      first,
-      first === start.compacted.index + 1 ? start.compactedChain : undefined,
+      firstCachedIndex,
+      firstCachedIndex === start.compacted.index + 1 ? start.compactedChain : undefined,
     );
     for (const entry of start.tail) {
       this.#cache.append(entry);
@@ -61,10 +63,7 @@ export class RaftLog {
       });
     }
     const commit = Math.max(start.hardState.commit, start.compacted.index) as LogIndex;
-    // A log that lost its newest writes is back at an older version, and so is its stored commit index. The
-    // applied state is newer. If a lost write had overwritten entries, the old entries are back, at indexes
-    // where the state machine has applied different entries. So `applied` does not prove that the log's
-    // entries are committed.
+    // Normally `applied` proves that the entries up to it are committed. That is not so if the log has lost its newest writes. A lost write may have overwritten entries, and then the old entries are back, while the state machine has applied the newer ones. So in that case only the log's own stored commit index counts.
     const hasLostEntries = start.repairUntil !== undefined;
     this.#commitIndex = (
       hasLostEntries ? Math.min(commit, this.lastIndex) : Math.max(commit, start.applied)
@@ -103,12 +102,7 @@ export class RaftLog {
     return this.#commitIndex;
   }
 
-  /**
-   * The commit index that is reported to other members and used for applying. It stays below a configuration
-   * entry until that entry's commit is durable. The reason: once a member acts on a membership change, the
-   * voters that decided on the change may be gone. A member that forgot the commit in a crash would still
-   * need their votes. Ordinary entries need no such care, because they remove no member.
-   */
+  /** The commit index that is reported to other members and used for applying. It passes a configuration entry only when the commit of that entry is on disk. Once a member acts on a membership change, the old voters may be gone. If the member then forgot the commit in a crash, it would still need their votes. Ordinary entries need no such care, because they remove no member. */
   get settledCommit(): LogIndex {
     const firstUnsettledIndex = this.#persistence.firstUnsettled;
     if (firstUnsettledIndex === undefined) return this.#commitIndex;
@@ -209,7 +203,7 @@ export class RaftLog {
 
   /** Records that the log store has removed everything up to `lastRemoved`. */
   compactTo(lastRemoved: EntryId, chain: number): void {
-    // A newer snapshot has already replaced it.
+    // The log already starts after this entry, because a newer snapshot has replaced it.
     if (lastRemoved.index <= this.#lastCompactedEntry.index) return;
     invariant(lastRemoved.index <= this.#commitIndex, "only committed entries are removed", {
       ...lastRemoved,

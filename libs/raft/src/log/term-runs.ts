@@ -51,12 +51,12 @@ export class TermRuns {
    */
   lastWithTermAtMost(index: LogIndex, term: Term): EntryId {
     let runIndex = this.#findRun(index);
-    let candidate = index;
+    let candidateIndex = index;
     while (runIndex > 0 && this.#runs[runIndex]!.term > term) {
-      candidate = (this.#runs[runIndex]!.index - 1) as LogIndex;
+      candidateIndex = (this.#runs[runIndex]!.index - 1) as LogIndex;
       runIndex -= 1;
     }
-    return { term: this.#runs[runIndex]!.term, index: candidate };
+    return { term: this.#runs[runIndex]!.term, index: candidateIndex };
   }
 
   #findRun(index: LogIndex): number {

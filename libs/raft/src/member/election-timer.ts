@@ -6,7 +6,7 @@ import type { RaftOptions } from "../options";
  * campaigns. After the minimum election timeout, it may vote for other candidates.
  */
 export class ElectionTimer {
-  readonly #minimumTicks: number;
+  readonly #minimumTimeoutTicks: number;
   readonly #prng: Prng;
   #elapsedTicks = 0;
   #timeoutTicks: number;
@@ -24,7 +24,7 @@ export class ElectionTimer {
     }: Pick<RaftOptions, "electionTimeoutTicks" | "initialLeaderlessTicks">,
     dependencies: { readonly prng: Prng },
   ) {
-    this.#minimumTicks = electionTimeoutTicks;
+    this.#minimumTimeoutTicks = electionTimeoutTicks;
     this.#ticksSinceLeaderContact = initialLeaderlessTicks;
     this.#prng = dependencies.prng;
     this.#timeoutTicks = this.#randomTimeout();
@@ -35,7 +35,7 @@ export class ElectionTimer {
    * (thesis §6.4.1, §4.2.3).
    */
   get isLeaderSticky(): boolean {
-    return this.#hasLeaderContact && this.#ticksSinceLeaderContact < this.#minimumTicks;
+    return this.#hasLeaderContact && this.#ticksSinceLeaderContact < this.#minimumTimeoutTicks;
   }
 
   get expired(): boolean {
@@ -66,6 +66,6 @@ export class ElectionTimer {
   }
 
   #randomTimeout(): number {
-    return randomInteger(this.#prng, this.#minimumTicks, 2 * this.#minimumTicks - 1);
+    return randomInteger(this.#prng, this.#minimumTimeoutTicks, 2 * this.#minimumTimeoutTicks - 1);
   }
 }

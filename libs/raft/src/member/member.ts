@@ -15,10 +15,7 @@ import { ElectionTimer } from "./election-timer";
 import { RepairMode } from "./repair";
 import { LeadershipTransfer } from "./transfer";
 
-/**
- * For how many election timeouts a candidate that lacks a committed entry is held back. A running majority
- * needs one or two to elect a leader.
- */
+/** A candidate that lacks a committed entry is held back for this many election timeouts. That gives the other members time to elect a better leader, which takes one or two timeouts. */
 const STALE_CANDIDATE_TIMEOUTS = 10;
 
 /** The state of a member that doesn't depend on its role: identity, term, vote, log and outgoing effects. */
@@ -28,15 +25,14 @@ export class RaftMember {
   readonly log: RaftLog;
   readonly timer: ElectionTimer;
   readonly transfer: LeadershipTransfer;
+  /** Tracks log entries that this member's disk has lost, until they are back. */
   readonly repair: RepairMode;
+  /** Delays this member's election while its log lacks a committed entry. */
   readonly staleCandidateGuard: StaleCandidateGuard;
   readonly witness: Witness;
   /** False while the applied state is corrupt or being replaced. The member then doesn't campaign. */
   isStateIntact: boolean;
-  /**
-   * Set while applying is paused: how far the shell has read ahead in the log, and how many voter changes it
-   * found there. See the input `apply-paused`.
-   */
+  /** Set while applying is paused. The shell (the I/O layer) then reads entries without applying them. This field tells how far it has read, and how many voter changes it found. See the input `apply-paused`. */
   readAhead: { readonly readUpTo: LogIndex; readonly changes: number } | undefined;
   /** The ticks since this member last knew a leader, or since its start. */
   leaderlessTicks = 0;
@@ -81,8 +77,7 @@ export class RaftMember {
     this.#term = start.hardState.term;
     this.#vote = start.hardState.vote;
     invariant(this.log.lastTerm <= this.#term, "the term is at least that of the last entry");
-    // Starts at a random number, so that numbers don't repeat if the member restarts within a term (see
-    // ForwardedReads).
+    // Request ids start at a random number, so that they don't repeat if the member restarts within a term (see ForwardedReads).
     this.#nextRequestId = (dependencies.prng.next() & 0xf_ffff) * 0x1_0000_0000 + dependencies.prng.next();
   }
 
@@ -269,9 +264,9 @@ export class RaftMember {
     // After the log was reset to a snapshot, the reset may not be durable yet.
     if (!this.repair.active || log.durable < log.compacted.index) return;
     const last = { term: log.termAt(log.durable), index: log.durable };
-    const committed = this.repair.onDurable(last);
-    if (committed === undefined) return;
-    if (committed > log.commit) log.commitTo(committed);
+    const commitIndexAfterRepair = this.repair.onDurable(last);
+    if (commitIndexAfterRepair === undefined) return;
+    if (commitIndexAfterRepair > log.commit) log.commitTo(commitIndexAfterRepair);
     this.emit({ kind: "repaired", last });
   }
 

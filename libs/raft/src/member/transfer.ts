@@ -6,6 +6,7 @@ interface TransferInProgress {
   readonly to: MemberId;
   /** The term in which this member leads. */
   readonly term: Term;
+  /** The ticks since the transfer began. */
   ticks: number;
 }
 
@@ -36,12 +37,12 @@ export class LeadershipTransfer {
   /**
    * Counts one tick.
    *
-   * @param leading True if this member still leads, so that it can continue after a timeout.
+   * @param isStillLeader True if this member still leads, so that it can continue after a timeout.
    */
-  tick(leading: boolean): void {
+  tick(isStillLeader: boolean): void {
     if (this.#currentTransfer === undefined) return;
     this.#currentTransfer.ticks += 1;
-    if (this.#currentTransfer.ticks >= (leading ? 1 : 2) * this.#timeoutTicks) this.end("timed-out");
+    if (this.#currentTransfer.ticks >= (isStillLeader ? 1 : 2) * this.#timeoutTicks) this.end("timed-out");
   }
 
   /** Ends the transfer if `leader` leads a new `term`. */

@@ -33,16 +33,9 @@ const HEAD_START_ELECTION_TIMEOUTS_MAX = 2;
 export const STOPPING_ELECTION_TIMEOUTS = 10;
 /** The interval between a voter's reads of a witness object, in election timeouts. */
 const READ_INTERVAL_ELECTION_TIMEOUTS = 10;
-/**
- * A claim that has failed is repeated after this fraction of an election timeout, so that the leader gets
- * several attempts.
- */
+/** A failed witness claim is retried after this fraction of an election timeout. The interval is short, so that the leader gets several attempts. */
 const CLAIM_RETRY_ELECTION_TIMEOUTS = 0.2;
-/**
- * How long a majority of the voters must keep up with the leader before a claimed witness object is replaced
- * by a fresh one, in election timeouts. The wait doubles from `first` to `max` on a flapping link, because
- * each new claim would pause the writes.
- */
+/** A claimed witness object is renewed (replaced by an unclaimed one) once a majority of the voters has kept up with the leader for this many election timeouts. On a flapping link the wait doubles from `first` up to `max`, because each new claim would pause the writes. */
 const RENEWAL_ELECTION_TIMEOUTS = { first: 5, max: 60 };
 
 /** What this member knows about a witness object of the applied configuration. Times are in ticks. */
@@ -50,11 +43,13 @@ interface TrackedWitnessObject {
   readonly voters: readonly MemberId[];
   state: WitnessObjectState["kind"];
   lastRequestAt: number;
+  /** The earliest tick at which another claim may be sent. */
   nextClaimAt: number;
 }
 
 /** A claim of a witness object for one half of its voters. */
 export interface WitnessClaim {
+  /** The witness key. */
   readonly object: string;
   readonly half: readonly MemberId[];
 }
@@ -67,8 +62,8 @@ export class Witness {
   readonly #witnessObjects = new Map<string, TrackedWitnessObject>();
   readonly #confirmedClaims = new Map<string, readonly MemberId[]>();
   #currentTick = 0;
-  #leaderSeenAt = 0;
-  #stoppingUntil = 0;
+  #leaderSeenAtTick = 0;
+  #stoppingUntilTick = 0;
   /**
    * Tracks flapping, for the backoff of renewals: the number of witness claims in quick succession, the key
    * of the newest claimed object, and the last tick at which that claim was in use.
@@ -102,20 +97,17 @@ export class Witness {
    * lock out the other half of the voters, which may be the only half that comes back.
    */
   get isStopping(): boolean {
-    return this.#currentTick < this.#stoppingUntil;
+    return this.#currentTick < this.#stoppingUntilTick;
   }
 
-  /**
-   * True one tick before the leader's head start for claiming the witness ends. The member must then start a
-   * pre-vote, even if its randomised election timeout has not expired.
-   */
+  /** True if this member must start a pre-vote now, even if its randomised election timeout has not expired. Members give the leader a head start for claiming the witness, and the pre-vote is due one tick before that time ends. */
   get isClaimDue(): boolean {
     if (!this.isInUse) return false;
     const { incoming } = this.member.configuration;
     // The pre-votes are staggered: if the remaining voters are a majority, simultaneous campaigns would split
     // their votes.
     const staggerTicks = incoming.length > 2 ? incoming.indexOf(this.options.memberId) : 0;
-    return this.#currentTick - this.#leaderSeenAt === this.#claimDelayTicks - 1 + Math.max(0, staggerTicks);
+    return this.#currentTick - this.#leaderSeenAtTick === this.#claimDelayTicks - 1 + Math.max(0, staggerTicks);
   }
 
   /**
@@ -127,6 +119,7 @@ export class Witness {
     return timeout + Math.min(1 + this.headStartTicks, HEAD_START_ELECTION_TIMEOUTS_MAX * timeout);
   }
 
+  /** For how many ticks a majority must keep up with the leader before a claimed witness object is replaced. */
   get renewalTicks(): number {
     const { first, max } = RENEWAL_ELECTION_TIMEOUTS;
     return Math.min(max, first * 2 ** (this.#recentClaims.count - 1)) * this.options.electionTimeoutTicks;
@@ -160,11 +153,11 @@ export class Witness {
    * candidate.
    */
   leaderSeen(): void {
-    this.#leaderSeenAt = this.#currentTick;
+    this.#leaderSeenAtTick = this.#currentTick;
   }
 
   markStopping(): void {
-    this.#stoppingUntil = this.#currentTick + STOPPING_ELECTION_TIMEOUTS * this.options.electionTimeoutTicks;
+    this.#stoppingUntilTick = this.#currentTick + STOPPING_ELECTION_TIMEOUTS * this.options.electionTimeoutTicks;
   }
 
   /** Makes the next tick read the witness objects, because another member may just have claimed one. */
@@ -179,7 +172,7 @@ export class Witness {
     this.#updateRecentClaims();
     // Read the witness objects once when the leader is lost. Further reads are not needed, because the
     // response to a claim also reports the object's state.
-    if (this.#currentTick - this.#leaderSeenAt === timeout) this.readSoon();
+    if (this.#currentTick - this.#leaderSeenAtTick === timeout) this.readSoon();
     for (const [witnessKey, witnessObject] of this.#witnessObjects) {
       if (this.#currentTick - witnessObject.lastRequestAt < READ_INTERVAL_ELECTION_TIMEOUTS * timeout)
         continue;
@@ -228,7 +221,7 @@ export class Witness {
     // The claims are staggered: if two members of the same half had the claim confirmed at the same time,
     // both would campaign and split the votes.
     const stagger = Math.max(0, claim.half.indexOf(memberId)) / claim.half.length;
-    if (this.#currentTick - this.#leaderSeenAt >= this.#claimDelayTicks + stagger * electionTimeoutTicks)
+    if (this.#currentTick - this.#leaderSeenAtTick >= this.#claimDelayTicks + stagger * electionTimeoutTicks)
       this.claim(claim);
   }
 

@@ -20,12 +20,12 @@ export function appendEntries(member: RaftMember, message: AppendMessage): Appen
   assertNoConflict(log, previous);
   // Compacted entries are committed, and committed entries are equal on all members.
   if (previous.index < log.compacted.index) {
-    const [first] = entries;
-    if (first !== undefined && hasValidChain(member, message, 0)) assertNoConflict(log, first);
+    const [firstEntry] = entries;
+    if (firstEntry !== undefined && hasValidChain(member, message, 0)) assertNoConflict(log, firstEntry);
     return { kind: "accepted", match: log.commit };
   }
   if (!log.contains(previous)) {
-    // Entries with a term above that of `previous` can't be in the leader's log before `previous`.
+    // Terms never fall along a log. So our entries with a term above that of `previous` can't match the leader's log, and the hint skips them.
     const hint = log.lastWithTermAtMost(previous.index, previous.term);
     const clampedHint = hint.index >= log.commit ? hint : { term: log.termAt(log.commit), index: log.commit };
     return { kind: "rejected", previous: previous.index, hint: clampedHint };
@@ -44,10 +44,10 @@ export function appendEntries(member: RaftMember, message: AppendMessage): Appen
 
   // Only the entries covered by this message are known to match the leader's log. Later entries may still
   // conflict.
-  const match = (previous.index + entries.length) as LogIndex;
-  const commit = Math.min(message.commit, match) as LogIndex;
+  const matchIndex = (previous.index + entries.length) as LogIndex;
+  const commit = Math.min(message.commit, matchIndex) as LogIndex;
   if (commit > log.commit) log.commitTo(commit);
-  return { kind: "accepted", match };
+  return { kind: "accepted", match: matchIndex };
 }
 
 /** Counts the leading entries of the message that the log already has. */
@@ -89,8 +89,7 @@ function hasValidChain(member: RaftMember, message: AppendMessage, start: number
  */
 function assertChainMatches(member: RaftMember, index: LogIndex, chain: number): void {
   const localChainHash = member.log.chainAt(index);
-  // Two leaders in one term are possible if a member's disk was restored to an older state, so that the
-  // member voted twice.
+  // The same index and term with another hash means that one term had two leaders. That is possible if a member's disk was restored to an older state, so that the member voted twice.
   if (localChainHash !== undefined && localChainHash !== chain && index <= member.log.commit)
     throw new DivergedError(undefined, { index, own: localChainHash, received: chain });
   invariant(

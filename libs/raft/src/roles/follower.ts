@@ -22,10 +22,7 @@ export class FollowerRole implements RoleBehaviour {
   readonly #incomingSnapshot: IncomingSnapshot;
   readonly #onCorruption: () => void;
   #leader: MemberId | undefined;
-  /**
-   * The remaining ticks during which a received `timeout-now` stays valid, while this member can't campaign
-   * yet. After that time, the leader has given up its transfer.
-   */
+  /** A `timeout-now` may arrive while this member can't campaign yet. It is then remembered for this many more ticks. After that, the leader has given up its leadership transfer. */
   #timeoutNowTicksLeft = 0;
 
   constructor(
@@ -169,9 +166,9 @@ export class FollowerRole implements RoleBehaviour {
     const { log, term, repair, leaderMatch } = this.#member;
     // The commit index in a heartbeat never exceeds what this member has acknowledged in this term, before or
     // after a restart. If the log ends before it, the log has lost entries.
-    const lost = { term, index: message.commit };
-    if (lost.index > log.lastIndex && repair.recordLoss(lost))
-      this.#member.emit({ kind: "loss-noticed", lost });
+    const possiblyLostEntry = { term, index: message.commit };
+    if (possiblyLostEntry.index > log.lastIndex && repair.recordLoss(possiblyLostEntry))
+      this.#member.emit({ kind: "loss-noticed", lost: possiblyLostEntry });
     // After a restart, entries that this member had acknowledged may be gone, with older entries in their
     // place. So commit only the entries that were matched against the leader's log since the restart.
     const commit = Math.min(message.commit, leaderMatch) as LogIndex;

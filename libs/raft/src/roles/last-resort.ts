@@ -46,8 +46,7 @@ export function logTailForCandidate(member: RaftMember, last: EntryId): AppendMe
   const previousChain = log.chainAt(last.index);
   // An entry that is not in memory is fetched from the log store, ready for the candidate's next attempt.
   if (previousChain === undefined) return void log.request(last.index);
-  // Send only durable entries. Only for these is it certain that the commit of the preceding membership
-  // change was stored too. The candidate needs that commit index to know the current voters.
+  // Send only durable entries. The candidate needs the commit index of the last membership change before them, to know the current voters. Only for durable entries is it certain that this commit index was stored too.
   const entries = log.entries((last.index + 1) as LogIndex, log.durable, options.appendBytesMax);
   if (entries === undefined) return undefined;
   const commit = log.settledCommit;
@@ -61,8 +60,7 @@ export function logTailForCandidate(member: RaftMember, last: EntryId): AppendMe
 export function appendLogTail(member: RaftMember, tail: AppendMessage): void {
   const { log, readAhead } = member;
   if (tail.previous.index !== log.lastIndex || tail.previousChain !== log.lastChain) return;
-  // A member whose applying is paused can't apply another membership change. With such an entry in its log,
-  // it might never be allowed to campaign again. So stop before the first configuration entry.
+  // While applying is paused, this member can't apply a membership change. With such a change in its log, it might never be allowed to campaign again. So it appends only the entries before the first configuration entry.
   const firstConfigurationPosition =
     readAhead === undefined ? -1 : tail.entries.findIndex(({ type }) => type === "configuration");
   appendEntries(

@@ -36,10 +36,12 @@ export interface LeaderWitnessPolicyDependencies {
 export class LeaderWitnessPolicy {
   /** The last index of the log at each recent tick, the newest first. */
   readonly #lastIndexHistory: LogIndex[] = [];
+  /** For each member that has announced its shutdown, the tick until which it counts as stopping. */
   readonly #stoppingUntil = new Map<MemberId, number>();
   #currentTick = 0;
   #ticksWithoutQuorum = 0;
   #isClaiming = false;
+  /** For how many ticks in a row a majority has kept up with the log while the witness object is claimed. */
   #ticksMajorityKeptUp = 0;
   /**
    * For each voter whose match index is unknown, the tick since which it has been unknown. Such a voter is
@@ -59,10 +61,7 @@ export class LeaderWitnessPolicy {
     if (witness.isStopping) this.#stoppingUntil.set(id, this.#toTicks(STOPPING_ELECTION_TIMEOUTS));
   }
 
-  /**
-   * True if the leader should append an empty entry once no change is pending, and pass its index to
-   * `barrierAppended`.
-   */
+  /** True if the leader should append a barrier: an empty entry that shows which followers have stored the current configuration's commit. The leader does so once no change is pending, and passes the index to `barrierAppended`. */
   get needsBarrier(): boolean {
     return this.#barrierIndex === undefined && !isJoint(this.dependencies.member.configuration);
   }
@@ -134,10 +133,7 @@ export class LeaderWitnessPolicy {
     this.#countTowardsRenewal();
   }
 
-  /**
-   * Claims the witness if only half of the voters keep up with the log. A leader that is stopping, or can't
-   * store or apply entries, lets the other half claim the witness.
-   */
+  /** Claims the witness if only half of the voters keep up with the log. A leader that is stopping, or that can't store or apply entries, makes no claim. That leaves the witness to the other half. */
   claimIfNeeded(): void {
     const { id, witness, readAhead } = this.dependencies.member;
     const canServe = readAhead === undefined && !witness.isStopping && this.#keepsUp(id, 1);
@@ -159,7 +155,7 @@ export class LeaderWitnessPolicy {
       : 0;
   }
 
-  /** Whether a voter responds, and has had no time yet to report what its log holds. */
+  /** Whether a voter responds, but its match index is still unknown, and has been so for less than an election timeout. */
   #isAwaitingFirstMatch(voter: MemberId): boolean {
     const matchUnknownSince = this.#matchUnknownSince.get(voter) ?? this.#currentTick;
     return (

@@ -61,7 +61,8 @@ export class LeaderRole implements RoleBehaviour {
   /** The ticks for which entries have been waiting for a majority. */
   #ticksWithoutCommit = 0;
   #heartbeatDue = false;
-  #established = false;
+  /** True once this leader has committed an entry of its own term. */
+  #isEstablished = false;
   /** Bytes of uncommitted entries in the log, including those of former leaders. */
   #uncommittedBytes: number;
   /** True if the transfer target must get a `timeout-now` message as soon as its log is complete. */
@@ -90,7 +91,7 @@ export class LeaderRole implements RoleBehaviour {
   }
 
   get established(): boolean {
-    return this.#established;
+    return this.#isEstablished;
   }
 
   get pendingReads(): number {
@@ -171,7 +172,7 @@ export class LeaderRole implements RoleBehaviour {
       this.#member.emit({ kind: "transfer-ended", id, outcome });
     if (to === this.#member.id) return endWith("done");
     if (!isVoter(configuration, to)) return endWith("not-a-voter");
-    if (!this.#established) return endWith("not-established");
+    if (!this.#isEstablished) return endWith("not-established");
     if (transfer.to !== undefined) return endWith("transferring");
     if (this.#tracker.peer(to)?.progress.state === "snapshot") return endWith("not-caught-up");
     transfer.begin(id, to, term);
@@ -190,8 +191,8 @@ export class LeaderRole implements RoleBehaviour {
       "majorities of successive configurations overlap",
     );
     const nextIndex = (log.lastIndex + 1) as LogIndex;
-    const dropRemovedPeersAt = this.#currentTick + options.electionTimeoutTicks;
-    this.#tracker.reconfigure(configuration, nextIndex, this.#heartbeatRounds.current, dropRemovedPeersAt);
+    const dropRemovedPeersAtTick = this.#currentTick + options.electionTimeoutTicks;
+    this.#tracker.reconfigure(configuration, nextIndex, this.#heartbeatRounds.current, dropRemovedPeersAtTick);
     this.#ensureWitnessPolicy();
     this.witnessPolicy?.reconfigured();
     if (!this.#member.isVoter) return this.#resign();
@@ -237,7 +238,7 @@ export class LeaderRole implements RoleBehaviour {
       this.#member.transfer.to === undefined
     )
       this.witnessPolicy.barrierAppended(this.#append("empty", EMPTY_BYTES).index);
-    const startsReadRound = this.#established && this.#readIndexQueue.needsRound;
+    const startsReadRound = this.#isEstablished && this.#readIndexQueue.needsRound;
     if (startsReadRound || this.#heartbeatDue) {
       const round = this.#heartbeatRounds.begin(this.#currentTick);
       if (startsReadRound) this.#readIndexQueue.begin(round, this.#member.log.commit);
@@ -271,10 +272,7 @@ export class LeaderRole implements RoleBehaviour {
 
   snapshotInstalled(): void {}
 
-  /**
-   * Keeps log entries for members that answered within the last election timeout. A member that is away for
-   * longer may need a snapshot.
-   */
+  /** Tells log compaction which entries to keep: those needed by members that answered within the last election timeout. A member that is away for longer may need a snapshot. */
   get logRetention(): LogRetention {
     let retention: LogRetention = { index: this.#member.log.durable, isForSnapshot: false };
     for (const peer of this.#tracker.peers.values()) {
@@ -307,8 +305,7 @@ export class LeaderRole implements RoleBehaviour {
    */
   #startSnapshot(from: MemberId): void {
     const { log } = this.#member;
-    // Every snapshot is at the compacted index or later. So with this `nextIndex`, the acknowledgement of any
-    // snapshot takes the peer out of the progress state "snapshot".
+    // The peer leaves the progress state "snapshot" when it acknowledges `nextIndex` or more. No snapshot is older than the compacted index, so this `nextIndex` lets any snapshot end that state.
     const nextIndex = Math.max(log.compacted.index, 1) as LogIndex;
     this.#tracker.peer(from)?.needSnapshot(this.#member.nextRequestId(), nextIndex);
   }
@@ -333,6 +330,7 @@ export class LeaderRole implements RoleBehaviour {
     this.#timeoutNowDue = true; // repeated with every heartbeat, because the message may have been lost
   }
 
+  /** The tick one election timeout ago. Only heartbeats sent since then count for check-quorum. */
   get #quorumWindowStart(): number {
     return this.#currentTick - this.#member.options.electionTimeoutTicks;
   }
@@ -343,7 +341,7 @@ export class LeaderRole implements RoleBehaviour {
    */
   get #mayReconfigure(): boolean {
     const { log } = this.#member;
-    return this.#established && !log.isConfigurationUnapplied(log.lastIndex);
+    return this.#isEstablished && !log.isConfigurationUnapplied(log.lastIndex);
   }
 
   #findRefusalReason(expectedTerm: Term, data: Uint8Array, type: ProposalType): RefusalReason | undefined {
@@ -351,7 +349,7 @@ export class LeaderRole implements RoleBehaviour {
     if (expectedTerm !== term) return "wrong-term";
     if (transfer.to !== undefined) return "transferring";
     if (type === "configuration") {
-      if (!this.#established) return "not-established";
+      if (!this.#isEstablished) return "not-established";
       if (!this.#mayReconfigure || isJoint(configuration)) return "configuration-pending";
     }
     // This leader is being removed and is about to resign. If it appended more entries, the voter that it
@@ -397,8 +395,7 @@ export class LeaderRole implements RoleBehaviour {
       this.#advanceCommit();
     } else {
       const { hint } = outcome;
-      // The terms of compacted entries are unknown, and those entries can't be sent. So the peer's hint is
-      // taken as it is.
+      // A hint below the compacted index can't be refined, because the terms of compacted entries are unknown. Those entries can't be sent either. So such a hint is taken as it is.
       const isCompacted = hint.index < log.compacted.index;
       const lastPossibleMatch = isCompacted
         ? hint.index
@@ -431,12 +428,12 @@ export class LeaderRole implements RoleBehaviour {
   #advanceCommit(): void {
     const { log, term } = this.#member;
     if (log.commit === log.lastIndex) return;
-    const match = this.#tracker.quorumMatch(log.durable);
-    if (match <= log.commit || log.termAt(match) !== term) return;
-    this.#uncommittedBytes -= log.bytesBetween(log.commit, match);
-    log.commitTo(match);
+    const quorumMatchIndex = this.#tracker.quorumMatch(log.durable);
+    if (quorumMatchIndex <= log.commit || log.termAt(quorumMatchIndex) !== term) return;
+    this.#uncommittedBytes -= log.bytesBetween(log.commit, quorumMatchIndex);
+    log.commitTo(quorumMatchIndex);
     this.#ticksWithoutCommit = 0;
-    this.#established = true;
+    this.#isEstablished = true;
   }
 
   #confirmReads(): void {

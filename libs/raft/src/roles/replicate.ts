@@ -9,8 +9,7 @@ import type { RaftMember } from "../member/member";
  * or a probe.
  */
 export function replicate(member: RaftMember, to: MemberId, peer: Peer, round: number): void {
-  // Only learners and lagging voters are limited by the congestion window. The voters that have reached the
-  // commit index are a quorum. They are exempt, so that a wrong bandwidth estimate doesn't slow writes.
+  // Only learners and lagging voters are paced, that is, limited by the congestion window. The voters that have reached the commit index form the quorum that writes wait for. They aren't paced, so that a wrong bandwidth estimate can't slow writes.
   peer.isPaced = peer.match < member.log.commit || !isVoter(member.configuration, to);
   for (;;) {
     const hasEntries = peer.ready && peer.next <= member.log.lastIndex;

@@ -11,6 +11,7 @@ export type ProposalType = Exclude<EntryType, "empty">;
 export interface RoleBehaviour {
   readonly role: Role;
   readonly leader: MemberId | undefined;
+  /** True for a leader that has committed an entry of its own term. */
   readonly established: boolean;
   readonly pendingReads: number;
   readonly peers: readonly PeerStatus[];
@@ -41,9 +42,9 @@ export interface RoleBehaviour {
   unreachable(member: MemberId): void;
   /** Called when `member` has restarted. */
   restarted(member: MemberId): void;
-  /** Called when the shell has opened a snapshot to send to the member `to`. */
+  /** Called when the shell (the I/O layer) has opened a snapshot to send to the member `to`. */
   snapshotOpened(to: MemberId, transfer: number, at: StateView): void;
-  /** Called when the shell has closed the snapshot for the member `to`. */
+  /** Called when the I/O layer has closed the snapshot for the member `to`. */
   snapshotClosed(to: MemberId, transfer: number): void;
   /** The log entries that other members still need, and that compaction should keep. */
   readonly logRetention: LogRetention;

@@ -28,15 +28,16 @@ export function respondToPreVote(
   const { log } = member;
   const mayVote = message.term > member.term && !isLeaderSticky(member, role);
   const granted = mayVote && member.isUpToDate(message.last);
+  /** A voter that has lost log entries may answer "unsure" instead of refusing. See `last-resort.ts`. */
   const unsure = mayVote && isUnsureAbout(member, message.last);
-  const tail = mayVote ? logTailForCandidate(member, message.last) : undefined;
+  const entriesCandidateLacks = mayVote ? logTailForCandidate(member, message.last) : undefined;
   member.send(from, {
     kind: "pre-vote-response",
     term: granted ? message.term : member.term,
     granted,
     committed: log.settledCommitId,
     ...(unsure && { unsure }),
-    ...(tail && { tail }),
+    ...(entriesCandidateLacks && { tail: entriesCandidateLacks }),
   });
 }
 

@@ -18,6 +18,7 @@ type PendingSnapshot =
       readonly kind: "fetching" | "staged";
       readonly from: MemberId;
       readonly term: Term;
+      /** The id of the snapshot transfer. */
       readonly transfer: number;
       readonly snapshot: SnapshotHead;
     }
@@ -46,10 +47,7 @@ export class IncomingSnapshot {
   readonly #member: RaftMember;
   readonly #applier: Applier;
   #pendingSnapshot: PendingSnapshot = NO_PENDING_SNAPSHOT;
-  /**
-   * True if the shell has asked for a snapshot because it can't apply further entries, although the state is
-   * intact. The state is kept until a snapshot replaces it, and the member may still lead.
-   */
+  /** True if the shell (the I/O layer) has asked for a snapshot because it can't apply further entries. The state is still intact: it is kept until a snapshot replaces it, and the member may still lead. */
   #isRequested = false;
 
   constructor(dependencies: { readonly member: RaftMember; readonly applier: Applier }) {
@@ -63,7 +61,7 @@ export class IncomingSnapshot {
     return !this.#isOwnStateUsable && kind !== "writing" && kind !== "installing";
   }
 
-  /** Asks for the leader's state on behalf of the shell, although the log is complete. */
+  /** Requests a snapshot from the leader, although the log is complete. Used when this member can't apply an entry. */
   request(): void {
     this.#isRequested = true;
   }
@@ -101,7 +99,7 @@ export class IncomingSnapshot {
       // for a newer snapshot.
       if (snapshot.index < this.#applier.applied) return undefined;
     } else if (snapshot.index < log.compacted.index) {
-      return undefined; // the log starts later, so entries between the two would be missing
+      return undefined; // The log starts after the snapshot's end, so the entries in between would be missing.
     } else if (this.#member.isStateIntact && snapshot.index <= this.#applier.applied) {
       return log.commit; // the state is at least as new as the snapshot
     }

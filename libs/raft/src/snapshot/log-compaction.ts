@@ -4,7 +4,7 @@ import type { LogIndex } from "../types";
 
 /** Log entries that other members still need, as the current role knows them. */
 export interface LogRetention {
-  /** The lowest index after which a reachable member still needs entries. */
+  /** Reachable members may still need the entries after this index. */
   readonly index: LogIndex;
   /**
    * True if a member is being sent a snapshot. If the entries after that snapshot were compacted, the member
@@ -18,11 +18,7 @@ export const NO_RETENTION: LogRetention = { index: Infinity as LogIndex, isForSn
 
 /** While a snapshot is being sent, the log may grow to this many times its normal limit. */
 const SNAPSHOT_BYTES_FACTOR = 4;
-/**
- * Entries that a reachable member needs are kept until their size reaches this fraction of the state's size.
- * Sending a large snapshot takes minutes. With a fixed limit, the entries written meanwhile would be
- * compacted, and the member would need one snapshot after another.
- */
+/** The log keeps the entries that a reachable member needs, up to a total size of this fraction of the state's size. The limit grows with the state, because sending a large snapshot takes minutes. With a fixed limit, the entries written meanwhile would be compacted, and the member would need one snapshot after another. */
 const RETAINED_FRACTION_OF_STATE = 0.5;
 
 /**
@@ -46,15 +42,15 @@ export class LogCompaction {
       before: this.#durablyAppliedIndex,
     });
     this.#durablyAppliedIndex = index;
-    const limitByEntries = Math.min(index, retention.index) - options.logKeepEntries;
+    const compactUpToByEntryCount = Math.min(index, retention.index) - options.logKeepEntries;
     const bytesMax = options.logKeepBytesMax * (retention.isForSnapshot ? SNAPSHOT_BYTES_FACTOR : 1);
-    const limitByPeers = Math.max(
+    const compactUpToByPeerNeeds = Math.max(
       retention.index,
       log.firstWithin(stateBytes * RETAINED_FRACTION_OF_STATE) - 1,
     );
-    const limitByBytes = Math.min(log.firstWithin(bytesMax) - 1, limitByPeers);
+    const compactUpToByBytes = Math.min(log.firstWithin(bytesMax) - 1, compactUpToByPeerNeeds);
     // In repair mode the applied index may be ahead of the log and of its durable part.
-    const upTo = Math.min(index, log.commit, log.durable, Math.max(limitByEntries, limitByBytes)) as LogIndex;
+    const upTo = Math.min(index, log.commit, log.durable, Math.max(compactUpToByEntryCount, compactUpToByBytes)) as LogIndex;
     if (upTo <= Math.max(this.#compactionRequestedUpTo, log.compacted.index)) return;
     this.#compactionRequestedUpTo = upTo;
     this.#member.emit({ kind: "compact", upTo, configuration });

@@ -18,7 +18,7 @@ export class OutgoingSnapshots {
     this.#member = dependencies.member;
   }
 
-  /** Records that the shell has closed a snapshot without being asked to. */
+  /** Records that the shell (the I/O layer) has closed a snapshot without being asked to. */
   closed(to: MemberId, transfer: number): void {
     if (this.#openTransfers.get(to) === transfer) this.#openTransfers.delete(to);
   }

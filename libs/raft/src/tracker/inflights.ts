@@ -5,14 +5,17 @@ import { CongestionWindow } from "./pace";
 export interface InflightLimits {
   readonly messagesMax: number;
   readonly bytesMax: number;
+  /** The initial and minimum size of the congestion window. */
   readonly pacedBytesMin: number;
 }
 
 interface SentAppend {
+  /** The index of the last entry in the append. */
   readonly last: LogIndex;
   readonly bytes: number;
   /** The bytes in flight when this append was sent, including its own. */
   readonly bytesInFlight: number;
+  /** The tick at which the append was sent. */
   readonly tick: number;
 }
 

@@ -28,6 +28,7 @@ export class CongestionWindow {
   /** The round-trip time without queueing delay. This time includes the follower's disk write. */
   #baseRoundTripTicks = 0;
 
+  /** @param bytesMin The initial and minimum size of the window. */
   constructor(private readonly bytesMin: number) {
     this.#windowBytes = bytesMin;
   }
@@ -38,20 +39,19 @@ export class CongestionWindow {
   }
 
   /**
-   * Adjusts the window to one measurement: an append was acknowledged after `ticks`.
+   * Adjusts the window to one measurement: an append was acknowledged after `roundTripTicks`.
    *
    * @param bytesInFlight The bytes in flight when the append was sent, including its own.
    */
-  recordAck(bytesInFlight: number, ticks: number): void {
-    // So few bytes cause no queueing, so this sample is the base round-trip time. If the sample is long, the
-    // link has a high latency or the disk is slow, and a smaller window wouldn't help.
-    if (bytesInFlight <= 2 * this.bytesMin || ticks < this.#baseRoundTripTicks)
-      this.#baseRoundTripTicks = ticks;
+  recordAck(bytesInFlight: number, roundTripTicks: number): void {
+    // A sample with few bytes in flight has no queueing delay, so it gives the base round-trip time. If that time is long, the link has a high latency or the disk is slow, and a smaller window wouldn't help.
+    if (bytesInFlight <= 2 * this.bytesMin || roundTripTicks < this.#baseRoundTripTicks)
+      this.#baseRoundTripTicks = roundTripTicks;
     // Add one tick, because the response may have arrived just before the next tick.
-    const estimatedBytes = (bytesInFlight * this.#targetRoundTripTicks) / (ticks + 1);
+    const estimatedWindowBytes = (bytesInFlight * this.#targetRoundTripTicks) / (roundTripTicks + 1);
     this.#windowBytes = Math.max(
-      estimatedBytes,
-      ticks < this.#targetRoundTripTicks ? this.#windowBytes : this.bytesMin,
+      estimatedWindowBytes,
+      roundTripTicks < this.#targetRoundTripTicks ? this.#windowBytes : this.bytesMin,
     );
   }
 

@@ -8,7 +8,7 @@ import { Peer } from "./peer";
  * round that a quorum, including the leader, has reached.
  */
 export class Tracker {
-  readonly #self: MemberId;
+  readonly #leaderId: MemberId;
   readonly #limits: InflightLimits;
   readonly #peers = new Map<MemberId, Peer>();
   /** Removed members, each with the tick at which the leader stops sending to it. */
@@ -22,7 +22,7 @@ export class Tracker {
     next: LogIndex,
     private readonly claims?: Claims<MemberId>,
   ) {
-    this.#self = self;
+    this.#leaderId = self;
     this.#limits = limits;
     this.#configuration = configuration;
     this.#addPeers(next, 0);
@@ -66,8 +66,8 @@ export class Tracker {
   /** Counts one tick for all peers, and drops removed members whose grace period is over. */
   tick(tick: number): void {
     for (const peer of this.#peers.values()) peer.tick();
-    for (const [member, leaveAt] of this.#removedPeers) {
-      if (tick < leaveAt) continue;
+    for (const [member, dropAtTick] of this.#removedPeers) {
+      if (tick < dropAtTick) continue;
       this.#removedPeers.delete(member);
       this.#peers.delete(member);
     }
@@ -108,7 +108,7 @@ export class Tracker {
 
   #valueReachedByQuorum(ownValue: number, valueOf: (peer: Peer) => number): number {
     const valueOfMember = (member: MemberId): number => {
-      if (member === this.#self) return ownValue;
+      if (member === this.#leaderId) return ownValue;
       const peer = this.#peers.get(member);
       return peer === undefined ? 0 : valueOf(peer);
     };
@@ -117,7 +117,7 @@ export class Tracker {
 
   #addPeers(next: LogIndex, round: number): void {
     for (const member of membersOf(this.#configuration)) {
-      if (member === this.#self) continue;
+      if (member === this.#leaderId) continue;
       if (!this.#peers.has(member)) this.#peers.set(member, new Peer(this.#limits, next, round));
       this.#removedPeers.delete(member);
     }

@@ -10,12 +10,10 @@ import {
 } from "@quorate/transport";
 import { hasOneReceiver, isAllowedReplySubject } from "@quorate/wire";
 
+/** The length of the random secrets for direct connections. */
 const SECRET_BYTES = 24;
 
-/**
- * The hosts on which a member listens for direct connections and which it advertises, if the member has peer
- * URLs. A member without peer URLs uses the local address of its broker connection.
- */
+/** The hosts for a member's direct connections: the one that it listens on, and those that it advertises. They come from the member's peer URLs. A member without peer URLs uses the local address of its broker connection instead. */
 export interface DirectHosts {
   readonly listen: string;
   readonly advertised: readonly string[];
@@ -48,8 +46,7 @@ export function createMemberDirectLink(
 export function directLinkAddresses(setting: string, hosts: DirectHosts | undefined): TcpChannelsOptions {
   const [, host, port] = /^(?:(.*):)?(\d+)$/.exec(setting) ?? [];
   const configuredHost = host?.replace(/^\[|\]$/g, "");
-  // An address that isn't local reaches this member through NAT or a published port. It is advertised, but
-  // can't be bound.
+  // The configured address may not be local, if it reaches this member through NAT or a published port. Such an address is advertised, but can't be bound.
   const canBind =
     configuredHost !== undefined && (isWildcardAddress(configuredHost) || isOwnAddress(configuredHost));
   return {

@@ -43,7 +43,9 @@ interface MemberNotice {
   readonly name: string;
   readonly lineage: Lineage;
   readonly hasLeader: boolean;
+  /** True if no client has written to the member's cluster. */
   readonly isUnused: boolean;
+  /** The polling round in which the notice arrived. */
   readonly round: number;
 }
 
@@ -76,7 +78,7 @@ export class ClusterBinding implements ClusterScope {
    * created to replace the chosen cluster.
    */
   readonly #concurrentClusters = new Set<string>();
-  #hasHadLeader = false;
+  #clusterHasHadLeader = false;
   #isReplaced = false;
   #conflictDescription: string | undefined;
   #loggedRemedy: string | undefined;
@@ -86,7 +88,7 @@ export class ClusterBinding implements ClusterScope {
     private readonly dependencies: ClusterBindingDependencies,
   ) {
     this.#clusterIdentity = options.clusterIdentity;
-    this.#hasHadLeader = options.clusterIdentity !== undefined;
+    this.#clusterHasHadLeader = options.clusterIdentity !== undefined;
   }
 
   get clusterIdentity(): ClusterIdentity | undefined {
@@ -103,7 +105,7 @@ export class ClusterBinding implements ClusterScope {
   }
 
   onLeaderSeen(): void {
-    this.#hasHadLeader = true;
+    this.#clusterHasHadLeader = true;
   }
 
   /**
@@ -112,8 +114,7 @@ export class ClusterBinding implements ClusterScope {
    */
   async watch(transport: Transport, subjects: Subjects): Promise<Disposable> {
     const { clock } = this.dependencies;
-    // The responses go to an inbox, because `ClusterLink` filters the notices of other clusters out of the
-    // shared subject.
+    // The responses go to a private inbox. On the shared leader subject, `ClusterLink` would filter out the notices of other clusters, which are needed here.
     const inbox = transport.openInbox(({ payload }) => this.#recordNotice(payload));
     let timer: Timer | undefined;
     await new Promise<void>((resolve) => {
@@ -187,10 +188,8 @@ export class ClusterBinding implements ClusterScope {
         !ownNotices.includes(notice) &&
         (ownNotices.length === 0 || !supersedes(ownLineage, notice.lineage)),
     );
-    this.#hasHadLeader ||= ownNotices.some(({ hasLeader }) => hasLeader);
-    // An older cluster may have kept running after the chosen cluster was created to replace it ("outlived"
-    // it). The older cluster wins only if no client has written to the chosen cluster. Otherwise this is a
-    // split brain, and the older cluster is about to be fenced.
+    this.#clusterHasHadLeader ||= ownNotices.some(({ hasLeader }) => hasLeader);
+    // The chosen cluster may have been created to replace an older cluster that has in fact kept running. The older cluster has then "outlived" it, and wins if no client has written to the chosen cluster. If a client has, this is a split brain, and the older cluster is about to be fenced.
     const hasClientWrites = ownNotices.some(({ isUnused }) => !isUnused);
     const replacementCluster = commonCluster(
       withoutSuperseded(otherClusterNotices).filter(
@@ -198,12 +197,12 @@ export class ClusterBinding implements ClusterScope {
           supersedes(lineage, ownLineage) && !(hasClientWrites && hasOutlived(lineage, ownLineage)),
       ),
     );
-    for (const other of notices)
+    for (const notice of notices)
       if (
-        !ownNotices.includes(other) &&
-        ownNotices.some(({ hasLeader, round }) => hasLeader && round >= other.round)
+        !ownNotices.includes(notice) &&
+        ownNotices.some(({ hasLeader, round }) => hasLeader && round >= notice.round)
       )
-        this.#concurrentClusters.add(identityText(other.lineage));
+        this.#concurrentClusters.add(identityText(notice.lineage));
     // An unrelated cluster may be just a member that started on an empty disk. Such a cluster must not
     // replace a cluster that has served clients, unless an operator has just created it by a restore or by
     // `--force-new-cluster`.
@@ -213,7 +212,7 @@ export class ClusterBinding implements ClusterScope {
       !supersedes(ownLineage, lineage);
     const maySwitchCluster =
       ownNotices.length === 0 &&
-      (!this.#hasHadLeader ||
+      (!this.#clusterHasHadLeader ||
         this.options.followsUnrelated === true ||
         otherClusterNotices.every(isDeliberateReplacement));
     const nextCluster =
@@ -221,20 +220,20 @@ export class ClusterBinding implements ClusterScope {
       (maySwitchCluster && this.#pollingRound >= MISSED_ROUNDS_MAX
         ? commonCluster(otherClusterNotices)
         : undefined);
-    const { replaced } = this.dependencies;
+    const { replaced: onReplaced } = this.dependencies;
     if (this.#isReplaced) return;
-    if (nextCluster !== undefined && replaced !== undefined) {
+    if (nextCluster !== undefined && onReplaced !== undefined) {
       this.#isReplaced = true;
-      return replaced(nextCluster, replacementCluster !== undefined);
+      return onReplaced(nextCluster, replacementCluster !== undefined);
     }
-    const restartAdvice = replaced === undefined ? "" : " Restart it if you choose the other one.";
+    const restartAdvice = onReplaced === undefined ? "" : " Restart it if you choose the other one.";
     // The member names tell the clusters apart, because both may have the same id.
     const memberNames = ownNotices.map(({ name }) => name).sort();
     const ownMembersText = ownNotices.length === 0 ? "" : `, that of ${memberNames.join(", ")}`;
     this.#reportOtherClusters(
       otherClusterNotices,
       `This process serves cluster ${hexId(clusterIdentity.clusterId)}${ownMembersText}.${restartAdvice}`,
-      ownNotices.length === 0 && replaced !== undefined
+      ownNotices.length === 0 && onReplaced !== undefined
         ? "No member of this process's cluster answers. If the other cluster has replaced it, as after a restore, only restart this process. "
         : "",
     );
@@ -260,25 +259,25 @@ export class ClusterBinding implements ClusterScope {
 
   #reportOtherClusters(
     otherClusterNotices: readonly MemberNotice[],
-    consequence: string,
+    consequenceText: string,
     firstAdvice = "",
   ): void {
     const { logger } = this.dependencies;
-    const names = otherClusterNotices
+    const otherMemberLabels = otherClusterNotices
       .map(({ name, lineage }) => `${name} (cluster ${hexId(lineage.clusterId)})`)
       .sort();
     const remedy =
-      names.length === 0
+      otherMemberLabels.length === 0
         ? undefined
-        : `${firstAdvice}${remedyText({ kind: "choose-cluster" })} ${consequence}`;
+        : `${firstAdvice}${remedyText({ kind: "choose-cluster" })} ${consequenceText}`;
     this.#conflictDescription =
-      remedy && `another cluster of the same name runs, with other data: ${names.join(", ")}`;
+      remedy && `another cluster of the same name runs, with other data: ${otherMemberLabels.join(", ")}`;
     if (remedy === this.#loggedRemedy) return;
     this.#loggedRemedy = remedy;
     if (remedy === undefined) logger.info("the other cluster is gone");
     else
       logger.error("TWO CLUSTERS: another cluster of the same name runs, with other data", {
-        members: names,
+        members: otherMemberLabels,
         remedy,
       });
   }
@@ -292,11 +291,7 @@ function withoutSuperseded(members: readonly MemberNotice[]): MemberNotice[] {
   return members.filter((_, index) => !lineages.some((other) => supersedes(other, lineages[index]!)));
 }
 
-/**
- * Returns the lineage (identity and ancestors) that the members of one cluster report. If the cluster has
- * outlived a cluster that was created to replace it, some members may not know that yet. So a lineage that
- * records this fact is preferred.
- */
+/** Returns the lineage (identity and ancestors) that the members of one cluster report. The cluster may have kept running after another one was created to replace it. The field `outlived` records that, but some members may not know it yet. So a lineage with that field is preferred. */
 function reportedLineage(members: readonly MemberNotice[]): Lineage | undefined {
   return (members.find(({ lineage }) => lineage.outlived !== undefined) ?? members[0])?.lineage;
 }

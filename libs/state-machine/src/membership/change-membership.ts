@@ -35,10 +35,7 @@ const REMEMBERED_CHANGES = 64;
  * `--auto-heal-limit`. A replaced member whose record was dropped can't rejoin automatically.
  */
 const REMEMBERED_DEPARTURES = 512;
-/**
- * How many keys of former witness objects are remembered, so that these objects can be deleted. That happens
- * within seconds, unless a voter or the witness store is down.
- */
+/** How many keys of former witness objects are remembered, so that the leader can delete these objects. A few are enough, because an object is deleted within seconds, unless a voter or the witness store is down. */
 const REMEMBERED_WITNESS_KEYS = 4;
 
 export type MembershipResult =
@@ -155,8 +152,7 @@ function forceNewCluster(
   const survivor = findMember(membership, member.id) ?? member;
   const otherMemberIds = membership.members.filter(({ id }) => id !== survivor.id).map(({ id }) => id);
   const withoutWitnessKeys = retireWitnessKeys(membership);
-  // Data that is started at another peer URL may be a copy, for example for staging. A cluster made from a
-  // copy must not delete the witness objects, which the original cluster still needs.
+  // If the member now has another peer URL, its data may be a copy, for example for staging. A cluster made from a copy must not delete the witness objects, which the original cluster still needs.
   const mayBeCopy =
     survivor.peerUrls.length > 0 && !survivor.peerUrls.some((url) => member.peerUrls.includes(url));
   return {
@@ -209,8 +205,8 @@ function admitLearner(
   { member, former, at }: Extract<HealingChange, { kind: "admit" }>,
 ): MembershipResult {
   if (membership.removed.includes(member.id)) return membershipFailure("member-not-found");
-  const addLearner = (target: Membership): MembershipResult =>
-    reconfigure(withMember(target, member), { kind: "add-learner", member: member.id });
+  const addLearner = (baseMembership: Membership): MembershipResult =>
+    reconfigure(withMember(baseMembership, member), { kind: "add-learner", member: member.id });
   if (former === undefined) return addLearner(membership);
   return recordDeparture(membership, former, { why: "lost", at }, (withDeparture) => {
     if (!withDeparture.configuration.learners.includes(former)) return addLearner(withDeparture);
@@ -219,10 +215,7 @@ function admitLearner(
   });
 }
 
-/**
- * Replaces an unresponsive voter with a spare. If a joining learner was meant to replace the same voter, that
- * learner becomes a spare. Otherwise its promotion would enlarge the cluster.
- */
+/** Replaces an unresponsive voter with a spare. Another learner may already be joining to replace the same voter. That learner becomes a spare, because promoting it too would enlarge the cluster. */
 function replaceVoterWithSpare(
   membership: Membership,
   { id, by, at }: Extract<HealingChange, { kind: "displace" }>,
@@ -244,9 +237,7 @@ function switchVoters(
   { interimVoter, ...membership }: Membership,
   voters: readonly MemberId[],
 ): MembershipResult {
-  // The interim voter is the source of a failover, which votes only until the intended voters have taken
-  // over. If this switch only demotes the interim voter, members that have not yet rejoined after the
-  // failover stay eligible to vote.
+  // The interim voter is the member that a failover started from. It votes only until the intended voters have taken over. If this switch does nothing but demote it, only it becomes a standby. Members that have not yet rejoined after the failover can then still become voters.
   const onlyDemotesInterimVoter = membership.configuration.incoming.every(
     (id) => voters.includes(id) === (id !== interimVoter),
   );
@@ -299,10 +290,9 @@ function retireOutgoingWitnessKey(membership: Membership): Membership {
 }
 
 /**
- * Returns the membership after a "recover" entry. A cluster with standbys keeps its member list, which says
- * who will vote. Any other cluster lists only the source (the member that the recovery starts from), so that
- * the operator can add new members at once. The former members don't count as removed, because they may
- * rejoin with their ids and data.
+ * Returns the membership after a "recover" entry. The source is the member that the recovery starts from.
+ *
+ * A cluster with standbys keeps its member list, because the list says who will vote. Any other cluster lists only the source, so that the operator can add new members at once. The former members don't count as removed, because they may rejoin with their ids and data.
  */
 function applyRecovery(
   // A pending revision jump is dropped, because the recovery raises the revision itself.
@@ -327,8 +317,7 @@ function applyRecovery(
     source,
     shallVote,
   );
-  // Data that is started at another peer URL may be a copy, for example for staging. A cluster made from a
-  // copy must not delete the witness objects, which the original cluster still needs.
+  // If the member now has another peer URL, its data may be a copy, for example for staging. A cluster made from a copy must not delete the witness objects, which the original cluster still needs.
   const mayBeCopy = !listedSource.peerUrls.some((url) => source.peerUrls.includes(url));
   return {
     ...membership,
@@ -462,7 +451,7 @@ export function isPublished(attributes: PublishedAttributes, membership: Members
 }
 
 function withPublishedAttributes(
-  { site: _former, ...member }: ClusterMember,
+  { site: _formerSite, ...member }: ClusterMember,
   membership: Membership,
   { name, clientUrls, clusterVersionMax, site, isStandby }: PublishedAttributes,
 ): ClusterMember {

@@ -14,13 +14,9 @@ import {
 import { CLUSTER_VERSION_FIRST, rulesForVersion } from "../migrations/old-rules";
 
 /**
- * The row "membership" of `meta` is JSON, so that an operator can read it with any tool. Ids are in hex,
- * because JSON numbers would lose digits. The effect hash covers these bytes, so every member must write the
- * same.
+ * The key of the membership's row in the column family `meta`. The value is JSON, so that an operator can read it with any tool. Ids are in hex, because JSON numbers would lose digits. The effect hash covers these bytes, so every member must write the same.
  *
- * Format 1 belongs to cluster version 1, under which every cluster is bootstrapped. It has no versions.
- * Format 3 is used only while a revision jump is pending, so that an older build, which would serve without
- * the jump, refuses the store.
+ * Format 1 is used under cluster version 1, under which every cluster is bootstrapped. It stores no version numbers. Format 3 is used only while the cluster must still skip ahead to a new revision (a revision jump). An older build would serve without that jump, and the unknown format makes it refuse the store.
  */
 const MEMBERSHIP_ROW_KEY = utf8("membership");
 const FORMAT_WITHOUT_VERSION = 1;
@@ -39,11 +35,15 @@ interface MembershipRow {
   readonly incoming: readonly string[];
   readonly outgoing: readonly string[];
   readonly learners: readonly string[];
+  /** The ids of the newest membership changes, to detect retries. */
   readonly changes: readonly string[];
   readonly departures?: readonly (Omit<Departure, "id"> & { readonly id: string })[];
   readonly witness?: WitnessSetting & Pick<Configuration, "incomingObject" | "outgoingObject">;
+  /** Set after a recovery, until a client writes. */
   readonly isUnused?: true | undefined;
+  /** The member that a failover started from, if it votes only temporarily. */
   readonly interimVoter?: string | undefined;
+  /** Set while the cluster must still skip ahead to a revision above this one. */
   readonly jumpAbove?: number | undefined;
 }
 

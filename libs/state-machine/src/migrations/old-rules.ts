@@ -13,10 +13,7 @@ import type { MemberId } from "@quorate/raft";
 /** Every cluster is bootstrapped under this version. */
 export const CLUSTER_VERSION_FIRST = 1;
 
-/**
- * The lowest cluster version under which a leader accepts writes. Every member supports this version, so a
- * leader raises the cluster to it without waiting for any member.
- */
+/** The lowest cluster version under which a leader accepts writes. Every member supports this version, so a leader raises the cluster version to it without waiting for any member. */
 export const CLUSTER_VERSION_MIN = 12;
 
 /**
@@ -81,16 +78,13 @@ export interface OldFailover {
   readonly at: number;
 }
 
-/**
- * Returns the revision after an {@link OldFailover} entry. This is a frozen copy of the logic:
- * `revisionAfterFailover` may change, but the result for old entries must not.
- */
+/** Returns the revision after an {@link OldFailover} entry. This deliberately duplicates `revisionAfterFailover`. That function may change, but the result for old entries must not. */
 export function revisionAfterOldFailover(revision: number, { at }: OldFailover): number {
   const lowestSafeRevision = revision + 1e9;
-  const microseconds = (at - 1_767_225_600_000) * 1000;
-  if (microseconds >= lowestSafeRevision && microseconds <= 2 ** 51) return microseconds;
+  const microsecondsSince2026 = (at - 1_767_225_600_000) * 1000;
+  if (microsecondsSince2026 >= lowestSafeRevision && microsecondsSince2026 <= 2 ** 51) return microsecondsSince2026;
   return Math.min(
-    lowestSafeRevision + ((((microseconds - lowestSafeRevision) % 1e9) + 1e9) % 1e9),
+    lowestSafeRevision + ((((microsecondsSince2026 - lowestSafeRevision) % 1e9) + 1e9) % 1e9),
     Number.MAX_SAFE_INTEGER,
   );
 }
@@ -99,7 +93,7 @@ export function revisionAfterOldFailover(revision: number, { at }: OldFailover):
  * Returns the membership after an {@link OldFailover} entry, or `undefined` if the entry's member isn't
  * listed.
  *
- * @param withOnlyVoter The step that this entry shares with "recover".
+ * @param withOnlyVoter Makes the entry's member the only voter. The entry "recover" uses the same function.
  */
 export function afterOldFailover<
   Member extends { readonly id: MemberId; readonly site?: string },

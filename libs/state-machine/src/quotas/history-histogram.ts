@@ -6,11 +6,7 @@ import type { Revision } from "@quorate/mvcc";
  */
 const BUCKETS_MAX = 16;
 
-/**
- * A histogram, by revision, of the bytes that old key versions under a prefix occupy. It shows how much a
- * compaction frees without reading a row, so the result doesn't depend on how far a member's physical
- * compaction has got. A bucket counts in full until its last revision is compacted.
- */
+/** A histogram, by revision, of the bytes that old key versions under a prefix occupy. It tells how much a compaction would free, without reading any row. So the result is the same on all members, however far each has got with deleting compacted rows. A bucket counts in full until its last revision is compacted. */
 export class HistoryHistogram {
   /**
    * Two numbers for each bucket, oldest first. The first number is the bucket's last revision. The second is
@@ -33,10 +29,10 @@ export class HistoryHistogram {
    */
   compactRevisionToFit(bytesMax: number): Revision | undefined {
     const { flatBuckets } = this;
-    let bytesLeft = 0;
+    let remainingHistoryBytes = 0;
     for (let offset = flatBuckets.length - 2; offset >= 0; offset -= 2) {
-      bytesLeft += flatBuckets[offset + 1]!;
-      if (bytesLeft > bytesMax) return flatBuckets[offset] as Revision;
+      remainingHistoryBytes += flatBuckets[offset + 1]!;
+      if (remainingHistoryBytes > bytesMax) return flatBuckets[offset] as Revision;
     }
     return undefined;
   }

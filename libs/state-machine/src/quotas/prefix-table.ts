@@ -5,7 +5,7 @@ export interface PrefixEntry<Value> {
   /** The prefix as a binary string. */
   readonly name: string;
   readonly value: Value;
-  /** The entry of the longest shorter prefix that this prefix starts with. */
+  /** The closest ancestor: the entry with the longest other prefix that this prefix starts with. */
   readonly parent: PrefixEntry<Value> | undefined;
 }
 
@@ -67,47 +67,44 @@ export class PrefixTable<Value> {
   }
 
   /**
-   * Yields the values of the prefix `first` and of all later prefixes. The table must not change during the
+   * Yields the values of `firstPrefix` and of all later prefixes. The table must not change during the
    * iteration.
    */
-  *from(first: Uint8Array): Generator<Value, void, undefined> {
-    const binaryPrefix = binaryString(first);
+  *from(firstPrefix: Uint8Array): Generator<Value, void, undefined> {
+    const binaryPrefix = binaryString(firstPrefix);
     let index = this.#countUpTo(binaryPrefix);
     if (this.#entries[index - 1]?.name === binaryPrefix) index -= 1;
     for (; index < this.#entries.length; index += 1) yield this.#entries[index]!.value;
   }
 
-  /**
-   * Finds the longest stored prefix of `name`. Take the last entry that sorts at or before `name`: every
-   * stored prefix of `name` is also a prefix of that entry. So only that entry and its parents are searched.
-   */
-  #longestMatch(name: string, countUpTo: number): MutablePrefixEntry<Value> | undefined {
-    let entry = countUpTo === 0 ? undefined : this.#entries[countUpTo - 1];
-    while (entry !== undefined && !name.startsWith(entry.name)) entry = entry.parent;
+  /** Finds the longest stored prefix of `binaryKey`. Every such prefix is also a prefix of the last entry that sorts at or before the key. So only that entry and its parents are searched. */
+  #longestMatch(binaryKey: string, entriesUpToKey: number): MutablePrefixEntry<Value> | undefined {
+    let entry = entriesUpToKey === 0 ? undefined : this.#entries[entriesUpToKey - 1];
+    while (entry !== undefined && !binaryKey.startsWith(entry.name)) entry = entry.parent;
     return entry;
   }
 
   /**
-   * Changes the parent from `oldParent` to `newParent` for the entries directly below the prefix `name`.
+   * Changes the parent from `oldParent` to `newParent` for the entries directly below the prefix `binaryPrefix`.
    * These entries begin at `firstIndex`.
    */
   #reparentChildren(
     firstIndex: number,
-    name: string,
+    binaryPrefix: string,
     oldParent: MutablePrefixEntry<Value> | undefined,
     newParent: MutablePrefixEntry<Value> | undefined,
   ): void {
-    for (let index = firstIndex; this.#entries[index]?.name.startsWith(name) === true; index += 1)
+    for (let index = firstIndex; this.#entries[index]?.name.startsWith(binaryPrefix) === true; index += 1)
       if (this.#entries[index]!.parent === oldParent) this.#entries[index]!.parent = newParent;
   }
 
-  /** Returns the number of entries that sort at or before `name`, by binary search. */
-  #countUpTo(name: string): number {
+  /** Returns the number of entries that sort at or before `binaryKey`, by binary search. */
+  #countUpTo(binaryKey: string): number {
     let low = 0;
     let high = this.#entries.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (this.#entries[middle]!.name <= name) low = middle + 1;
+      if (this.#entries[middle]!.name <= binaryKey) low = middle + 1;
       else high = middle;
     }
     return low;

@@ -20,7 +20,7 @@ export interface UsageDelta {
 }
 
 /** Opening an iterator takes about as long as reading this many rows. */
-const SEEK_ROWS = 10;
+const SEEK_COST_IN_ROWS = 10;
 /**
  * In the work estimate of a scan, this many key bytes count as one more row. Values don't count, because
  * large values are not read.
@@ -29,9 +29,11 @@ const KEY_BYTES_PER_ROW = 1024;
 
 /** The quota of one prefix or user, with its current usage. */
 export class QuotaAccount {
+  /** The total size of the current keys and values under the prefix. */
   bytes = 0;
+  /** The number of current keys under the prefix. */
   keys = 0;
-  /** The peak size of the prefix, measured as the history that deleting all its keys would create. */
+  /** The largest size that the prefix has had, counted with the overhead per key version. Deleting all its keys at that size would create this many bytes of history. */
   peakBytes = 0;
   /** The bytes by which the prefix has grown while it was above its byte limit. */
   overdraft = 0;
@@ -77,8 +79,8 @@ export class QuotaAccount {
   recordResize(key: Uint8Array, bytesBefore: number, bytesAfter: number): void {
     if (this.firstUncountedKey !== undefined && compareBytes(key, this.firstUncountedKey) >= 0) return;
     this.#addUsage(bytesAfter - bytesBefore, Math.sign(bytesAfter) - Math.sign(bytesBefore));
-    const excess = this.bytes - (this.limits.bytes ?? Infinity);
-    this.overdraft = Math.max(0, Math.min(this.overdraft + bytesAfter - bytesBefore, excess));
+    const bytesOverLimit = this.bytes - (this.limits.bytes ?? Infinity);
+    this.overdraft = Math.max(0, Math.min(this.overdraft + bytesAfter - bytesBefore, bytesOverLimit));
   }
 
   /** Resets the counts of a prefix, so that `count` begins again. */
@@ -97,14 +99,14 @@ export class QuotaAccount {
    */
   count(view: ReadView, rowsMax: number): number {
     using rows = view.scan("latest", this.firstUncountedKey!, afterPrefix(this.name));
-    let work = SEEK_ROWS;
+    let workInRows = SEEK_COST_IN_ROWS;
     let row = rows.next();
-    for (; row !== undefined && work < SEEK_ROWS + rowsMax; row = rows.next()) {
+    for (; row !== undefined && workInRows < SEEK_COST_IN_ROWS + rowsMax; row = rows.next()) {
       this.#addUsage(liveKeyValueBytes(row.key, row.value), 1);
-      work += 1 + Math.floor(row.key.length / KEY_BYTES_PER_ROW);
+      workInRows += 1 + Math.floor(row.key.length / KEY_BYTES_PER_ROW);
     }
     this.firstUncountedKey = row && copyBytes(row.key);
-    return work;
+    return workInRows;
   }
 
   /**
@@ -131,10 +133,10 @@ export class QuotaAccount {
     // byte at a time from a large value could fill the store with history. So, far above the limit, a write
     // must free as many bytes as it puts.
     const isFarAboveLimit = usedHistoryBytes >= 2 * historyBytes + 4 * this.peakBytes;
-    const shrinks = -growth.bytes >= (isFarAboveLimit ? growth.written : 1);
+    const freesEnoughBytes = -growth.bytes >= (isFarAboveLimit ? growth.written : 1);
     const maySetDeletionTimestamp =
       updatesObject && growth.bytes > 0 && growth.bytes <= DELETION_TIMESTAMP_BYTES && !isFarAboveLimit;
-    return shrinks || maySetDeletionTimestamp
+    return freesEnoughBytes || maySetDeletionTimestamp
       ? undefined
       : this.exceededError("historyBytes", usedHistoryBytes, growth.written);
   }
@@ -155,10 +157,7 @@ export class QuotaAccount {
     return this.history.compactRevisionToFit(historyBytes / 2);
   }
 
-  /**
-   * Whether an update of a Kubernetes object may exceed the byte limit. Half of the allowed overdraft is
-   * reserved for updates that set a deletion timestamp, so that other updates can't use it up.
-   */
+  /** Whether an update of a Kubernetes object may exceed the byte limit. The overdraft is the growth beyond the limit. Half of the allowed overdraft is reserved for updates that set a deletion timestamp, so that other updates can't use it up. */
   #mayOverdraw(bytes: number): boolean {
     const overdraftMax = (this.bytes - this.overdraft) / (bytes <= DELETION_TIMESTAMP_BYTES ? 4 : 8);
     return bytes <= LAST_STATUS_BYTES && this.overdraft + bytes <= overdraftMax;

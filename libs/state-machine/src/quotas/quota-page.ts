@@ -5,6 +5,7 @@ import type { QuotaAccount } from "./quota-account";
 import type { PrefixTable } from "./prefix-table";
 import { isLiveQuota, type Quota, type QuotaPage, type QuotaQuery } from "./quota";
 
+/** The maximum number of quotas on one page of a listing. */
 export const PAGE_QUOTAS_MAX = 1000;
 /** A page of quotas ends early once the total length of its prefixes and user names reaches this limit. */
 const PAGE_BYTES_MAX = 192 * 1024;
@@ -14,6 +15,7 @@ const PAGE_BYTES_MAX = 192 * 1024;
  */
 const PAGE_TOKEN_TAGS = { prefix: 1, user: 2 } as const;
 
+/** All quotas with their usage, by key prefix and by user name. */
 export interface Accounts {
   readonly prefixes: PrefixTable<QuotaAccount>;
   readonly users: PrefixTable<QuotaAccount>;

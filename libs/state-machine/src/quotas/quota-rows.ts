@@ -23,9 +23,12 @@ import { QUOTA_LIMIT_NAMES, type QuotaDefinition, type QuotaLimitName } from "./
  */
 const QUOTA_ROW_PREFIX = utf8("quota");
 const ACCOUNT_ROW_PREFIXES = { prefix: utf8("quotap"), user: utf8("quotau") };
+/** Begins the keys of the rows that record which user's quota a lease counts against. */
 const OWNER_ROW_PREFIX = utf8("quotal");
+/** The numbers in a quota's row before its history buckets: the limits, four usage counters and the bucket count. */
 const FIXED_FIELD_COUNT = QUOTA_LIMIT_NAMES.length + 5;
 
+/** The key range of all quota rows in `meta`. */
 export const QUOTA_ROWS = { from: QUOTA_ROW_PREFIX, to: afterPrefix(QUOTA_ROW_PREFIX)! };
 
 export function accountKey({ kind, name }: QuotaAccount, memory: Allocator): Uint8Array {
@@ -54,7 +57,7 @@ export function encodeAccount(account: QuotaAccount, memory: Allocator): Uint8Ar
   writeUint64(row, (offset += 8), account.peakBytes);
   writeUint64(row, (offset += 8), account.overdraft);
   writeUint64(row, (offset += 8), history.flatBuckets.length / 2);
-  for (const number of history.flatBuckets) writeUint64(row, (offset += 8), number);
+  for (const bucketField of history.flatBuckets) writeUint64(row, (offset += 8), bucketField);
   if (firstUncountedKey !== undefined) row.set(firstUncountedKey, offset + 8);
   return row;
 }

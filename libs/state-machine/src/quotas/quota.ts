@@ -6,6 +6,7 @@ import type { Revision } from "@quorate/mvcc";
 
 export const QUOTAS_MAX = 20_000;
 export const QUOTA_PREFIX_BYTES_MAX = 1024;
+/** The highest value that any limit of a quota may have. */
 export const QUOTA_LIMIT_MAX = 2 ** 50;
 /**
  * The bytes that an old version of a key counts towards the history quota, in addition to its key and value.
@@ -14,6 +15,7 @@ export const QUOTA_LIMIT_MAX = 2 ** 50;
 export const VERSION_OVERHEAD_BYTES = 64;
 /** The default history limit of a prefix, as a multiple of its byte limit. */
 const DEFAULT_HISTORY_LIMIT_FACTOR = 4;
+/** The default history limit of a prefix is at least this. */
 const HISTORY_BYTES_MIN = 16 * 1024;
 
 /**
@@ -46,6 +48,7 @@ export interface QuotaDefinition extends QuotaSubject {
   readonly limits: QuotaLimits;
 }
 
+/** The current usage of a quota. */
 export interface QuotaUse {
   readonly bytes: number;
   readonly keys: number;
@@ -67,6 +70,7 @@ export type QuotaCommand =
 
 /** A query for quotas. An empty `prefix` and `user` select all of them. */
 export interface QuotaQuery extends QuotaSubject {
+  /** The page token at which to continue. Empty for the first page. */
   readonly from: Uint8Array;
   /** The maximum number of quotas in the page. 0 means as many as a page may have. */
   readonly limit: number;
@@ -85,8 +89,10 @@ export interface QuotaPage {
 
 export interface QuotaExceededError extends QuotaSubject {
   readonly code: "quota-exceeded";
+  /** The limit that the request would exceed. */
   readonly name: Extract<QuotaLimitName, keyof QuotaUse>;
   readonly limit: number;
+  /** The usage before the request. */
   readonly use: number;
   /** What the request would have added. */
   readonly added: number;
@@ -138,10 +144,7 @@ function validateLimits(limits: QuotaLimits, subject: "prefix" | "user"): string
   return undefined;
 }
 
-/**
- * True if the quota limits a rate or the number of watchers. The state machine can't enforce such *live*
- * limits, so the services that receive the requests enforce them.
- */
+/** True if the quota limits a rate or the number of watchers. Such a quota is called *live*. The state machine can't enforce these limits, so the services that receive the requests do. */
 export function isLiveQuota({ writeRate, requestRate, watchers }: QuotaLimits): boolean {
   return (writeRate ?? requestRate ?? watchers) !== undefined;
 }

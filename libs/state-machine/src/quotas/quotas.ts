@@ -21,10 +21,7 @@ import {
 import { accountKey, encodeAccount, ownerKey, storedAccounts, storedOwners } from "./quota-rows";
 import type { CheckedStore } from "./write-check";
 
-/**
- * How many keys one "count" command counts, which takes some milliseconds. Changing the number needs a new
- * cluster version.
- */
+/** A new prefix quota must count the keys that exist already. Leaders do that in steps, with "count" commands. This is the number of keys per command, which takes some milliseconds. Changing it needs a new cluster version. */
 export const ROWS_PER_COUNT_COMMAND = 4000;
 
 /** Scratch memory for the key and the row that are passed to a hash or a batch. */
@@ -48,7 +45,7 @@ export class Quotas implements KeySizeListener {
   readonly #accountByLease = new Map<LeaseId, QuotaAccount>();
   readonly #accountsBeingCounted = new Set<QuotaAccount>();
   /** A hash of the quota changes that the current log entry has made; 0 if there are none. */
-  #entryHash = 0;
+  #entryChangesHash = 0;
   /** The accounts that the current batch has changed. */
   readonly #changedAccounts = new Set<QuotaAccount>();
   readonly #leasesWithChangedOwner = new Set<LeaseId>();
@@ -124,9 +121,9 @@ export class Quotas implements KeySizeListener {
       // Only the changed counters are hashed, because hashing the whole quota row would cost as much as the
       // put.
       const { bytes, keys, overdraft, history } = account;
-      let hash = mixHash(this.#entryHash, bytes);
+      let hash = mixHash(this.#entryChangesHash, bytes);
       hash = mixHash(hash, keys);
-      this.#entryHash = mixHash(hash, overdraft + history.bytesAfter(revisions.compactRevision));
+      this.#entryChangesHash = mixHash(hash, overdraft + history.bytesAfter(revisions.compactRevision));
       this.#changedAccounts.add(account);
     }
   }
@@ -153,8 +150,8 @@ export class Quotas implements KeySizeListener {
    * entry.
    */
   chainChanges(effectHash: number): number {
-    const hash = (effectHash ^ this.#entryHash) >>> 0;
-    this.#entryHash = 0;
+    const hash = (effectHash ^ this.#entryChangesHash) >>> 0;
+    this.#entryChangesHash = 0;
     return hash;
   }
 
@@ -230,9 +227,9 @@ export class Quotas implements KeySizeListener {
   }
 
   #rowChanged(account: QuotaAccount): void {
-    this.#entryHash = crc32(
+    this.#entryChangesHash = crc32(
       encodeAccount(account, ROW_SCRATCH),
-      crc32(accountKey(account, KEY_SCRATCH), this.#entryHash),
+      crc32(accountKey(account, KEY_SCRATCH), this.#entryChangesHash),
     );
     this.#changedAccounts.add(account);
   }
@@ -252,6 +249,6 @@ export class Quotas implements KeySizeListener {
 }
 
 /** A step of FNV-1a, with 32 bits of a number in place of a byte. */
-function mixHash(hash: number, number: number): number {
-  return Math.imul(hash ^ number, 0x0100_0193) >>> 0;
+function mixHash(hash: number, value: number): number {
+  return Math.imul(hash ^ value, 0x0100_0193) >>> 0;
 }

@@ -55,13 +55,13 @@ export function checkTxnQuota(
   prefixes: PrefixTable<QuotaAccount>,
   store: CheckedStore,
   txn: TxnRequest,
-  path: TxnPath,
+  takenBranches: TxnPath,
 ): QuotaExceededError | undefined {
-  const { growths, deletions } = computeUsageDeltas(prefixes, store.view, txn, path);
-  for (const [account, growth] of growths) {
+  const { growths: growthByAccount, deletions } = computeUsageDeltas(prefixes, store.view, txn, takenBranches);
+  for (const [account, growth] of growthByAccount) {
     let refusal = account.checkLimits(growth, store.compactRevision);
     if (refusal === undefined) continue;
-    if (growth.keys === 0 && putsOneKubernetesObject(txn, path))
+    if (growth.keys === 0 && putsOneKubernetesObject(txn, takenBranches))
       refusal = account.checkLimits(growth, store.compactRevision, true);
     if (refusal === undefined) continue;
     for (const bytes of deletedSizes(store.view, account.name, deletions)) {
@@ -79,16 +79,19 @@ export function checkTxnQuota(
  * True if the transaction updates one Kubernetes object. An API server writes with a transaction whose
  * success branch has only the put.
  */
-function putsOneKubernetesObject({ success }: TxnRequest, path: TxnPath): boolean {
-  const op = path[0] === true && success.length === 1 ? success[0] : undefined;
+function putsOneKubernetesObject({ success }: TxnRequest, takenBranches: TxnPath): boolean {
+  const op = takenBranches[0] === true && success.length === 1 ? success[0] : undefined;
   return op?.kind === "put" && isKubernetesObject(op.request.value);
 }
 
 /** A key that a transaction puts, with its bytes in the store and after the transaction. */
 interface PutKey {
   readonly key: Uint8Array;
+  /** The bytes of the key and its value in the store. */
   readonly before: number;
+  /** The bytes after the transaction; 0 if it deletes the key again. */
   after: number;
+  /** The bytes of all the transaction's puts of this key. */
   written: number;
 }
 
@@ -100,13 +103,13 @@ function computeUsageDeltas(
   prefixes: PrefixTable<QuotaAccount>,
   view: ReadView,
   txn: TxnRequest,
-  path: TxnPath,
+  takenBranches: TxnPath,
 ): { readonly growths: ReadonlyMap<QuotaAccount, UsageDelta>; readonly deletions: readonly KeyRange[] } {
   const puts = new Map<string, PutKey>();
   const deletions: KeyRange[] = [];
-  let pathIndex = 0;
+  let branchIndex = 0;
   const visitTakenBranch = ({ success, failure }: TxnRequest): void => {
-    for (const op of path[pathIndex++] === true ? success : failure) {
+    for (const op of takenBranches[branchIndex++] === true ? success : failure) {
       if (op.kind === "txn") visitTakenBranch(op.request);
       else if (op.kind === "delete-range") {
         deletions.push(op.request);
@@ -147,11 +150,11 @@ function computeUsageDeltas(
  * may overlap.
  */
 function* deletedSizes(view: ReadView, prefix: Uint8Array, ranges: readonly KeyRange[]): Generator<number> {
-  const end = afterPrefix(prefix);
+  const prefixEnd = afterPrefix(prefix);
   let scannedUpTo = prefix;
   for (const range of ranges.toSorted((a, b) => compareBytes(a.key, b.key))) {
     const from = compareBytes(range.key, scannedUpTo) > 0 ? range.key : scannedUpTo;
-    const to = minRangeEnd(isSingleKey(range) ? successorOf(range.key) : upperBound(range), end);
+    const to = minRangeEnd(isSingleKey(range) ? successorOf(range.key) : upperBound(range), prefixEnd);
     if (to !== undefined && compareBytes(from, to) >= 0) continue;
     using rows = view.scan("latest", from, to);
     for (let row = rows.next(); row !== undefined; row = rows.next())

@@ -12,10 +12,7 @@ import type { AppliedPosition, CommittedEntry } from "../types";
 import { hashOfVersion, type LoadingHash } from "./loading-hash";
 import type { RestoringStore } from "./restoring-store";
 
-/**
- * A row that must be equal on all members after a migration from etcd, but that the members can't each derive
- * identically from their own etcd data.
- */
+/** A row that must be equal on all members after a migration from etcd. Members could derive different values for it from their own etcd data, so one member's row is copied to the others. */
 export interface SharedRow {
   readonly column: "meta" | "lease";
   readonly key: Uint8Array;
@@ -36,7 +33,9 @@ export class LoadedState {
 
   constructor(
     private readonly options: {
+      /** How values are laid out in the store's rows. */
       readonly layout: ValueLayout | undefined;
+      /** The key prefix of the temporary rows in `meta` that are deleted when loading ends. */
       readonly loadingRows: Uint8Array;
     },
     { store, hash }: { readonly store: RestoringStore; readonly hash: LoadingHash },
@@ -131,13 +130,13 @@ export class LoadedState {
    * @param storedRevision The revision of the store, which doesn't have the events yet.
    */
   #addToHash(events: readonly Event[], storedRevision: Revision): void {
-    const currentHashes = new Map<string, number | undefined>();
+    const latestVersionHashByKey = new Map<string, number | undefined>();
     for (const { kind, main, kv, supersededRevision } of events) {
       const binaryKey = binaryString(kv.key);
-      const isStored = !currentHashes.has(binaryKey) && supersededRevision !== 0;
-      const supersededHash = isStored ? this.#hashAt(kv.key, storedRevision) : currentHashes.get(binaryKey);
+      const isSupersededVersionInStore = !latestVersionHashByKey.has(binaryKey) && supersededRevision !== 0;
+      const supersededHash = isSupersededVersionInStore ? this.#hashAt(kv.key, storedRevision) : latestVersionHashByKey.get(binaryKey);
       const newHash = kind === "put" ? hashOfVersion(kv) : undefined;
-      currentHashes.set(binaryKey, newHash);
+      latestVersionHashByKey.set(binaryKey, newHash);
       this.#hash.recordChange(main, supersededHash, newHash);
     }
   }

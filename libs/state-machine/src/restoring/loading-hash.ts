@@ -23,24 +23,24 @@ import type { StateBatch, StateView } from "../columns";
 const HASH_ROW_PREFIX = utf8("loading-ended");
 const RECORD_BYTES = 12;
 
-const fieldsScratch = new Uint8Array(36);
+const versionFieldsBuffer = new Uint8Array(36);
 
 export function hashOfVersion({ key, value, createRevision, modRevision, version, lease }: KeyValue): number {
   // `writeLease` expects a zeroed buffer.
-  fieldsScratch.fill(0);
-  writeUint64(fieldsScratch, 0, createRevision);
-  writeUint64(fieldsScratch, 8, modRevision);
-  writeUint64(fieldsScratch, 16, version);
-  writeLease(fieldsScratch, 24, lease);
-  writeUint32(fieldsScratch, 32, key.length);
-  const hashWithoutValue = crc32(key, crc32(fieldsScratch));
+  versionFieldsBuffer.fill(0);
+  writeUint64(versionFieldsBuffer, 0, createRevision);
+  writeUint64(versionFieldsBuffer, 8, modRevision);
+  writeUint64(versionFieldsBuffer, 16, version);
+  writeLease(versionFieldsBuffer, 24, lease);
+  writeUint32(versionFieldsBuffer, 32, key.length);
+  const hashWithoutValue = crc32(key, crc32(versionFieldsBuffer));
   return value.length === 0 ? hashWithoutValue : crc32(value, hashWithoutValue);
 }
 
 export interface LoadingSums {
   /** The sum of the hashes of all current versions. */
   readonly current: number;
-  /** The sum of the hashes of all superseded versions, each with the revision that superseded it. */
+  /** The sum, over all superseded versions, of the version's hash plus the revision that superseded it. */
   readonly ended: number;
 }
 
@@ -52,7 +52,7 @@ export interface LoadingSums {
 export class LoadingHash implements LoadingSums {
   current: number;
   ended: number;
-  /** The records for the next row that `flush` writes. */
+  /** The records for the next row that `flush` writes. `main` is a revision, and `endedBefore` is the sum `ended` before that revision's changes. */
   #pendingRecords: { readonly main: number; readonly endedBefore: number }[] = [];
 
   constructor({ current, ended }: LoadingSums) {
@@ -79,14 +79,14 @@ export class LoadingHash implements LoadingSums {
 
   /** Writes the pending records as one row. Must not be called in the middle of a revision's changes. */
   flush(batch: StateBatch): void {
-    const last = this.#pendingRecords.at(-1);
-    if (last === undefined) return;
+    const lastRecord = this.#pendingRecords.at(-1);
+    if (lastRecord === undefined) return;
     const row = new Uint8Array(this.#pendingRecords.length * RECORD_BYTES);
     for (const [index, { main, endedBefore }] of this.#pendingRecords.entries()) {
       writeUint64(row, index * RECORD_BYTES, main);
       writeUint32(row, index * RECORD_BYTES + 8, endedBefore);
     }
-    batch.put("meta", rowKey(last.main), row);
+    batch.put("meta", rowKey(lastRecord.main), row);
     this.#pendingRecords = [];
   }
 
@@ -99,10 +99,10 @@ export class LoadingHash implements LoadingSums {
     const row = rows.next()?.value;
     let offset = 0;
     while (row !== undefined && readUint64(row, offset) <= compactRevision) offset += RECORD_BYTES;
-    const endedBefore = row === undefined ? this.ended : readUint32(row, offset + 8);
+    const compactedVersionsSum = row === undefined ? this.ended : readUint32(row, offset + 8);
     const sums = new Uint8Array(8);
     writeUint32(sums, 0, this.current);
-    writeUint32(sums, 4, (this.ended - endedBefore) >>> 0);
+    writeUint32(sums, 4, (this.ended - compactedVersionsSum) >>> 0);
     return crc32(sums);
   }
 
@@ -113,8 +113,8 @@ export class LoadingHash implements LoadingSums {
   }
 }
 
-function rowKey(main: number): Uint8Array {
-  const revision = new Uint8Array(8);
-  writeUint64(revision, 0, main);
-  return concatBytes([HASH_ROW_PREFIX, revision]);
+function rowKey(mainRevision: number): Uint8Array {
+  const revisionBytes = new Uint8Array(8);
+  writeUint64(revisionBytes, 0, mainRevision);
+  return concatBytes([HASH_ROW_PREFIX, revisionBytes]);
 }

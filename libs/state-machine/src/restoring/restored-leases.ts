@@ -4,13 +4,9 @@ import { leaseOfLatest } from "@quorate/mvcc";
 import { ALL_ATTACHMENTS, attachmentKey, encodeRecord, recordKey } from "../lease-rows";
 import { STEP_ROWS, type RestoringStore } from "./restoring-store";
 
-/**
- * The TTL, in seconds, that a restore gives to a lease whose record is in no backup. Such a lease was granted
- * and ended between two backups, so only its id is known, from its keys. Within an hour, a client that still
- * uses the lease renews it. The keys of an unused lease expire after that hour.
- */
+/** The TTL, in seconds, that a restore gives to a lease whose record is in no backup. Such a lease was granted and ended between two backups, so only its id is known, from the keys attached to it. One hour gives a client that still uses the lease time to renew it. Otherwise the lease's keys expire after that hour. */
 export const RESTORED_LEASE_TTL_SECONDS = 3600;
-const BATCH_ROWS = 1000;
+const ROWS_PER_WRITE_BATCH = 1000;
 
 /**
  * Rebuilds the attachments of keys to leases, and creates missing leases. Reads all current keys, and
@@ -33,7 +29,7 @@ export function* repairLeases(store: RestoringStore, sequence: number): Generato
     if (store.get("lease", leaseRowKey) === undefined)
       batch.put("lease", leaseRowKey, encodeRecord({ id: lease, ...missingLeaseFields }));
     rowsInBatch += 1;
-    if (rowsInBatch < BATCH_ROWS) continue;
+    if (rowsInBatch < ROWS_PER_WRITE_BATCH) continue;
     batch.write({ sync: false });
     batch = store.batch();
     rowsInBatch = 0;
