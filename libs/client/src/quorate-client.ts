@@ -139,18 +139,17 @@ import { requireId, requireWholeNumber } from "./values/whole-number";
 export interface ClientDependencies {
   /** An open transport. `close` doesn't close it. */
   readonly transport: ClientTransport;
-  /** Sends the requests of calls. Default: `transport`. */
+  /** Sends the client's request messages and returns their responses. Default: `transport`. */
   readonly requests?: Pick<ClientTransport, "request"> | undefined;
+  /** The source of time and timers. Default: the system's clock. */
   readonly clock?: Clock | undefined;
+  /** Defers work, such as sending a batch of calls. Default: the system's scheduler. */
   readonly scheduler?: Scheduler | undefined;
   /** Returns 64 random bits at each call. They identify the streams of watches. */
   readonly randomId?: (() => bigint) | undefined;
   /** The prefix of the subjects on which the broker lets this client receive. Default: `_INBOX`. */
   readonly inboxPrefix?: string | undefined;
-  /**
-   * Returns an error while others could read a password or token on the transport. Default: the transport is
-   * private.
-   */
+  /** Checks whether the transport is private enough for a password or token. Returns an error if others could read the secret, and otherwise `undefined`. Default: the transport counts as private. */
   readonly secrecy?: (() => QuorateError | undefined) | undefined;
   /** @internal Moves `transport` to a broker that reaches the leader. */
   readonly choice?: LeaderSearch | undefined;
@@ -160,7 +159,7 @@ export interface ClientDependencies {
    */
   readonly staysWithoutLeader?: boolean;
   /**
-   * @internal Lets the client renew or revoke any lease, even a lease that keys with `ttlSeconds` share. For
+   * @internal Lets the client renew or revoke any lease, even one that is shared by keys with a TTL. For
    *   the operator's tools.
    */
   readonly changesSharedLeases?: boolean;
@@ -172,13 +171,11 @@ export interface ClientDependencies {
  */
 interface Namespace {
   readonly root: QuorateClient;
+  /** The keys that the view sees: all keys, or those under a prefix. */
   readonly keys: KeySpace;
-  /**
-   * If set, the new client acts on behalf of the given client, and is closed with it. The new client's writes
-   * may use the quota margin: the headroom beyond the space quota.
-   */
+  /** The client on whose behalf the view acts. If this is set, the view is closed with that client, and the view's writes may use the quota margin (headroom beyond the space quota). */
   readonly marginOf?: QuorateClient;
-  /** If true, the new client still works while the client in `quotaMarginOwner` is being closed. */
+  /** If true, the view still works while the client in `marginOf` is being closed. */
   readonly outlastsClose?: boolean;
 }
 
@@ -186,18 +183,25 @@ interface Namespace {
 interface SharedParts {
   readonly login: Login | undefined;
   readonly sender: CallSender;
+  /** Creates the tracing spans of calls. */
   readonly spans: ClientSpans;
+  /** The pool of commit markers: keys that show whether a transaction took effect if its response is lost. */
   readonly markers: Markers;
+  /** The queues in which this client's transactions wait for a key that several of them change. */
   readonly keyQueues: KeyQueues;
+  /** Estimates how much transactions conflict with other clients, to choose their backoff. */
   readonly contention: Contention;
+  /** Provides the leases that are shared by keys with the same TTL. */
   readonly expiring: ExpiringLeases;
   readonly policy: CallPolicy;
+  /** The cluster id and revision that the client has last seen. Watches use them to detect a restore. */
   readonly knownStore: KnownStore;
+  /** The watches whose first revision isn't known yet. Writes wait for them, so that they miss no write. */
   readonly startingWatches: StartingWatches;
 }
 
 const DEFAULT_TIMEOUT_MS = 5000;
-const SESSION_TTL_SECONDS = 10;
+const DEFAULT_SESSION_TTL_SECONDS = 10;
 const DEFAULT_PENDING_CALLS_MAX = 65_536;
 const READ_CALL_KIND = { writes: false } as const;
 const WRITE_CALL_KIND = { writes: true } as const;
@@ -207,14 +211,9 @@ const LEASE_RENEWAL_CALL_KIND = { writes: false, needsLeader: true, isUrgent: tr
 /**
  * A client of a cluster, connected through its NATS brokers.
  *
- * Calls of one turn of the event loop are sent together, so `Promise.all` is much faster than one call after
- * another. Writes of one key take effect in the order of their calls. Other calls may take effect in any
- * order, so await each before the next if that matters.
+ * Calls of one turn of the event loop are sent together, so `Promise.all` is much faster than one call after another. Writes of one key take effect in the order of their calls. Other calls may take effect in any order, so await each before the next if that matters.
  *
- * A failed call rejects with a {@link QuorateError}; a wait for a lock may also end with a `ClaimLostError`.
- * Reads are retried until their timeout while the cluster is unavailable. Writes wait for a connection and a
- * leader, but are never retried, and the error's `outcome` says whether a write may have taken effect. Such a
- * write never takes effect after a later one that has succeeded.
+ * A failed call rejects with a {@link QuorateError}; a wait for a lock may also end with a `ClaimLostError`. Reads are retried until their timeout while the cluster is unavailable. Writes wait for a connection and a leader, but are never retried. The error's `outcome` says whether a failed write may have taken effect. A failed write never takes effect after a later write that has succeeded.
  */
 export class QuorateClient implements AsyncDisposable {
   /** Changes the members of the cluster and its leader. See also `members`. */
@@ -248,12 +247,9 @@ export class QuorateClient implements AsyncDisposable {
    * another.
    */
   readonly #root: QuorateClient;
-  /**
-   * Set if this client may write beyond the space quota: the client on whose behalf it acts. See
-   * `Namespace.quotaMarginOwner`.
-   */
+  /** The client on whose behalf this client acts. Set only if this client may write beyond the space quota. See `Namespace.marginOf`. */
   readonly #quotaMarginOwner: QuorateClient | undefined;
-  readonly #outlastsClose: boolean;
+  readonly #worksDuringClose: boolean;
   readonly #keySpace: KeySpace;
   readonly #sharedParts: SharedParts;
   #closed = false;
@@ -273,7 +269,7 @@ export class QuorateClient implements AsyncDisposable {
     this.#root = namespace?.root ?? this;
     this.#keySpace = namespace?.keys ?? KeySpace.whole;
     this.#quotaMarginOwner = namespace?.marginOf;
-    this.#outlastsClose = namespace?.outlastsClose === true;
+    this.#worksDuringClose = namespace?.outlastsClose === true;
     this.#openResources =
       this.#quotaMarginOwner === undefined ? new Set() : this.#quotaMarginOwner.#openResources;
     this.#timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
@@ -306,8 +302,8 @@ export class QuorateClient implements AsyncDisposable {
    * Connects to the broker. The call doesn't wait for the cluster, so only the first request shows whether
    * the cluster is available.
    *
-   * @throws {UnknownClusterError} `cluster` is missing, and the broker has not exactly one. Or `checkCluster`
-   *   is true, and it has only others.
+   * @throws {UnknownClusterError} `cluster` is missing, and the broker has no cluster or several. Or `checkCluster`
+   *   is true, and the broker has only other clusters.
    * @throws {ClusterNameError} `cluster` isn't a valid name.
    * @throws {BrokerAccessError} `credentialsFile` or a file of `tls` is invalid.
    * @throws {BrokerUnreachableError} No broker answered in time.
@@ -327,18 +323,16 @@ export class QuorateClient implements AsyncDisposable {
       checkCredentialsSource(options.credentials);
       connection = await connectToCluster(options, dependencies.clock ?? systemClock);
     } catch (error) {
-      // The broker's errors come from libraries that the services use too, so they lack the client's
-      // `toJSON`. Add it here.
+      // Errors about the broker are thrown by libraries that the client shares with the services. So these errors lack the `toJSON` method of the client's own errors. Add it here.
       throw error instanceof Error ? withJson(error) : error;
     }
     const { cluster, ...connectionParts } = connection;
     const { transport } = connectionParts;
     const clock = dependencies.clock ?? systemClock;
     const requests = new ServiceRequests(connection, new PublicSubjects(parseClusterName(cluster)), clock);
-    // If the broker isn't private enough for the client's password, the client's first call reports that
-    // problem and its remedy. So no warning is needed here.
-    const maySendRequests = options.credentials === undefined || connection.secrecy() === undefined;
-    if (options.checkCluster !== false && maySendRequests) await requests.warnIfUnresponsive();
+    // The cluster check is skipped if others could read the client's password on this connection. No warning is needed then, because the client's first call reports that problem and its remedy.
+    const isSafeToSendRequests = options.credentials === undefined || connection.secrecy() === undefined;
+    if (options.checkCluster !== false && isSafeToSendRequests) await requests.warnIfUnresponsive();
     const clientOptions =
       options.cluster === undefined ? { ...options, cluster } : (options as ClientOptions);
     const client = new QuorateClient(
@@ -372,7 +366,7 @@ export class QuorateClient implements AsyncDisposable {
    * Writes a key.
    *
    * @param options.ttlSeconds Deletes the key after this time, unless it is written again. Without a TTL the
-   *   next `put` keeps it for good.
+   *   next `put` makes the key permanent.
    */
   async put(
     key: Bytes,
@@ -508,7 +502,7 @@ export class QuorateClient implements AsyncDisposable {
    * Deletes a key. If it doesn't exist, nothing happens.
    *
    * @param options.revision Deletes the key only if this is the revision of its last change. `undefined` is
-   *   refused here, because the revision of a key that wasn't found must not drop the condition.
+   *   refused here, so that a failed lookup of the revision can't make the delete unconditional.
    * @throws {KeyConflictError} ABORTED: the key has another revision, or doesn't exist.
    */
   async delete(
@@ -534,7 +528,7 @@ export class QuorateClient implements AsyncDisposable {
    * revision doesn't change.
    *
    * @throws {QuorateError} INVALID_ARGUMENT: the range has an empty prefix or end. `everyKey()` and
-   *   `startingAt(key)` say that on purpose.
+   *   `startingAt(key)` are the explicit way to give an unbounded range.
    */
   async deleteRange(
     range: Bytes | KeyRange,
@@ -626,11 +620,9 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Watches keys: `for await (const event of client.watch(prefix("jobs/")))`. To miss nothing after a read,
-   * watch from the read's revision plus one.
+   * Watches keys: `for await (const event of client.watch(prefix("jobs/")))`. To miss nothing after a read, watch from the read's revision plus one.
    *
-   * It ends with the loop, the signal or the client, and with a {@link WatchCompactedError} if the next event
-   * was compacted or the store was restored. It survives everything else.
+   * The watch ends when the loop exits, the signal is aborted or the client is closed. It fails with a {@link WatchCompactedError} if the next event was compacted or the store was restored. It survives all other failures.
    *
    * @param ranges One range, or several that don't overlap. A string means exactly this key.
    */
@@ -643,11 +635,9 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Caches the decoded keys of a range and keeps them up to date: `await informer.synced`, then
-   * `informer.get(key)` and `for await (const event of informer.events())`.
+   * Caches the decoded keys of a range and keeps them up to date: `await informer.synced`, then `informer.get(key)` and `for await (const event of informer.events())`.
    *
-   * It ends with `close`, its signal or the client, with an {@link InformerFullError}, or if the cluster
-   * refuses to read the range.
+   * The informer ends when it is closed, its signal is aborted or the client is closed. It fails with an {@link InformerFullError} if it outgrows its limit. It also fails if the cluster refuses to read the range.
    *
    * @param range A string means exactly this key.
    */
@@ -727,12 +717,12 @@ export class QuorateClient implements AsyncDisposable {
   async lease(ttlSeconds: number, options: CallOptions = {}): Promise<Lease> {
     const grantedAt = this.#clock.now();
     const grant = await this.grantLease(ttlSeconds, options);
-    const calls = {
+    const leaseCalls = {
       keepAliveOnce: (id: bigint, callOptions: CallOptions) =>
         this.#sharedParts.spans.inBackground(() => this.keepAliveOnce(id, callOptions)),
       revoke: (id: bigint) => this.#revokeOwnLease(id),
     };
-    return new Lease({ ...grant, grantedAt }, { clock: this.#clock, calls });
+    return new Lease({ ...grant, grantedAt }, { clock: this.#clock, calls: leaseCalls });
   }
 
   /**
@@ -753,15 +743,10 @@ export class QuorateClient implements AsyncDisposable {
     return new Election(name, CALLS.election.check(options), this.#transactDependencies());
   }
 
-  /**
-   * Returns a queue of JSON payloads that a schema checks, as in a bucket. A worker finds the payload in
-   * `job.data`.
-   */
+  /** Returns a work queue whose JSON payloads are validated by `schema`, like the values of a bucket. A worker finds the payload in `job.data`. */
   queue<S extends Schema>(name: string, schema: S, options?: QueueOptions): TypedQueue<S>;
   /**
-   * Returns a work queue that all clients of the cluster share by its name: `await queue.add({ to: "ann" })`,
-   * and `await queue.work(handler)`. No other keys may start with the name and a slash. Keep the object: its
-   * jobs share a lease.
+   * Returns a work queue that all clients of the cluster share by its name: `await queue.add({ to: "ann" })`, and `await queue.work(handler)`. No other keys may start with the name and a slash. Reuse the returned object, because its jobs share one lease.
    *
    * @throws {QuorateError} INVALID_ARGUMENT: the keys of this name would be among those of another queue, as
    *   with `mails/delayed`.
@@ -809,7 +794,7 @@ export class QuorateClient implements AsyncDisposable {
     }).finish();
     return this.#sendAlone(
       this.#subjects.api("lease", "grant"),
-      this.#withMarginFlag(request),
+      this.#withQuotaMarginFlagIfAllowed(request),
       callOptions,
       LEASE_CHANGE_CALL_KIND,
       (payload) => leaseTtl(decodeMessage("LeaseGrantResponse", LeaseGrantResponse, payload)),
@@ -819,7 +804,7 @@ export class QuorateClient implements AsyncDisposable {
   /**
    * Revokes a lease and deletes its keys at one revision.
    *
-   * @throws {QuorateError} INVALID_ARGUMENT: keys with a TTL share this lease. Delete the key.
+   * @throws {QuorateError} INVALID_ARGUMENT: this lease is shared by keys with a TTL. Delete the key instead.
    */
   async revokeLease(id: bigint, options: CallOptions = {}): Promise<void> {
     this.#checkLeaseId(id, "revoke");
@@ -836,7 +821,7 @@ export class QuorateClient implements AsyncDisposable {
   /**
    * Renews a lease once. This is safe to repeat, so it has retries like a read.
    *
-   * @throws {QuorateError} INVALID_ARGUMENT: keys with a TTL share this lease. Call `touch`.
+   * @throws {QuorateError} INVALID_ARGUMENT: this lease is shared by keys with a TTL. Call `touch` instead.
    */
   async keepAliveOnce(id: bigint, options: CallOptions = {}): Promise<LeaseRenewal> {
     this.#checkLeaseId(id, "renew");
@@ -878,7 +863,7 @@ export class QuorateClient implements AsyncDisposable {
     );
   }
 
-  /** Returns the ids of all leases that one member knows. */
+  /** Returns the ids of all leases, as known to the member that answers. */
   async leases(options: CallOptions = {}): Promise<bigint[]> {
     const request = etcdserverpb.LeaseLeasesRequest.encode({}).finish();
     return this.#sendAlone(
@@ -909,8 +894,7 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Returns the keys after `prefix` as a bucket of JSON values of one type:
-   * `client.bucket("jobs/", jobSchema)`.
+   * Returns a bucket: a typed view of the keys under `prefix`, whose JSON values are validated by a schema. For example: `client.bucket("jobs/", jobSchema)`.
    *
    * @param schema An object with a `parse` function, or a Standard Schema, such as those of Zod, Valibot and
    *   ArkType.
@@ -934,7 +918,7 @@ export class QuorateClient implements AsyncDisposable {
    * });
    * ```
    *
-   * The writes take effect at one revision, if nothing has changed that the function has read. Otherwise the
+   * The writes take effect at one revision, if all that the function has read is unchanged. Otherwise the
    * function is called again, so it should have no other side effects. If a response is lost, the client
    * finds out whether the writes took effect, so they happen once.
    *
@@ -952,7 +936,7 @@ export class QuorateClient implements AsyncDisposable {
    * `session.mutex("locks/nightly").lock()`.
    */
   async session(options: RecipeOptions & CallOptions = {}): Promise<Session> {
-    const { ttlSeconds = SESSION_TTL_SECONDS, ...callOptions } = CALLS.session.check(options);
+    const { ttlSeconds = DEFAULT_SESSION_TTL_SECONDS, ...callOptions } = CALLS.session.check(options);
     const lease = await this.lease(ttlSeconds, callOptions);
     return new Session(lease, this.#transactDependencies());
   }
@@ -1012,8 +996,7 @@ export class QuorateClient implements AsyncDisposable {
       this.#sharedParts.policy.removeLimits();
       this.#sharedParts.markers.close();
     }
-    // End the workers' leases first, so that no handler fails because of the closed client while its job is
-    // still held.
+    // End the leases of queue workers first. Otherwise a job's handler could fail because the client is closed, while the worker still holds that job.
     for (const resource of [...this.#openResources])
       if (resource instanceof WorkerLease) resource.end(clientClosedError());
     for (const resource of [...this.#openResources]) await resource[Symbol.asyncDispose]();
@@ -1045,8 +1028,7 @@ export class QuorateClient implements AsyncDisposable {
       watchKey: (key, options) => this.#root.watch(exactly(key), options),
       keyQueues: this.#sharedParts.keyQueues,
       contention: this.#sharedParts.contention,
-      // A queue worker's client bypasses admission control. The worker has taken its jobs already, and
-      // shouldn't wait behind new work.
+      // A queue worker's client bypasses the limit on concurrent transactions. The worker has taken its jobs already, and shouldn't wait behind new work.
       admission: this.#quotaMarginOwner === undefined ? this.#sharedParts.policy.admission : undefined,
       clock: this.#clock,
       randomId: this.#randomId,
@@ -1054,7 +1036,7 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   get #isClosed(): boolean {
-    if (this.#outlastsClose) return false;
+    if (this.#worksDuringClose) return false;
     return (this.#quotaMarginOwner ?? this).#closed || this.#root.#closed;
   }
 
@@ -1120,13 +1102,13 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   #putIf(
-    request: WriteConditions,
+    writeConditions: WriteConditions,
     value: Bytes,
     { guard, ...options }: PutOptions & TimeToLiveOptions & GuardOptions & CallOptions,
   ): Promise<PutResult> {
     const dependencies = { client: this, expiring: this.#sharedParts.expiring };
-    const conditions = { ...request, guard: absoluteGuard(guard, this.#keySpace) };
-    return this.inOrder(request.key, options, (orderedOptions) =>
+    const conditions = { ...writeConditions, guard: absoluteGuard(guard, this.#keySpace) };
+    return this.inOrder(writeConditions.key, options, (orderedOptions) =>
       putIf(conditions, value, orderedOptions, dependencies),
     );
   }
@@ -1142,7 +1124,7 @@ export class QuorateClient implements AsyncDisposable {
       );
     if (hasWrites(plan))
       return this.#write(
-        { kind: "txn", bytes: this.#withMarginFlag(bytes) },
+        { kind: "txn", bytes: this.#withQuotaMarginFlagIfAllowed(bytes) },
         () => keysWrittenBy(request),
         options,
         decode,
@@ -1194,12 +1176,12 @@ export class QuorateClient implements AsyncDisposable {
     subject: string,
     request: Uint8Array,
     options: CallOptions,
-    kind: Omit<Call<T>, "decode">,
+    callKind: Omit<Call<T>, "decode">,
     decode: (payload: Uint8Array) => T,
   ): Promise<T> {
     PLAIN_CALL.check(options);
     this.#assertOpen();
-    return this.#sharedParts.sender.sendAlone(subject, request, { ...kind, decode }, options);
+    return this.#sharedParts.sender.sendAlone(subject, request, { ...callKind, decode }, options);
   }
 
   /**
@@ -1216,7 +1198,7 @@ export class QuorateClient implements AsyncDisposable {
     if (this.#dependencies.changesSharedLeases !== true) rejectSharedLease(leaseId, verb);
   }
 
-  #withMarginFlag(request: Uint8Array): Uint8Array {
+  #withQuotaMarginFlagIfAllowed(request: Uint8Array): Uint8Array {
     return this.#quotaMarginOwner === undefined ? request : withQuotaMarginFlag(request);
   }
 
@@ -1225,14 +1207,14 @@ export class QuorateClient implements AsyncDisposable {
     const login = this.#newLogin(spans);
     const { choice: brokerChoice, staysWithoutLeader = false } = this.#dependencies;
     const { name, pendingCallsMax = DEFAULT_PENDING_CALLS_MAX } = this.#options;
-    const options = {
+    const senderOptions = {
       subjects: this.#subjects,
       timeoutMs: this.#timeoutMs,
       pendingCallsMax,
       named: serviceHeaders(name),
     };
     const policy = new CallPolicy(
-      { pendingCallsMax, healthCheck: createHealthCheck(options, login) },
+      { pendingCallsMax, healthCheck: createHealthCheck(senderOptions, login) },
       staysWithoutLeader ? undefined : brokerChoice,
       this.#clock,
     );
@@ -1242,7 +1224,7 @@ export class QuorateClient implements AsyncDisposable {
       spans,
       policy,
       knownStore,
-      sender: this.#newSender(options, { login, spans, policy, knownStore }),
+      sender: this.#newSender(senderOptions, { login, spans, policy, knownStore }),
       markers: new Markers(
         () => this.#withQuotaMargin(),
         this.#clock,
@@ -1292,7 +1274,7 @@ export class QuorateClient implements AsyncDisposable {
       spans,
       policy,
       onResponse: (response) => (knownStore.last = tryDecode(decodeHeader, response)),
-      // While queues are still releasing their jobs, a closing client must be able to send.
+      // A client that is being closed must still send requests while its work queues are releasing their jobs.
       isClosed: () =>
         this.#closed && ![...this.#openResources].some((resource) => resource instanceof LooseEnds),
       beforeWrite: () => this.#sharedParts.startingWatches.beforeWrite(),

@@ -5,7 +5,9 @@ import { CERTIFICATE_DAYS_MIN, type CredentialFacts } from "@quorate/inspection"
 import { parseCertificates } from "@quorate/tls";
 
 export interface CredentialOptions {
+  /** The path of the file with which this process logs in to the broker. */
   readonly brokerCredentials?: string | undefined;
+  /** The path of the TLS client certificate for the broker. */
   readonly brokerCertFile?: string | undefined;
   /**
    * True if the member runs its own NATS broker. The secret for that broker never expires, so it is not
@@ -20,16 +22,17 @@ interface ValidityPeriod {
   readonly to: number;
 }
 
-const READ_INTERVAL_MS = 2000;
+const FILE_REREAD_INTERVAL_MS = 2000;
 const DAY_MS = 86_400_000;
 /**
  * A credential with less than this fraction of its lifetime left is overdue for renewal. Renewal tools
  * usually act earlier, when a third or a fifth of the lifetime is left.
  */
 const REMAINING_LIFETIME_FRACTION_MIN = 1 / 6;
-const USER_JWT = /-BEGIN NATS USER JWT-+\s+[\w-]+\.([\w-]+)\.[\w-]+\s/;
-const SEED_OR_PASSWORD = /^(?:SU[A-Z2-7]{56}|[^\s:]+:.+)$/;
+const USER_JWT_PATTERN = /-BEGIN NATS USER JWT-+\s+[\w-]+\.([\w-]+)\.[\w-]+\s/;
+const NKEY_SEED_OR_PASSWORD_PATTERN = /^(?:SU[A-Z2-7]{56}|[^\s:]+:.+)$/;
 
+/** Lists the expiries of this process's credentials. Set while `watchCredentials` is running. */
 let activeExpiryLister: (() => readonly CredentialFacts[]) | undefined;
 
 /**
@@ -61,7 +64,7 @@ export async function watchCredentials(
     new CredentialFile("--broker-cert-file", brokerCertFile, parseCertificateChainValidity),
   ];
   await Promise.all(files.map((file) => file.read()));
-  const timer = setAlignedInterval(clock, READ_INTERVAL_MS, () => {
+  const timer = setAlignedInterval(clock, FILE_REREAD_INTERVAL_MS, () => {
     for (const file of files) void file.read();
     otherCredentials();
   });
@@ -89,6 +92,7 @@ class CredentialFile {
    *   credential never expires, and throws if the file is incomplete.
    */
   constructor(
+    /** The command-line flag that names the file, such as "--broker-cert-file". */
     private readonly source: string,
     private readonly path: string | undefined,
     private readonly parseValidity: (content: Buffer) => ValidityPeriod | undefined,
@@ -126,9 +130,9 @@ function renewalTime({ from, to }: ValidityPeriod): number {
 
 function parseJwtValidity(content: Buffer): ValidityPeriod | undefined {
   const text = content.toString();
-  if (SEED_OR_PASSWORD.test(text.trim())) return undefined;
-  const claims = Buffer.from(USER_JWT.exec(text)?.[1] ?? "", "base64url").toString();
-  const { iat = 0, exp = 0 } = JSON.parse(claims) as { readonly iat?: number; readonly exp?: number };
+  if (NKEY_SEED_OR_PASSWORD_PATTERN.test(text.trim())) return undefined;
+  const claimsJson = Buffer.from(USER_JWT_PATTERN.exec(text)?.[1] ?? "", "base64url").toString();
+  const { iat = 0, exp = 0 } = JSON.parse(claimsJson) as { readonly iat?: number; readonly exp?: number };
   // An expiry beyond the range of `Date` means that the JWT never expires.
   return new Date(1000 * exp).getTime() > 0 ? { from: 1000 * iat, to: 1000 * exp } : undefined;
 }

@@ -3,7 +3,7 @@ import { backgroundClock, setAlignedInterval, messageOf, type Clock } from "@quo
 import { readSmallFileAsync } from "@quorate/files";
 import type { Logger } from "@quorate/telemetry";
 
-const CHECK_INTERVAL_MS = 1000;
+const POLL_INTERVAL_MS = 1000;
 
 /**
  * Polls files that hold a secret, to detect when the secret is rotated. A partly written secret can look
@@ -26,7 +26,7 @@ export class SecretFiles implements Disposable {
     private readonly logger: Pick<Logger, "warn"> | undefined,
     clock: Clock = backgroundClock,
   ) {
-    const timer = setAlignedInterval(clock, CHECK_INTERVAL_MS, () => void this.check());
+    const timer = setAlignedInterval(clock, POLL_INTERVAL_MS, () => void this.check());
     this.#stopPolling = () => timer.cancel();
   }
 

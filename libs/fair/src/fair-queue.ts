@@ -9,6 +9,7 @@ export type FlowPath = readonly (string | number)[];
 /** A handle for an item in a `FairQueue`. Pass the handle to `take` or `remove`. */
 export interface Ticket<T> {
   readonly item: T;
+  /** The cost of serving the item, in any unit, such as bytes. Flows get equal shares of cost. */
   readonly cost: number;
 }
 
@@ -20,10 +21,7 @@ interface QueueEntry<T> extends Ticket<T> {
   next: QueueEntry<T> | undefined;
 }
 
-/**
- * Idle flows are deleted each time this many new flows have been created, so that ever new flow names can't
- * exhaust the memory.
- */
+/** The number of new flows after which idle flows are deleted. Without this cleanup, a steady supply of new flow names would exhaust the memory. */
 const NEW_FLOWS_MAX = 8192;
 
 /**
@@ -35,19 +33,19 @@ class Flow<T> implements HeapItem {
   /** The virtual start and finish time of the flow's next item, on its parent's clock. */
   virtualStart = 0;
   virtualFinish = 0;
+  /** The arrival number of the flow's next item. It breaks ties between equal finish times. */
   arrivalNumber = 0;
+  /** This flow's index in its parent's heap of active children, or -1 while the flow is idle. */
   heapIndex = -1;
   /** The total cost of the items queued in this flow. */
   waitingCost = 0;
   /** The item that this flow serves next. */
   first: QueueEntry<T> | undefined;
   last: QueueEntry<T> | undefined;
-  /**
-   * The virtual clock for the child flows: the total cost that each child would have been served so far if it
-   * had never been idle.
-   */
+  /** The virtual clock for the child flows. Its value is the total cost of the items that would have been served from a child that was never idle. */
   virtualTime = 0;
   children: Map<string | number, Flow<T>> | undefined;
+  /** The child flows that have queued items, ordered by virtual finish time. */
   activeChildren: Heap<Flow<T>> | undefined;
 
   constructor(readonly parent: Flow<T> | undefined) {}
@@ -205,17 +203,17 @@ export class FairQueue<T> {
 }
 
 /**
- * Updates a flow and all its ancestors after the flow's queued cost has changed by `waitingDelta` and the
+ * Updates a flow and all its ancestors after the flow's queued cost has changed by `waitingCostDelta` and the
  * flow was charged `chargedCost` for served work.
  */
-function propagateCostChange<T>(changedFlow: Flow<T>, waitingDelta: number, chargedCost: number): void {
+function propagateCostChange<T>(changedFlow: Flow<T>, waitingCostDelta: number, chargedCost: number): void {
   for (let flow = changedFlow; ;) {
-    flow.waitingCost = flow.first === undefined ? 0 : flow.waitingCost + waitingDelta;
+    flow.waitingCost = flow.first === undefined ? 0 : flow.waitingCost + waitingCostDelta;
     const { parent, first } = flow;
     if (parent === undefined) return;
     const activeChildren = parent.activeChildren!;
     if (flow.heapIndex < 0) flow.virtualStart = Math.max(flow.virtualStart, parent.virtualTime);
-    else if (waitingDelta < 0 && chargedCost > 0)
+    else if (waitingCostDelta < 0 && chargedCost > 0)
       parent.virtualTime = Math.max(
         parent.virtualTime + chargedCost / activeChildren.items.length,
         flow.virtualStart,

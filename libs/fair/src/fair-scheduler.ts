@@ -12,10 +12,7 @@ export interface Work {
   /** The cost of this work. The cost must be above 0, and has the same unit as `costPerTurn`. */
   readonly cost: number;
   readonly run: () => void;
-  /**
-   * Called instead of `run` if the work is rejected because the queue is over its limit. Work without this
-   * callback is never rejected: the next queued work runs at once to shorten the queue.
-   */
+  /** Called instead of `run` if the work is rejected because the queue is over its limit. Work without this callback is never rejected. The queue is then shortened by running its next item at once. */
   readonly refuse?: () => void;
 }
 

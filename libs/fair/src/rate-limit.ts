@@ -3,6 +3,7 @@ import type { Instant } from "@quorate/base";
 export interface RateLimitOptions {
   /** The size of each bucket: the cost that one key may spend in a burst. */
   readonly burst: number;
+  /** The refill rate of each bucket, in tokens per second. */
   readonly perSecond: number;
 }
 
@@ -31,8 +32,8 @@ export class RateLimit {
    */
   waitMs(key: string, now: Instant, cost = 1): number {
     const untilFullMs = Math.max(0, (this.#bucketFullAtByKey.get(key) ?? now) - now);
-    const spareTokensMs = Math.max(0, this.options.burst - cost) * this.#msPerToken;
-    return Math.max(0, untilFullMs - spareTokensMs);
+    const allowedUntilFullMs = Math.max(0, this.options.burst - cost) * this.#msPerToken;
+    return Math.max(0, untilFullMs - allowedUntilFullMs);
   }
 
   /**

@@ -1,5 +1,4 @@
-// Reads files and streams with a size limit. A wrong path may lead to a disk image or to /dev/zero, which
-// would exhaust the memory. The bytes are counted as they arrive, because a pipe or a device has no size.
+// Reads files and streams with a size limit. Without a limit, a wrong path to a disk image or to /dev/zero would exhaust the memory. The bytes are counted as they arrive, because a pipe or a device has no size.
 /* eslint-disable quorate/no-blocking-calls -- the rule looks at the callers of these functions */
 import { closeSync, openSync, readSync } from "node:fs";
 import { open } from "node:fs/promises";
@@ -16,8 +15,8 @@ export class FileTooLargeError extends Error {
   override readonly name = "FileTooLargeError";
   readonly code = "EFBIG";
 
-  constructor(bytesMax: number, subject = "the file") {
-    super(`${subject} has more than ${bytesMax} bytes`);
+  constructor(bytesMax: number, inputDescription = "the file") {
+    super(`${inputDescription} has more than ${bytesMax} bytes`);
   }
 }
 
@@ -89,25 +88,26 @@ export async function* readSmallLines(
 
 /** Collects chunks, and throws when they exceed a size limit. */
 class BoundedBuffer {
-  readonly #parts: Buffer[] = [];
-  #bytes = 0;
+  readonly #chunks: Buffer[] = [];
+  #totalBytes = 0;
 
   constructor(
     private readonly bytesMax: number,
+    /** Names the input in the error message, such as "a line". */
     private readonly subject?: string,
   ) {}
 
   /** Appends a copy of `part`. Returns false if `part` is empty, which indicates the end of a file. */
   add(part: Uint8Array): boolean {
-    this.#bytes += part.length;
-    if (this.#bytes > this.bytesMax) throw new FileTooLargeError(this.bytesMax, this.subject);
-    this.#parts.push(Buffer.from(part));
+    this.#totalBytes += part.length;
+    if (this.#totalBytes > this.bytesMax) throw new FileTooLargeError(this.bytesMax, this.subject);
+    this.#chunks.push(Buffer.from(part));
     return part.length > 0;
   }
 
   /** Returns all collected bytes, and empties the buffer. */
   take(): Buffer {
-    this.#bytes = 0;
-    return Buffer.concat(this.#parts.splice(0));
+    this.#totalBytes = 0;
+    return Buffer.concat(this.#chunks.splice(0));
   }
 }

@@ -68,10 +68,7 @@ export const DEADLINE_EXCEEDED_STATUS: GrpcStatus = {
  * The HTTP/2 flow-control window of a stream: the server may send this many bytes while the stream is paused.
  */
 const STREAM_WINDOW_BYTES = 1024 * 1024;
-/**
- * Node's `maxSessionMemory`, in megabytes. Node resets streams while more than this amount waits to be sent.
- * The default of 10 MB is less than a data import sends at once.
- */
+/** Node's `maxSessionMemory`, in megabytes. Node resets streams while more than this amount waits to be sent. Node's default of 10 MB is too low, because a data import sends more than that at once. */
 const SESSION_MEMORY_MEGABYTES_MAX = 256;
 
 /**
@@ -100,17 +97,15 @@ export class GrpcConnection implements Disposable {
       hasCalls: () => this.#openStreamCount > 0,
       ping: () => {
         if (this.isOpen) session.ping((error) => error ?? probe.recordActivity());
-        // Node sends no ping after a GOAWAY. If only unary calls are open, their deadlines detect a dead
-        // server, so the connection counts as alive. A watch stream has no deadline, so the probe may time
-        // out and force it to reconnect.
+        // The connection has received a GOAWAY, after which Node sends no pings. If only unary calls are open, the connection counts as alive, because their deadlines detect a dead server. A watch stream has no deadline. So if one is open, the probe is left to time out, which forces the stream to reconnect.
         else if (this.#openUnaryCallCount === this.#openStreamCount) probe.recordActivity();
       },
       giveUp: () => this.#destroy(new Error("the server answers no ping")),
     });
     this.#keepaliveProbe = probe;
     socket.once("close", () => probe.stop());
-    session.on("goaway", (_code: number, lastId: number) => {
-      this.#lastAcceptedStreamId = lastId;
+    session.on("goaway", (_code: number, lastStreamId: number) => {
+      this.#lastAcceptedStreamId = lastStreamId;
       setImmediate(() => this.#destroyIfDrained());
     });
   }
@@ -173,10 +168,7 @@ export class GrpcConnection implements Disposable {
     return !this.session.closed && !this.session.destroyed;
   }
 
-  /**
-   * Makes a unary call: sends one request message and receives one response message. This also works for a
-   * streaming method of the API.
-   */
+  /** Makes a unary call: sends one request message and receives one response message. The gRPC method at `path` may also be a streaming method. */
   call(
     path: string,
     request: Uint8Array,
@@ -269,9 +261,9 @@ export class GrpcConnection implements Disposable {
       te: "trailers",
       ...headers,
     });
-    const id = stream.id ?? 0;
+    const streamId = stream.id ?? 0;
     this.#openStreamCount += 1;
-    // No encoding, because this client never offers compression.
+    // The message encoding is empty, because this client never offers compression.
     const reader = new MessageReader("", this.bytesMax.response);
     let status: GrpcStatus | undefined;
     let errorSuffix = "";
@@ -305,7 +297,7 @@ export class GrpcConnection implements Disposable {
         readData(chunk);
       const message = `the connection to ${text} broke before the answer came${errorSuffix}`;
       const wasNotSent =
-        stream.rstCode === constants.NGHTTP2_REFUSED_STREAM && id > this.#lastAcceptedStreamId;
+        stream.rstCode === constants.NGHTTP2_REFUSED_STREAM && streamId > this.#lastAcceptedStreamId;
       listener.ended(status ?? { code: GrpcCode.UNAVAILABLE, message, wasNotSent });
     });
     return {

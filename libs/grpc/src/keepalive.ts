@@ -4,12 +4,9 @@ import { ErrorCode } from "./http2/frames";
 
 /** etcd's `--grpc-keepalive-*`, in milliseconds. */
 export interface KeepaliveOptions {
-  /** The shortest interval between pings of a client with running calls. 0 selects grpc-go's default. */
+  /** The shortest allowed interval between the pings of a client that has running calls. 0 selects grpc-go's default. */
   readonly minTimeMs: number;
-  /**
-   * The server pings a client that has been idle for this time. 0 selects grpc-go's defaults, for `timeoutMs`
-   * too.
-   */
+  /** The server pings a client that has been idle for this time. If this is 0, grpc-go's defaults apply for both this interval and `timeoutMs`. */
   readonly intervalMs: number;
   /** How long the client may take to acknowledge a ping before the server disconnects the client. */
   readonly timeoutMs: number;
@@ -24,16 +21,12 @@ export const KEEPALIVE: KeepaliveOptions = {
   timeoutMs: 20_000,
 };
 /** grpc-go's own keepalive defaults, which apply when etcd doesn't configure a value. */
-const GRPC_MIN_TIME_MS = 5 * 60 * 1000;
+const GRPC_GO_PING_INTERVAL_MS_MIN = 5 * 60 * 1000;
 const GRPC_INTERVAL_MS_MIN = 1000;
 /** The minimum interval between the pings of a client without running calls. */
 const IDLE_PING_INTERVAL_MS_MIN = 2 * HOUR_MS;
 
-/**
- * Detects dead clients with keepalive pings, and disconnects clients that ping too often. As in etcd, TLS
- * clients may ping as often as they like, because etcd serves TLS clients with Go's HTTP server, which
- * doesn't count pings.
- */
+/** Detects dead clients with keepalive pings, and disconnects clients that ping too often. TLS clients may ping as often as they like. That matches etcd, which serves them with Go's HTTP server and so doesn't count their pings. */
 export function keepAlive(
   connection: Http2Connection,
   options: KeepaliveOptions,
@@ -43,7 +36,7 @@ export function keepAlive(
   const { intervalMs, timeoutMs } = options;
   const isKeepaliveConfigured = intervalMs > 0 && timeoutMs > 0;
   pingWhenIdle(connection, clock, isKeepaliveConfigured ? options : KEEPALIVE);
-  if (!isEncrypted) limitPings(connection, clock, options.minTimeMs || GRPC_MIN_TIME_MS);
+  if (!isEncrypted) limitPings(connection, clock, options.minTimeMs || GRPC_GO_PING_INTERVAL_MS_MIN);
 }
 
 function limitPings(connection: Http2Connection, clock: Clock, minIntervalMs: number): void {
@@ -93,7 +86,7 @@ const STRIKES_MAX = 2;
  * so its connection is closed with `too_many_pings`. gRPC libraries then ping less often.
  */
 export class PingGuard {
-  #strikes = 0;
+  #tooFrequentPingCount = 0;
   #lastPingAt: Instant | undefined;
 
   constructor(private readonly options: PingGuardOptions) {}
@@ -103,7 +96,7 @@ export class PingGuard {
    * receives data may ping to estimate the bandwidth.
    */
   recordDataSent(): void {
-    this.#strikes = 0;
+    this.#tooFrequentPingCount = 0;
     this.#lastPingAt = undefined;
   }
 
@@ -117,7 +110,7 @@ export class PingGuard {
     const previousPingAt = this.#lastPingAt;
     this.#lastPingAt = now;
     if (previousPingAt === undefined || now - previousPingAt >= (hasCalls ? minMs : idleMinMs)) return false;
-    this.#strikes += 1;
-    return this.#strikes > STRIKES_MAX;
+    this.#tooFrequentPingCount += 1;
+    return this.#tooFrequentPingCount > STRIKES_MAX;
   }
 }

@@ -11,6 +11,7 @@ export interface MessageSink {
 }
 
 export interface MessageWriterDependencies {
+  /** The pool of reusable write buffers. */
   readonly chunks: ChunkPool;
   /** Called when more can be written after a write returned false. */
   readonly drained: () => void;
@@ -52,36 +53,32 @@ export class MessageWriter {
    */
   write(message: Uint8Array, followingBytes = 0): boolean {
     if (followingBytes > 0 || this.#isMessageIncomplete) return this.#writePart(message, followingBytes);
-    const length = PREFIX_BYTES + message.length;
-    this.#flushIfFull(length);
-    if (length > CHUNK_BYTES) {
+    const framedLength = PREFIX_BYTES + message.length;
+    this.#flushIfFull(framedLength);
+    if (framedLength > CHUNK_BYTES) {
       this.#send(frameMessage(message));
     } else {
       const offset = this.#usedBytes + PREFIX_BYTES;
       const chunk = this.#getOrTakeChunk();
       writePrefix(chunk, this.#usedBytes, message.length);
       chunk.set(message, offset);
-      this.#usedBytes += length;
+      this.#usedBytes += framedLength;
     }
     return this.#checkBackpressure();
   }
 
-  /**
-   * Writes messages that share a common tail, until none is left or the stream applies backpressure. The tail
-   * is replicated in bulk, and each message's own leading bytes (its head) are filled in afterwards. That
-   * takes a few nanoseconds per message instead of almost a microsecond.
-   */
+  /** Writes messages that differ only in their first bytes (the head) and share the rest (the tail). Stops when no message is left or the stream applies backpressure. The tail is copied in bulk, and each head is filled in afterwards. That takes a few nanoseconds per message instead of almost a microsecond. */
   writeShared(messages: SharedMessages): boolean {
     while (messages.remaining > 0) {
-      const length = PREFIX_BYTES + messages.nextLength;
-      this.#flushIfFull(length);
+      const framedLength = PREFIX_BYTES + messages.nextLength;
+      this.#flushIfFull(framedLength);
       if (this.#isWaitingForDrain) break;
-      if (length > CHUNK_BYTES) {
+      if (framedLength > CHUNK_BYTES) {
         const [head] = messages.takeSameLength(1);
         this.#sendLarge(head!, messages.sharedTail);
         continue;
       }
-      const heads = messages.takeSameLength(Math.floor((CHUNK_BYTES - this.#usedBytes) / length));
+      const heads = messages.takeSameLength(Math.floor((CHUNK_BYTES - this.#usedBytes) / framedLength));
       this.#writeSameLength(heads, messages.sharedTail);
     }
     return this.#checkBackpressure();
@@ -111,17 +108,17 @@ export class MessageWriter {
     const chunk = this.#getOrTakeChunk();
     const startOffset = this.#usedBytes;
     const headLength = heads[0]!.length;
-    const length = PREFIX_BYTES + headLength + sharedTail.length;
+    const framedLength = PREFIX_BYTES + headLength + sharedTail.length;
     writePrefix(chunk, startOffset, headLength + sharedTail.length);
     chunk.set(sharedTail, startOffset + PREFIX_BYTES + headLength);
-    this.#usedBytes = startOffset + heads.length * length;
+    this.#usedBytes = startOffset + heads.length * framedLength;
     if (heads.length > 1)
-      chunk.fill(chunk.subarray(startOffset, startOffset + length), startOffset + length, this.#usedBytes);
+      chunk.fill(chunk.subarray(startOffset, startOffset + framedLength), startOffset + framedLength, this.#usedBytes);
     let offset = startOffset + PREFIX_BYTES;
     for (const head of heads) {
       for (let byteIndex = 0; byteIndex < headLength; byteIndex += 1)
         chunk[offset + byteIndex] = head[byteIndex]!;
-      offset += length;
+      offset += framedLength;
     }
   }
 

@@ -1,15 +1,13 @@
 import type { Clock, Timer } from "@quorate/base";
 
-/**
- * The keepalive interval and timeout, as etcdctl uses them. etcdctl's gRPC library pings at most every 10
- * seconds, because servers disconnect clients that ping more often.
- */
+/** How long the server may be silent before it is pinged. This value and the timeout below are those of etcdctl. Its gRPC library pings at most every 10 seconds, because servers disconnect clients that ping more often. */
 const PING_AFTER_SECONDS = 10;
 const PING_TIMEOUT_SECONDS = 6;
 
 export interface ProbedConnection {
   readonly hasCalls: () => boolean;
   readonly ping: () => void;
+  /** Closes the connection. Called when the server hasn't answered a ping in time. */
   readonly giveUp: () => void;
 }
 

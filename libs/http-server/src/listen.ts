@@ -16,11 +16,7 @@ const SOCKET_PATH_BYTES_MAX = process.platform === "darwin" ? 103 : 107;
  */
 const portsBoundToSpecificHosts = new Set<number>();
 
-/**
- * Registers the URLs on which this process will listen, to avoid port conflicts between its own listeners. A
- * listener on `0.0.0.0:PORT` normally binds IPv6 too. If a specific address with the same port is registered,
- * such as `[::1]:PORT`, that listener binds only IPv4, regardless of which listener starts first.
- */
+/** Registers the URLs on which this process will listen, to avoid port conflicts between its own listeners. A listener on `0.0.0.0:PORT` normally binds IPv6 too, which would conflict with a listener on `[::1]:PORT`. So if a specific address is registered for the port, the `0.0.0.0` listener binds only IPv4, whichever listener starts first. */
 export function registerListenUrls(urls: readonly string[]): void {
   for (const url of urls) {
     const port = /^(?!unix)\w+:\/\/(?!0\.0\.0\.0:).*:([1-9]\d*)$/.exec(url)?.[1];
@@ -29,26 +25,25 @@ export function registerListenUrls(urls: readonly string[]): void {
 }
 
 /**
- * Makes `server` listen on a URL of the `listenUrl` schema. A stale socket file, whose process has exited, is
- * replaced.
+ * Makes `server` listen on the URL of a TCP address or a Unix socket (see the schema `listenUrl`). A socket file that an exited process has left behind is replaced.
  *
  * @returns The URL with the real port, because port 0 lets the system choose one.
  * @throws {ListenError} The address can't be used, usually because another process uses it.
  */
 export async function listenOn(server: Server, url: string): Promise<string> {
-  const path = socketPathOf(url);
+  const socketPath = socketPathOf(url);
   try {
-    if (path === undefined) await listenOnTcp(server, url);
-    else await listenOnUnixSocket(server, path);
+    if (socketPath === undefined) await listenOnTcp(server, url);
+    else await listenOnUnixSocket(server, socketPath);
   } catch (cause) {
-    throw new ListenError(path ?? url.replace(/^https?:\/\//, ""), { cause: cause as Error });
+    throw new ListenError(socketPath ?? url.replace(/^https?:\/\//, ""), { cause: cause as Error });
   }
   // If `accept` fails for lack of descriptors or memory, only that connection is lost. The server keeps
   // running.
   server.on("error", (error: NodeJS.ErrnoException) => {
     if (error.syscall !== "accept") throw error;
   });
-  return path === undefined ? withPort(url, (server.address() as AddressInfo).port) : url;
+  return socketPath === undefined ? withPort(url, (server.address() as AddressInfo).port) : url;
 }
 
 /**

@@ -17,6 +17,7 @@ import { keyLabel } from "./key-text";
 import type { NamedWatchers } from "./watchers";
 
 export interface TextTable {
+  /** The column titles. */
   readonly head: readonly string[];
   readonly rows: readonly (readonly string[])[];
 }
@@ -31,10 +32,10 @@ const RANKING_TITLES: Readonly<Record<Ranking, string>> = {
 };
 
 export function loadText({ total }: Activity): string {
-  const [requests, writes] = [total.requests, total.writes - total.failedWrites].map((count) =>
+  const [requestRateText, writeRateText] = [total.requests, total.writes - total.failedWrites].map((count) =>
     numberText(count / RANKING_WINDOW_SECONDS),
   );
-  return `${requests} requests a second, ${writes} of them successful writes, in the last ${RANKING_WINDOW_SECONDS} seconds.`;
+  return `${requestRateText} requests a second, ${writeRateText} of them successful writes, in the last ${RANKING_WINDOW_SECONDS} seconds.`;
 }
 
 /**
@@ -50,8 +51,7 @@ export function rankingTable(
   const hasKeyColumn = ranking === "connections";
   const sorted = sortedLoads(rankings[ranking], sortBy);
   const omittedLoads = sorted.slice(rowsMax);
-  // A ranking that is at its size limit may have dropped its least busy entries already, so the count is a
-  // lower bound.
+  // A ranking keeps only its busiest entries. If it is full, it may have dropped others already, so the number of omitted entries is only a lower bound.
   const omittedLabel = `(${sorted.length >= RANKING_ROWS_MAX ? "at least " : ""}${omittedLoads.length} more)`;
   const shownLoads: NamedLoad[] = [
     ...sorted.slice(0, rowsMax),

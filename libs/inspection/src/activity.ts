@@ -21,7 +21,7 @@ export type Ranking = (typeof RANKINGS)[number];
 export const LOAD_ORDERS = ["requests", "writes", "bytes"] as const;
 export type LoadOrder = (typeof LOAD_ORDERS)[number];
 
-/** The request counts of the last ten seconds. */
+/** The load of the last ten seconds: counts of requests, and their size. */
 export interface Load {
   readonly requests: number;
   /** The requests that tried to write, whatever their outcome. */
@@ -45,6 +45,7 @@ export interface Second {
   readonly requests: number;
   /** The requests that tried to write, whatever their outcome. */
   readonly writes: number;
+  /** The number of requests that failed, reads and writes together. */
   readonly failed: number;
   /** How many of `writes` failed. */
   readonly failedWrites: number;
@@ -76,6 +77,7 @@ export interface SlowRequest {
   readonly key: string;
   readonly client: string;
   readonly user: string;
+  /** The request's latency, in milliseconds. */
   readonly ms: number;
   readonly waits: Waits;
 }
@@ -85,11 +87,13 @@ export const DELAY_THRESHOLD_MS = 20;
 
 /** Throttling counters: how many requests were delayed or refused. */
 export interface Setbacks {
+  /** The number of requests that waited at least `DELAY_THRESHOLD_MS` in a gateway's queue. */
   readonly delayed: number;
   /** The sum of the times that the delayed requests waited. */
   readonly waitedMs: number;
   /** The requests that were refused with "too many requests". */
   readonly overloaded: number;
+  /** The number of requests that were refused because of a quota. */
   readonly overQuota: number;
 }
 
@@ -102,10 +106,7 @@ export interface Slowed extends Setbacks {
 /** Statistics of the recent requests for keys and leases. */
 export interface Activity {
   readonly total: Load;
-  /**
-   * The busiest connections, users, prefixes and so on. Each ranking is the union of the top 20 by requests,
-   * by writes and by bytes, and is sorted by requests. `services` are the NATS clients that have a name.
-   */
+  /** The busiest connections, users, prefixes and so on. Each ranking is the union of the top 20 by requests, by writes and by bytes, and is sorted by requests. The ranking `services` lists the NATS clients that have a name. */
   readonly rankings: Readonly<Record<Ranking, readonly NamedLoad[]>>;
   /** The statistics per second, newest first. Seconds without requests are left out. */
   readonly seconds: readonly Second[];
@@ -115,10 +116,7 @@ export interface Activity {
   readonly slowed: readonly Slowed[];
 }
 
-/**
- * The maximum age of a gateway's activity report for its rankings to be included. A busy gateway reports
- * every second, so an older report comes from a gateway that has exited.
- */
+/** A gateway's activity report that is older than this is left out of the rankings. A busy gateway reports every second, so an older report comes from a gateway that has exited. */
 const REPORT_AGE_SECONDS_MAX = 3;
 
 /** Adds up the activity of several gateways. */
@@ -148,10 +146,7 @@ export function mapRankings<T>(create: (ranking: Ranking) => T): Record<Ranking,
   return Object.fromEntries(RANKINGS.map((ranking) => [ranking, create(ranking)])) as Record<Ranking, T>;
 }
 
-/**
- * Sums the request counts that have the same name, and returns the busiest entries (see {@link topLoads}).
- * Each sum keeps the sample `key` of its first entry.
- */
+/** Sums the request counts that have the same name, and returns the busiest entries (see {@link topLoads}). The field `key` (a recently used key) is taken from the first entry of each name. */
 export function mergeLoads(loads: readonly NamedLoad[]): NamedLoad[] {
   const sums = [...Map.groupBy(loads, ({ name }) => name)].map(([name, group]) => ({
     ...group[0],
@@ -222,8 +217,8 @@ export function countOutcomes({
   return { reads: requests - successfulWrites - failed, writes: successfulWrites, failed };
 }
 
-function mergePerSecondStats(seconds: readonly Second[]): Second[] {
-  return [...Map.groupBy(seconds, ({ secondsAgo }) => secondsAgo)].map(([secondsAgo, group]) => ({
+function mergePerSecondStats(secondStats: readonly Second[]): Second[] {
+  return [...Map.groupBy(secondStats, ({ secondsAgo }) => secondsAgo)].map(([secondsAgo, group]) => ({
     secondsAgo,
     requests: sumField(group, "requests"),
     writes: sumField(group, "writes"),

@@ -17,14 +17,13 @@ import { isShownAsVoter } from "./shown-role";
 
 /** A diagnosed problem of a cluster, with the remedy for the operator. */
 export interface Problem {
+  /** What the problem is about: a member's name, or a topic such as "space" or "leader". */
   readonly subject: string;
+  /** The severity. */
   readonly state: "warning" | "error";
   readonly text: string;
   readonly remedy: string;
-  /**
-   * The remedy in machine-readable form. Set only if the remedy is one of those that the lifecycle library
-   * defines.
-   */
+  /** The remedy in machine-readable form. Set only for the standard remedies of the type `Remedy`, such as starting or replacing a member. */
   readonly action?: Remedy | undefined;
 }
 
@@ -42,7 +41,7 @@ export function remedyFields(
 
 /** The apply lag, in entries, that is normal under load. A greater lag gets a warning. */
 const LAG_ENTRIES_MAX = 1000;
-const QUOTA_USAGE_RATIO_MAX = 0.8;
+const QUOTA_USAGE_WARNING_RATIO = 0.8;
 const DAY_SECONDS = 86_400;
 const DEFAULT_SPACE_REMEDY =
   "Compact, delete, or raise --quota-backend-bytes on all members before writes are refused.";
@@ -53,7 +52,7 @@ const SCHEDULED_COMPACTION_REMEDY =
  * The low-space warning for each compaction mode. The warning is shown if the store will be full within a day
  * and has already used the fraction `usageRatio` of its quota.
  */
-const SPACE_ADVICE: Readonly<Record<SpaceFacts["compaction"], { usageRatio: number; remedy: string }>> = {
+const SPACE_ADVICE_BY_COMPACTION_MODE: Readonly<Record<SpaceFacts["compaction"], { usageRatio: number; remedy: string }>> = {
   off: {
     usageRatio: 0.1,
     remedy:
@@ -141,8 +140,7 @@ export function unresponsiveMemberProblem(
     text: isUnstarted ? "it was added, and has never started" : unresponsiveText,
     ...remedyFields({ kind: "start", members: [name] }, ...extraSentences),
   });
-  // Until a member has joined the restored cluster, it is unknown which data are on the member's disk. So the
-  // advice is to keep the data directory.
+  // This member hasn't joined the restored cluster yet, so it is unknown which data are on its disk. The advice is therefore to leave its data directory alone.
   if (restoredRevision !== undefined && awaitedMembers?.includes(id) === true && !isUnstarted)
     return createProblem(
       `This cluster was restored to revision ${restoredRevision}. Leave the data directory of ${name} as it is: if that has another restore point, the start shows it.`,
@@ -209,16 +207,16 @@ export function notAcknowledgingProblem({
  */
 export function noLeaderProblem(members: readonly MemberOverview[] = []): Problem {
   const respondingMembers = members.filter(({ state }) => state !== undefined);
-  const memberWithConflict = respondingMembers.find(({ state }) => {
+  const memberSeeingOtherCluster = respondingMembers.find(({ state }) => {
     const otherCluster = state!.machine?.otherCluster;
     return otherCluster?.split === "held" || otherCluster?.restorePoints !== undefined;
   });
-  if (memberWithConflict !== undefined) return otherClusterProblem(memberWithConflict);
+  if (memberSeeingOtherCluster !== undefined) return otherClusterProblem(memberSeeingOtherCluster);
   const logEndOf = ({ state }: MemberOverview): LogEnd => state!.machine?.lastEntry ?? { term: 0, index: 0 };
   const [mostUpToDateMember] = respondingMembers.toSorted(
     (a, b) => logEndOf(b).term - logEndOf(a).term || logEndOf(b).index - logEndOf(a).index,
   );
-  const advice = {
+  const restoreMajorityRemedy = {
     kind: "restore-majority",
     silent: members.flatMap((member) =>
       member.state === undefined && isShownAsVoter(member) ? member.name : [],
@@ -230,20 +228,19 @@ export function noLeaderProblem(members: readonly MemberOverview[] = []): Proble
     standbySite: respondingMembers.find(isStandby)?.site,
   } as const;
   const { restoredRevision, awaitedMembers } = mostUpToDateMember?.state!.machine ?? {};
-  // A restored member stays in `awaitedMembers` until it has seen its first leader. So this member was just
-  // restored, and is waiting for the other members.
+  // `awaitedMembers` lists the restored members that haven't seen a leader yet. If the most up-to-date member is in that list, it was just restored and is waiting for the other members.
   if (awaitedMembers?.includes(mostUpToDateMember!.id) === true)
     return {
       subject: "leader",
       state: "error",
       text: `${mostUpToDateMember!.name} was restored to revision ${restoredRevision}, and waits for a majority`,
-      ...remedyFields({ kind: "start-after-restore", members: advice.silent }),
+      ...remedyFields({ kind: "start-after-restore", members: restoreMajorityRemedy.silent }),
     };
   return {
     subject: "leader",
     state: "error",
     text: "this member has no leader, because a majority of its voters doesn't run (quorum loss), or because it is cut off from them (network partition)",
-    ...remedyFields(advice),
+    ...remedyFields(restoreMajorityRemedy),
   };
 }
 
@@ -282,10 +279,7 @@ export function partitionProblem(
   };
 }
 
-/**
- * Describes a member's quarantined data (old data that was moved aside) that contains writes which the
- * cluster may lack.
- */
+/** Describes a member whose quarantined data (old data that was moved aside) contains writes that the cluster may lack. */
 export function quarantinedWritesProblem(name: string, quarantined: KeptWrites): Problem {
   return {
     subject: "kept writes",
@@ -326,15 +320,15 @@ export function watchProblem(text: string): Problem {
  */
 export function otherClusterProblem({ name, state: memberState }: MemberOverview): Problem {
   const { otherCluster, dataDir } = memberState!.machine!;
-  const other = otherCluster!;
+  const detectedCluster = otherCluster!;
   const isHarmless =
-    other.mayBeIdle === true && other.split !== "serving" && other.restorePoints === undefined;
+    detectedCluster.mayBeIdle === true && detectedCluster.split !== "serving" && detectedCluster.restorePoints === undefined;
   const state = isHarmless ? "warning" : "error";
   return {
     subject: "two clusters",
     state,
-    text: otherClusterText(other),
-    ...remedyFields(remedyFor(other, { name, dataDir })),
+    text: otherClusterText(detectedCluster),
+    ...remedyFields(remedyFor(detectedCluster, { name, dataDir })),
   };
 }
 
@@ -402,7 +396,7 @@ export function unstartedVoterProblem(voters: readonly VoterStatus[]): Problem |
     return undefined;
   const unstartedIds = unstarted.map(({ id }) => id);
   const startedCount = voters.length - unstarted.length;
-  const canRemove = isMajority(startedCount, voters.length);
+  const canStartedVotersFormMajority = isMajority(startedCount, voters.length);
   const survivorAdvice =
     startedCount === 1
       ? "stop the member that runs, and start it"
@@ -413,7 +407,7 @@ export function unstartedVoterProblem(voters: readonly VoterStatus[]): Problem |
     text: `this member sees no majority: member ${unstartedIds.join(", ")} was added as a voter, and has never started`,
     remedy:
       "Start it with --initial-cluster-state existing. " +
-      (canRemove
+      (canStartedVotersFormMajority
         ? `Or start the voters that are down, and then remove it: quorate member remove ${unstartedIds[0]}. If none of them can come, `
         : "It can't be removed without a majority. If it will never come, ") +
       `${survivorAdvice} once with --force-new-cluster (a raft-node also needs a new ` +
@@ -442,13 +436,13 @@ export function spaceProblem(
   growingPrefix: string | undefined,
 ): Problem | undefined {
   const { usedBytes, quotaBytes, keptBytes = 0, secondsLeft, compaction } = space;
-  // etcd reports no compaction mode, and a newer build may report one that this build doesn't know.
-  const { usageRatio, remedy } = (compaction && SPACE_ADVICE[compaction]) ?? {
+  // Fall back to general advice if the compaction mode is missing, as with etcd, or is one that only a newer build knows.
+  const { usageRatio, remedy } = (compaction && SPACE_ADVICE_BY_COMPACTION_MODE[compaction]) ?? {
     usageRatio: 0.5,
     remedy: DEFAULT_SPACE_REMEDY,
   };
-  const isFullSoon = keptBytes > usageRatio * quotaBytes && (secondsLeft ?? Infinity) < DAY_SECONDS;
-  if (quotaBytes === 0 || (!isFullSoon && usedBytes <= QUOTA_USAGE_RATIO_MAX * quotaBytes)) return undefined;
+  const willBeFullSoon = keptBytes > usageRatio * quotaBytes && (secondsLeft ?? Infinity) < DAY_SECONDS;
+  if (quotaBytes === 0 || (!willBeFullSoon && usedBytes <= QUOTA_USAGE_WARNING_RATIO * quotaBytes)) return undefined;
   const textParts = [
     `${sizeText(usedBytes)} of the quota of ${sizeText(quotaBytes)} are used`,
     secondsLeft !== undefined &&
@@ -540,8 +534,7 @@ export function lateBackupProblem(backups: BackupFacts): Problem | undefined {
   const { late: isOverdue, last: lastBackup, lastFailure, continuous, lagMs = 0, unconfirmed } = backups;
   const isBehind = continuous === true && lagMs > BACKUP_LAG_MS_MAX;
   if (!isOverdue && !isBehind && lastBackup !== undefined) return undefined;
-  // The last failure is left out of the text if `unconfirmed` is set. That failure may be long past, whereas
-  // `unconfirmed` is the current cause and has its own warning.
+  // `unconfirmed` is the reason why the agent can't confirm that its backups are restorable. If it is set, it is the current cause and has its own warning. The last failure is then left out of the text, because it may be long past.
   const reasonSuffix =
     lastFailure === undefined || unconfirmed !== undefined ? "" : `: ${lastFailure.reason}`;
   const symptom = isBehind
@@ -562,9 +555,9 @@ function foreignBackupsProblem({ target, histories }: BackupFacts): Problem | un
   if (histories === undefined || histories.foreign.length === 0) return undefined;
   const { own: ownHistoryId, foreign: foreignHistoryIds } = histories;
   const otherClustersText = foreignHistoryIds.length === 1 ? "another cluster" : "other clusters";
-  const noun = foreignHistoryIds.length === 1 ? "history" : "histories";
+  const historyNoun = foreignHistoryIds.length === 1 ? "history" : "histories";
   return backupWarning(
-    `${target} also has backups of ${otherClustersText} with the same name (${noun} ${foreignHistoryIds.join(", ")}). This cluster's history is ${ownHistoryId}`,
+    `${target} also has backups of ${otherClustersText} with the same name (${historyNoun} ${foreignHistoryIds.join(", ")}). This cluster's history is ${ownHistoryId}`,
     "Compare them in `quorate backup list`: if this cluster has begun on an emptied disk, restore the other one. Otherwise give each cluster its own target or prefix, or remove backups that nobody needs with `quorate backup prune --remove-history ID`.",
   );
 }
@@ -572,11 +565,11 @@ function foreignBackupsProblem({ target, histories }: BackupFacts): Problem | un
 function unusableBackupsProblem({ target, unusable }: BackupFacts): Problem | undefined {
   if (unusable === undefined || unusable.count === 0) return undefined;
   const { count, newest: newestBackupId } = unusable;
-  const faults = "corrupt, incomplete or unreadable";
+  const faultsText = "corrupt, incomplete or unreadable";
   return backupWarning(
     count === 1
-      ? `1 backup in ${target} is ${faults}: ${newestBackupId}`
-      : `${count} backups in ${target} are ${faults}. The newest of them is ${newestBackupId}`,
+      ? `1 backup in ${target} is ${faultsText}: ${newestBackupId}`
+      : `${count} backups in ${target} are ${faultsText}. The newest of them is ${newestBackupId}`,
     "A restore that depends on such a backup fails. `quorate backup list` says what is wrong with each.",
   );
 }

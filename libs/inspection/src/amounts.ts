@@ -12,10 +12,7 @@ export function sizeText(bytes: number): string {
     : `${(bytes / 1024 ** unitIndex).toFixed(1)} ${SIZE_UNITS[unitIndex]!}`;
 }
 
-/**
- * Formats a duration as a whole number of the largest unit that gives at least 2, such as "90 s" or "3
- * minutes".
- */
+/** Formats a duration as a whole number with a unit, such as "90 s" or "3 minutes". It uses the largest unit in which the number is at least 2. */
 export function durationText(seconds: number): string {
   const [unit, secondsPerUnit] = TIME_UNITS.find(([, unitSeconds]) => seconds >= 2 * unitSeconds) ?? ["s", 1];
   return `${Math.round(seconds / secondsPerUnit)} ${unit}`;
@@ -38,8 +35,8 @@ export function truncateText(text: string, lengthMax = 120): string {
 /**
  * Formats a time in UTC, to the minute.
  *
- * @param time A Unix time in milliseconds.
+ * @param unixMs A Unix time in milliseconds.
  */
-export function formatUtcMinute(time: number): string {
-  return `${new Date(time).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+export function formatUtcMinute(unixMs: number): string {
+  return `${new Date(unixMs).toISOString().slice(0, 16).replace("T", " ")} UTC`;
 }

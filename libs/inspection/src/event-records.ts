@@ -1,9 +1,6 @@
 import type { ClusterEvent, EventKind, RevisionTime } from "./timeline";
 
-/**
- * An event of the cluster's timeline (its event log), in the form that members store and exchange. Records
- * with the same id merge like a CRDT: the result doesn't depend on the order.
- */
+/** An event of the cluster's timeline (its event log), in the form that members store and exchange. Records with the same id merge like a CRDT: the result doesn't depend on the order of the merges. */
 export interface EventRecord extends Pick<
   ClusterEvent,
   "id" | "time" | "kind" | "text" | "memberId" | "until"
@@ -28,6 +25,7 @@ export type RevisionSpan = readonly [first: number, last: number, earliest: numb
 export interface TimelineQuery {
   /** The sender's cluster id, in hexadecimal. A member of another cluster ignores the query. */
   readonly clusterId?: string | undefined;
+  /** Revision ranges with the times at which they were written. The sender delivers them to the member. */
   readonly spans?: readonly RevisionSpan[] | undefined;
   /** The events that the sender delivers to the member. */
   readonly told?: readonly EventRecord[] | undefined;
@@ -44,15 +42,21 @@ export interface TimelineQuery {
 
 /** How far one member has replicated another member's timeline. */
 export interface TimelineCursor {
+  /** Identifies the run of the other member's process. After a restart it differs, and replication starts over. */
   readonly incarnation: number;
+  /** The other member's count of timeline changes at the time of its last response. */
   readonly change: number;
+  /** The last revision whose write time has been replicated. */
   readonly revision: number;
 }
 
 export interface TimelineResponse {
   readonly events?: readonly EventRecord[] | undefined;
+  /** The times at which the requested revisions were written. */
   readonly times?: readonly RevisionTime[] | undefined;
+  /** Revision ranges with the times at which they were written. */
   readonly spans?: readonly RevisionSpan[] | undefined;
+  /** The position to pass as `after` in the next query, to get only later changes. */
   readonly cursor?: TimelineCursor | undefined;
 }
 
@@ -97,8 +101,8 @@ export function aggregatedEventId(name: string, time: number): string {
  * repeated occurrences, the text comes from the record with the latest occurrence.
  */
 export function mergeEventRecord(a: EventRecord, b: EventRecord): EventRecord {
-  const preference = (b.until ?? 0) - (a.until ?? 0) || a.time - b.time || (a.text <= b.text ? -1 : 1);
-  const preferred = preference < 0 ? a : b;
+  const sortOrder = (b.until ?? 0) - (a.until ?? 0) || a.time - b.time || (a.text <= b.text ? -1 : 1);
+  const preferred = sortOrder < 0 ? a : b;
   if (preferred.counts === undefined) return preferred;
   const counts = { ...a.counts };
   for (const [processKey, count] of Object.entries(b.counts ?? {}))

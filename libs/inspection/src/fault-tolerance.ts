@@ -31,34 +31,33 @@ export function assessFaultTolerance({
   if (quorumMargin <= 0) return { failures: 0, state, text: "one more failure stops the cluster" };
   const services = listServiceCounts(serviceCounts);
   const { isDevelopment } = serviceCounts;
-  const failures = Math.max(
+  const survivableFailures = Math.max(
     0,
     services.reduce((minimum, { running }) => Math.min(minimum, running - 1), quorumMargin),
   );
-  const limitingServices = services.filter(({ running }) => running - 1 <= failures);
-  // A broker is visible only if some service is connected to it, so the broker count may be too low. The text
-  // mentions this only if the broker count limits the result.
-  const dependsOnBrokers = failures < quorumMargin && limitingServices.some(({ kind }) => kind === "broker");
+  const limitingServices = services.filter(({ running }) => running - 1 <= survivableFailures);
+  // A broker is visible only if some service is connected to it, so the broker count may be too low. The result's text has this caveat only if the brokers are what limits the fault tolerance.
+  const dependsOnBrokers = survivableFailures < quorumMargin && limitingServices.some(({ kind }) => kind === "broker");
   const caveat = dependsOnBrokers && !isDevelopment ? ". A broker that no service uses can't be seen" : "";
   const countTexts = limitingServices.map(
     ({ kind, running }) => `${running} ${kind}${running === 1 ? "" : "s"}`,
   );
-  if (failures === 0)
+  if (survivableFailures === 0)
     return {
-      failures,
+      failures: survivableFailures,
       // A development cluster intentionally runs one instance of each service. It gets no warning, because a
       // permanent warning would hide other warnings.
       state: isDevelopment ? state : "warning",
       text: `one more failure may stop clients: only ${formatList(countTexts)} ${countTexts.length === 1 ? "is" : "are"} known to run${caveat}`,
     };
   const limitingComponents = [
-    ...(quorumMargin === failures ? ["the voters"] : []),
+    ...(quorumMargin === survivableFailures ? ["the voters"] : []),
     ...countTexts.map((count) => `the ${count}`),
   ];
   return {
-    failures,
+    failures: survivableFailures,
     state,
-    text: `the cluster survives ${failuresText(failures)}. The limit is set by ${formatList(limitingComponents)}${caveat}`,
+    text: `the cluster survives ${failuresText(survivableFailures)}. The limit is set by ${formatList(limitingComponents)}${caveat}`,
   };
 }
 

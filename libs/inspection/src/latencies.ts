@@ -40,11 +40,11 @@ export function mergeLatencies(histograms: readonly (Latencies | undefined)[]): 
  * Estimates a latency percentile from a histogram: the time within which `percent` % of the requests ended.
  */
 export function percentileMs({ first: firstBucket, counts }: Latencies, percent: number): number {
-  let rank = (percent / 100) * counts.reduce((sum, count) => sum + count, 0);
+  let remainingRank = (percent / 100) * counts.reduce((sum, count) => sum + count, 0);
   let index = 0;
-  while (index < counts.length - 1 && rank > counts[index]!) {
-    rank -= counts[index]!;
+  while (index < counts.length - 1 && remainingRank > counts[index]!) {
+    remainingRank -= counts[index]!;
     index += 1;
   }
-  return FIRST_BUCKET_MS * 2 ** ((firstBucket + index + rank / counts[index]!) / BUCKETS_PER_DOUBLING);
+  return FIRST_BUCKET_MS * 2 ** ((firstBucket + index + remainingRank / counts[index]!) / BUCKETS_PER_DOUBLING);
 }

@@ -12,6 +12,7 @@ import { RetryingStore } from "./retrying-store";
 import { CallDeclaration } from "../calls/options";
 
 const DEFAULT_TTL_SECONDS = 10;
+/** Validates the options of a call that waits for a lock or a leadership. */
 const ACQUIRE_CALL = new CallDeclaration("the wait for a lock or a leadership", WAIT_OPTIONS, {
   ttlSeconds: "Give it to mutex, election or session.",
 });
@@ -43,11 +44,11 @@ export async function acquireClaim(
   ACQUIRE_CALL.check(options);
   const request = { ...recipeOptions, name: toBytes(name, "name"), value: toBytes(copyIfBytes(value)) };
   return withDeadline(options, dependencies, (signal) =>
-    acquire({ ...request, ...(signal && { signal }) }, mayWait, dependencies),
+    joinQueueAndWait({ ...request, ...(signal && { signal }) }, mayWait, dependencies),
   );
 }
 
-async function acquire(
+async function joinQueueAndWait(
   { name, value, ttlSeconds = DEFAULT_TTL_SECONDS, signal }: ClaimRequest & WaitOptions,
   mayWait: boolean,
   dependencies: RecipeDependencies,
@@ -66,8 +67,7 @@ async function acquire(
     const { key, createRevision } = contender;
     const acquiredHeader = isFirst ? header : await queue.untilFirst(joinResult);
     if (acquiredHeader === undefined) throw new ClaimLostError(key, "its key was deleted before it was had");
-    // The response may be old if this process was suspended, so the clock decides whether the lease is still
-    // valid.
+    // The response may be old if this process was suspended. So check by the local clock that the lease is still valid.
     if (lease.remainingMs === 0) throw new ClaimLostError(key, "its lease ended before it was had");
     return { key, createRevision, revision: acquiredHeader.revision, lease };
   } catch (error) {
@@ -84,11 +84,11 @@ async function acquire(
 async function revokeWithTimeout(lease: ClaimLease, { clock }: RecipeDependencies): Promise<void> {
   await new Promise<void>((resolve) => {
     const timer = clock.setTimer(REVOKE_TIMEOUT_MS, resolve);
-    const done = (): void => {
+    const stopWaiting = (): void => {
       timer.cancel();
       resolve();
     };
-    lease.revoke().then(done, done);
+    lease.revoke().then(stopWaiting, stopWaiting);
   });
 }
 

@@ -18,6 +18,7 @@ export interface ClaimStart {
 }
 
 export interface ClaimOptions {
+  /** The name of the lock or election. */
   readonly name: Bytes;
   readonly ttlSeconds: number;
   readonly signal: AbortSignal | undefined;

@@ -25,7 +25,9 @@ export class ClaimLostError extends JsonError {
   }
 }
 
+/** The data of an acquired claim (a lock or a leadership). */
 export interface ClaimFields {
+  /** The holder's key in the queue of contenders. */
   readonly key: Uint8Array;
   readonly createRevision: number;
   /** A revision at which this contender was first in the queue, and so held the lock or leadership. */

@@ -14,7 +14,7 @@ import { commitPlan } from "./retrying-store";
 import { callback, CallDeclaration, SIGNAL, type OptionsOf } from "../calls/options";
 
 export const OBSERVE_OPTIONS = {
-  /** Ends the loop without an error. */
+  /** Aborting this signal ends the loop over `observe()` without an error. */
   signal: SIGNAL,
   /** Called whenever the election has no leader. */
   onNoLeader: callback<() => void>(),
@@ -39,7 +39,7 @@ export class Election {
    * shorter than the TTL.
    *
    * @param value Shown to observers, such as the leader's address.
-   * @throws {ClaimLostError} A failure was longer, or somebody deleted the candidate's key.
+   * @throws {ClaimLostError} A failure lasted longer than the TTL, or somebody deleted the candidate's key.
    * @throws {QuorateError} CANCELLED: the signal was aborted. The candidate's key is deleted, at the latest
    *   after the TTL.
    */
@@ -57,9 +57,7 @@ export class Election {
   }
 
   /**
-   * Yields the current leader, then every new leader and every proclaimed value:
-   * `for await (const leader of election.observe())`. After a compaction, values in between may be missing.
-   * It ends with the loop, the signal or the client.
+   * Yields the current leader, then every new leader and every proclaimed value: `for await (const leader of election.observe())`. After a compaction, values in between may be missing. The iteration ends when the loop exits, the signal is aborted or the client is closed.
    *
    * @param options.onNoLeader Called when nobody leads: at the start, or after the last leader has left.
    */

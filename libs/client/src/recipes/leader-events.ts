@@ -31,32 +31,32 @@ export interface LeaderEventSource<Event extends LeaderEvent> {
  * After a compaction the leader is read again, so values in between may be missing. No value is yielded
  * twice.
  *
- * @param contenders The keys of all contenders.
+ * @param contenderRange The keys of all contenders.
  */
 export async function* leaderEvents<Event extends LeaderEvent>(
-  contenders: KeyRange,
+  contenderRange: KeyRange,
   source: LeaderEventSource<Event>,
 ): AsyncGenerator<Event, undefined> {
   /** The revision of the last value that was yielded, or 0 if the last report was that there is no leader. */
   let lastRevision: number | undefined;
   for (;;) {
     try {
-      const current = await source.first();
-      if (current.leader === undefined && lastRevision !== 0) {
+      const leaderRead = await source.first();
+      if (leaderRead.leader === undefined && lastRevision !== 0) {
         lastRevision = 0;
         source.onNoLeader?.();
       }
-      // Without a leader, the next key that is created is the first one.
+      // There may be no leader now. In that case, the next contender that creates its key becomes the leader.
       const leader =
-        current.leader ??
-        (await waitForFirstContenderPut(source.watch(contenders, current.revision + 1), source));
+        leaderRead.leader ??
+        (await waitForFirstContenderPut(source.watch(contenderRange, leaderRead.revision + 1), source));
       if (leader === undefined) return;
       const { key, modRevision } = leader.keyValue;
       if (modRevision !== lastRevision) {
         lastRevision = modRevision;
         yield leader;
       }
-      const watchFromRevision = 1 + (current.leader === undefined ? modRevision : current.revision);
+      const watchFromRevision = 1 + (leaderRead.leader === undefined ? modRevision : leaderRead.revision);
       let isDeleted = false;
       for await (const event of source.watch(exactly(key), watchFromRevision)) {
         isDeleted = event.type === "delete";

@@ -26,7 +26,7 @@ export class Mutex {
    * Waits for the lock until the signal is aborted. The wait survives failures of the cluster that are
    * shorter than the TTL.
    *
-   * @throws {ClaimLostError} A failure was longer, or somebody deleted the contender's key.
+   * @throws {ClaimLostError} A failure lasted longer than the TTL, or somebody deleted the contender's key.
    * @throws {QuorateError} CANCELLED: the signal was aborted. The contender's key is deleted, at the latest
    *   after the TTL.
    */
@@ -34,7 +34,7 @@ export class Mutex {
     return (await this.#acquire(options, { mayWait: true }))!;
   }
 
-  /** Returns `undefined` if another contender has the lock or waits for it. */
+  /** Acquires the lock without waiting. Returns `undefined` if another contender has the lock or waits for it. */
   async tryLock(options: WaitOptions = {}): Promise<HeldLock | undefined> {
     return this.#acquire(options, { mayWait: false });
   }

@@ -27,6 +27,7 @@ export interface RecipeClient {
   watch(ranges: KeyRange | readonly KeyRange[], options?: WatchOptions): Watch;
 }
 
+/** What the recipes (locks and elections) need from the client. */
 export interface RecipeDependencies {
   readonly client: RecipeClient;
   readonly clock: Clock;
@@ -37,6 +38,6 @@ export interface RecipeDependencies {
    *   none.
    */
   readonly failure?: (() => Error | undefined) | undefined;
-  /** Provides the leases. Default: each lock or leadership gets its own lease. */
+  /** Provides the lease for each claim (a lock or a leadership). Default: each claim gets its own lease. */
   readonly claims?: ClaimSource;
 }

@@ -7,7 +7,7 @@ import type { RecipeDependencies } from "../recipes/recipe-dependencies";
 import { SessionClaims, type SessionDependencies } from "./session-claims";
 import { rejectOptions } from "../calls/options";
 
-const checkRecipeOptions = rejectOptions("a lock or an election of a session", {
+const rejectAnyOptions = rejectOptions("a lock or an election of a session", {
   ttlSeconds: "Give it to session.",
 });
 
@@ -56,14 +56,14 @@ export class Session implements AsyncDisposable {
   /** Returns a lock, as `QuorateClient.mutex` does. */
   mutex(name: Bytes): Mutex;
   mutex(name: Bytes, options?: unknown): Mutex {
-    checkRecipeOptions(options);
+    rejectAnyOptions(options);
     return new Mutex(name, {}, this.#dependencies);
   }
 
   /** Returns an election, as `QuorateClient.election` does. */
   election(name: Bytes): Election;
   election(name: Bytes, options?: unknown): Election {
-    checkRecipeOptions(options);
+    rejectAnyOptions(options);
     return new Election(name, {}, this.#dependencies);
   }
 

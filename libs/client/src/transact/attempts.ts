@@ -39,7 +39,9 @@ export interface TransactDependencies extends CommitDependencies {
    */
   readonly mustBeOpen: () => void;
   readonly keyQueues: KeyQueues;
+  /** Estimates how much transactions conflict with other clients, to choose their backoff. */
   readonly contention: Contention;
+  /** Provides the leases that are shared by keys with the same TTL. */
   readonly expiring: Pick<ExpiringLeases, "leaseFor" | "forget">;
   /** Limits how many transactions run at once. Default: every transaction begins at once. */
   readonly admission?: Admission | undefined;
@@ -63,7 +65,9 @@ type AttemptResult<T> =
 
 interface AttemptOptions {
   readonly signal: AbortSignal | undefined;
+  /** This call's position in the per-key queues of the client. The ticket also holds the call's deadline. */
   readonly ticket: KeyTicket;
+  /** Set if the first commit may be combined with other calls' commits into one transaction. */
   readonly sharing: Sharing | undefined;
   /**
    * True if the caller has limited the number of attempts. Such a call has no attempt to spare, so it backs
@@ -85,32 +89,27 @@ const CONFLICT_BACKOFF_MS_MAX = 2000;
  * be waiting for a call that is queued behind it.
  */
 const HEAD_OF_QUEUE_MS_MAX = 1000;
-/**
- * A transaction function may run speculatively, on the result of a commit that is still in flight. That fails
- * if the function needs the key's revision. Speculation on the key is then turned off for this many calls,
- * because the next functions probably need the revision too.
- */
+/** The number of calls for which speculation on a key is turned off. With speculation, a transaction function runs on the predicted result of a commit that is still in flight. That fails if the function reads the key's revision, which isn't known yet. The next functions probably read the revision too, hence the pause. */
 const SPECULATION_PAUSE_CALLS = 32;
 
 /** The attempts of one call of `transact`. */
 export class TransactionAttempts<T> {
-  /**
-   * Lets this call reserve its keys if it keeps losing conflicts. `undefined` if the transaction is too large
-   * for the extra operations that a reservation needs.
-   */
+  /** Lets this call make competing calls wait if it keeps losing conflicts. `undefined` if the transaction is too large for the extra operations that a reservation needs. */
   #reservation: Reservation | undefined = new Reservation();
   #attemptCount = 0;
   #conflictCount = 0;
   #backoffCount = 0;
-  /** The TTLs whose shared leases the transaction has used. */
+  /** The TTLs that the transaction has put keys with. Keys with the same TTL share a lease. */
   #usedTtlSeconds: Set<number> | undefined;
   #hasRetriedWithNewLeases = false;
   #functionStartedAt = 0;
   /** How long the transaction function ran the last time, without its wait in the per-key queues. */
   #functionDurationMs = 0;
-  /** The duration of the last commit that lost a conflict, as `Contention` measures it. */
+  /** The duration of the last commit that lost a conflict. `Contention.timeCommit` measures and caps it. */
   #commitDurationMs = 0;
+  /** Gives up this call's position in the per-key queues if the transaction function runs too long. */
   #headOfQueueTimer: Timer | undefined;
+  /** Set if a read of the current attempt failed because its revision was compacted. */
   #compactionError: QuorateError | undefined;
   /** Set if the function runs speculatively, on the result of a commit that was still in flight. */
   #speculation: SpeculativeRead | undefined;
@@ -135,8 +134,7 @@ export class TransactionAttempts<T> {
       this.#speculation = undefined;
       const result = await this.#attempt(isLastAttempt);
       if (result !== undefined) return result;
-      // A wrong speculation is no conflict with another client, so the call neither backs off nor loses its
-      // position in the queue.
+      // The function ran on a wrongly predicted value. That is no conflict with another client, so the call neither backs off nor loses its position in the queue.
       const { queueKey, keyValue, wasRevisionNeeded } = this.#speculation!;
       keyQueues.pausePipelining(queueKey, wasRevisionNeeded ? SPECULATION_PAUSE_CALLS : 1);
       if (signal?.aborted === true) throw cancelledError(signal);
@@ -186,8 +184,7 @@ export class TransactionAttempts<T> {
       if (!(error instanceof QuorateError) || error.outcome === "unknown") throw error;
       if (isTemporary(error)) return this.#toFailedAttempt(error);
       if (mayBeDueToLease(error) && this.#usedTtlSeconds !== undefined && !this.#hasRetriedWithNewLeases) {
-        // The lease that keys with a TTL share may be gone, so retry once with new leases. If that doesn't
-        // help, the cause is one of the caller's keys or leases.
+        // Keys with the same TTL share a lease, and that lease may be gone. So retry once with new leases. If that doesn't help, the cause is one of the caller's keys or leases.
         this.#hasRetriedWithNewLeases = true;
         for (const seconds of this.#usedTtlSeconds) this.dependencies.expiring.forget(seconds);
         return this.#toFailedAttempt(error);
@@ -198,16 +195,12 @@ export class TransactionAttempts<T> {
     }
   }
 
-  /**
-   * Validates a speculative read for a call that ends without a write, and so has no commit that would
-   * validate the read. Success of the preceding write is not enough, because another client may have changed
-   * the key again before this call began.
-   */
+  /** Checks that the predicted value on which the function ran was correct. A commit normally checks that, so this method is for calls that end without a write. The success of the preceding write is not enough, because another client may have changed the key again before this call began. */
   async #isSpeculationValid(scope: TransactionScope): Promise<boolean> {
     const speculation = this.#speculation;
     if (speculation === undefined) return true;
     if (!(await this.#confirmSpeculation(scope, speculation))) return false;
-    // The read makes the transaction linearizable.
+    // Check the conditions in the cluster. The `get` makes this check linearizable.
     const validation = this.dependencies.client
       .txn()
       .if(...scope.plan.conditions)
@@ -277,15 +270,15 @@ export class TransactionAttempts<T> {
     const { signal, ticket } = this.options;
     // The read gets the call's whole remaining time: on a slow link a large range takes long, and only the
     // caller knows what is too long.
-    const attempt = (attempts: number): Promise<RangeResult> =>
+    const readOnce = (attemptNumber: number): Promise<RangeResult> =>
       root.range(range, {
         revision,
         limit: limit === 0 ? Infinity : limit,
         signal,
-        ...stepOptions(attempts, ticket.deadline - clock.now()),
+        ...stepOptions(attemptNumber, ticket.deadline - clock.now()),
       });
     try {
-      return await retryWithBackoff(attempt, { clock, signal, retryForMs: ticket.deadline - clock.now() });
+      return await retryWithBackoff(readOnce, { clock, signal, retryForMs: ticket.deadline - clock.now() });
     } catch (error) {
       if (error instanceof QuorateError && error.code === "OUT_OF_RANGE") this.#compactionError = error;
       throw error;
@@ -300,13 +293,13 @@ export class TransactionAttempts<T> {
     const { contention } = this.dependencies;
     const { read: readRanges, changed: changedRanges } = scope.reads;
     const toRangeIds = (ranges: readonly KeyRange[]): string[] => ranges.map((range) => this.#rangeId(range));
-    const keys = { read: toRangeIds(readRanges), changed: toRangeIds(changedRanges) };
+    const rangeIds = { read: toRangeIds(readRanges), changed: toRangeIds(changedRanges) };
     const speculation = this.#speculation;
     const isPipelined =
-      speculation !== undefined && keys.changed.length === 1 && keys.changed[0] === speculation.queueKey;
+      speculation !== undefined && rangeIds.changed.length === 1 && rangeIds.changed[0] === speculation.queueKey;
     if (speculation !== undefined && !isPipelined && !(await this.#confirmSpeculation(scope, speculation)))
       return undefined;
-    const othersWentFirst = !isPipelined && (await this.options.ticket.waitToWrite(keys.changed));
+    const othersWentFirst = !isPipelined && (await this.options.ticket.waitToWrite(rangeIds.changed));
     // Attach leases only once this call is at the head of the key's queue. Otherwise the other calls on the
     // key would all read the key while this call waits for a lease grant.
     if (scope.hasExpiries)
@@ -316,24 +309,23 @@ export class TransactionAttempts<T> {
       );
     if (isLastAttempt) this.#reservation = undefined;
     const stopCommitTimer = contention.timeCommit();
-    const decision = (await this.#tryGroupCommit(scope)) ?? (await this.#commit(scope, keys, changedRanges));
+    const outcome = (await this.#tryGroupCommit(scope)) ?? (await this.#commit(scope, rangeIds, changedRanges));
     const commitMs = stopCommitTimer();
-    const header = headerIfApplied(decision);
+    const header = headerIfApplied(outcome);
     if (header !== undefined) {
       if (this.#backoffCount === 0) contention.isLow = true;
       if (speculation !== undefined) await this.#findRevision(speculation, header).catch(() => undefined);
       return { kind: "done", value, header, hasWritten: true };
     }
     if (isPipelined) return undefined;
-    if (decision.kind !== "answered")
+    if (outcome.kind !== "answered")
       return { kind: "conflict", pauseMs: this.#failurePauseMs(), keys: scope.keysRead };
-    for (const key of keys.changed) this.dependencies.keyQueues.pausePipelining(key, 1);
-    const reservedMs = this.#reservation?.onConflict(decision.result) ?? 0;
-    if (reservedMs > 0) contention.isLow = false;
-    // If the function read nothing, only an assumed condition can have failed, and a backoff doesn't help
-    // with that.
+    for (const key of rangeIds.changed) this.dependencies.keyQueues.pausePipelining(key, 1);
+    const reservationWaitMs = this.#reservation?.onConflict(outcome.result) ?? 0;
+    if (reservationWaitMs > 0) contention.isLow = false;
+    // If the function read nothing, the failed condition is one that was added with `assume`. A backoff doesn't help with that.
     const skipsBackoff = othersWentFirst || readRanges.length === 0 || this.#reservation?.isHeld === true;
-    const pauseMs = Math.max(reservedMs, skipsBackoff ? 0 : this.#backoffAfterConflict(commitMs));
+    const pauseMs = Math.max(reservationWaitMs, skipsBackoff ? 0 : this.#backoffAfterConflict(commitMs));
     return { kind: "conflict", pauseMs, keys: scope.keysRead };
   }
 
@@ -363,7 +355,7 @@ export class TransactionAttempts<T> {
 
   async #commit(
     scope: TransactionScope,
-    keys: ReservationKeys,
+    rangeIds: ReservationKeys,
     changedRanges: readonly KeyRange[],
   ): Promise<Decision> {
     const reservation = this.#reservation;
@@ -384,27 +376,27 @@ export class TransactionAttempts<T> {
       const plan = conditions === undefined ? scope.plan : scope.writesIf(conditions);
       inFlightWrite?.ended(undefined);
       inFlightWrite = singleKeyChange && new InFlightWrite(singleKeyChange, appliedCondition);
-      if (inFlightWrite !== undefined) ticket.setInFlightWrite(keys.changed[0]!, inFlightWrite);
-      return reservation?.wrapPlan(plan, keys, marker, reserveMs) ?? plan;
+      if (inFlightWrite !== undefined) ticket.setInFlightWrite(rangeIds.changed[0]!, inFlightWrite);
+      return reservation?.wrapPlan(plan, rangeIds, marker, reserveMs) ?? plan;
     };
     let header: ResponseHeader | undefined;
     try {
-      const decision = await commitWithKnownOutcome(
+      const outcome = await commitWithKnownOutcome(
         buildPlan,
         { attempts: this.#attemptCount, signal },
         this.dependencies,
       );
-      header = headerIfApplied(decision);
-      return decision;
+      header = headerIfApplied(outcome);
+      return outcome;
     } catch (error) {
       if (reservation === undefined || !isRefusal(error, "too-many-operations")) throw error;
       this.#reservation = undefined;
     } finally {
       inFlightWrite?.ended(header);
       if (inFlightWrite !== undefined && header === undefined)
-        ticket.setInFlightWrite(keys.changed[0]!, undefined);
+        ticket.setInFlightWrite(rangeIds.changed[0]!, undefined);
     }
-    return this.#commit(scope, keys, changedRanges);
+    return this.#commit(scope, rangeIds, changedRanges);
   }
 
   /**
@@ -449,9 +441,9 @@ export class TransactionAttempts<T> {
   }
 }
 
-function headerIfApplied(decision: Decision): ResponseHeader | undefined {
-  if (decision.kind === "answered") return decision.result.succeeded ? decision.result.header : undefined;
-  return decision.kind === "applied" ? decision.header : undefined;
+function headerIfApplied(outcome: Decision): ResponseHeader | undefined {
+  if (outcome.kind === "answered") return outcome.result.succeeded ? outcome.result.header : undefined;
+  return outcome.kind === "applied" ? outcome.header : undefined;
 }
 
 function tooManyOperationsError({ plan }: TransactionScope, cause: QuorateError): QuorateError {

@@ -47,6 +47,7 @@ export interface CommitClient {
 
 export interface CommitDependencies {
   readonly client: CommitClient;
+  /** The pool of commit markers: keys that show whether a transaction took effect if its response is lost. */
   readonly markers: Markers;
   /** Watches one key, outside of all namespaces. */
   readonly watchKey: (key: string, options: WatchOptions) => AsyncIterable<WatchEvent>;
@@ -70,11 +71,7 @@ export type Decision =
 export interface CommitOptions extends Pick<CallOptions, "signal"> {
   /** The number of this attempt within its operation, counted from 1. See `stepOptions`. Default: 1. */
   readonly attempts?: number;
-  /**
-   * How many milliseconds to spend on finding the outcome of a transaction whose response was lost. Default:
-   * 20,000. After a minute the commit marker has expired. It then remains unknown whether the transaction
-   * took effect, but the transaction can't take effect any more.
-   */
+  /** How many milliseconds to spend on finding the outcome of a transaction whose response was lost. Default: 20,000. The search relies on a commit marker, a key that expires after a minute. After that, the outcome stays unknown, but the transaction can't take effect any more. */
   readonly resolveTimeoutMs?: number | undefined;
   /**
    * Called if the response is lost. Returns the signal that cancels the search for the outcome. Default: the
@@ -160,8 +157,7 @@ async function switchMarkerPrefix(
     if (prefix === marker.prefix) throw denial;
     return markers.moveTo(prefix);
   }
-  // The prefix holds the user's name, URI-encoded. URI encoding leaves these characters unescaped, and a
-  // shell would interpret them.
+  // Escape the prefix for the shell command in the message. The prefix contains the URI-encoded user name, and URI encoding leaves some characters that a shell would interpret.
   const ownPrefix = markers.prefixes[0].replace(/['()*!]/g, "\\$&");
   const message = `${denial.message}: this call also needs to read and write keys of the library. Run: quorate role grant-permission ROLE readwrite ${ownPrefix} --prefix`;
   throw new AccessError(denial.reason, denial.code, message);
@@ -183,11 +179,11 @@ async function resolveUnknownOutcome(
   const signal = options.unanswered?.() ?? options.signal;
   const { isUnchanged, put: putMarker, get: getMarker } = markerOperations(marker);
   const fenceValue = `not ${attemptId}`;
-  const fence = client.txn().if(isUnchanged).then(putMarker(fenceValue)).else(getMarker);
+  const fencingTxn = client.txn().if(isUnchanged).then(putMarker(fenceValue)).else(getMarker);
   let response: TransactionResult;
   try {
-    const commit = (attempts: number): Promise<TransactionResult> =>
-      fence.commit({ ...stepOptions(attempts), signal });
+    const commit = (attemptNumber: number): Promise<TransactionResult> =>
+      fencingTxn.commit({ ...stepOptions(attemptNumber), signal });
     response = await retryWithBackoff(commit, { clock, signal, retryForMs: resolveTimeoutMs });
   } catch {
     throw cause;

@@ -9,7 +9,7 @@ interface KeyWaiter {
   isReader: boolean;
   /** Set while the call's commit is in flight, so that the next call may run speculatively on its result. */
   inFlightWrite: InFlightWrite | undefined;
-  /** See {@link KeyTicketOptions.maySpeculate}. */
+  /** Whether the call may run on the predicted result of a commit that is still in flight. */
   readonly maySpeculate: boolean;
   /** Called when the waiter may proceed, or is removed from its queues. */
   wake: () => void;
@@ -20,10 +20,7 @@ interface KeyQueue {
   readonly waiters: Set<KeyWaiter>;
   /** The time of the last write. */
   lastWriteAt: number;
-  /**
-   * The pipelining window: how many commits may be in flight behind the first commit. Each successful commit
-   * widens the window by one, so failures never waste more work than was useful.
-   */
+  /** The pipelining window: how many commits may be in flight behind the first commit. Each successful commit widens the window by one. So a failure never wastes more commits than have succeeded before. */
   window: number;
 }
 
@@ -32,9 +29,7 @@ const PIPELINING_WINDOW_MAX = 128;
 /**
  * Per-key queues in which the transactions of one client wait for a key that they all want to change.
  *
- * The queues only save attempts: the cluster still compares what each call has read. So a call may always
- * proceed out of order. A call joins all its queues at once, so two calls never deadlock. A call that waits
- * to read may also proceed when all calls before it have sent their commits: see `speculative-read.ts`.
+ * The queues only avoid wasted attempts. Correctness doesn't depend on them, because the cluster still checks what each call has read. So a call may always proceed out of order. A call joins all its queues at once, so two calls never deadlock. A call that waits to read may also proceed when all calls before it have sent their commits: see `speculative-read.ts`.
  */
 export class KeyQueues {
   readonly #queues = new Map<string, KeyQueue>();
@@ -70,9 +65,9 @@ export class KeyQueues {
   }
 
   /** Turns pipelining off for a key until this many commits have succeeded. */
-  pausePipelining(key: string, successes: number): void {
+  pausePipelining(key: string, successCount: number): void {
     const queue = this.#queues.get(key);
-    if (queue !== undefined) queue.window = Math.min(queue.window, 1 - successes);
+    if (queue !== undefined) queue.window = Math.min(queue.window, 1 - successCount);
   }
 
   /**
@@ -112,10 +107,7 @@ export class KeyQueues {
     else this.advance(key);
   }
 
-  /**
-   * Releases all calls that only wait to read a key. Otherwise readers would stay queued long after the last
-   * write.
-   */
+  /** Removes from a key's queue all calls that only wait to read, and wakes them. Otherwise readers would stay queued long after the last write. */
   dismissReaders(key: string): void {
     for (const waiter of [...(this.#queues.get(key)?.waiters ?? [])].reverse()) {
       if (!waiter.isReader) continue;
@@ -166,7 +158,7 @@ export class KeyTicket implements Disposable {
     this.#deadlineMax = now + options.timeoutMsMax;
   }
 
-  /** The time after which the call starts no attempt and no read. */
+  /** The call's deadline. After this time the call starts no new attempt and no new read. */
   get deadline(): number {
     return this.#deadline;
   }

@@ -13,10 +13,7 @@ import { untilAborted } from "../calls/abort";
  */
 export interface Marker {
   readonly key: string;
-  /**
-   * The prefix of the marker's key. The keys with which calls reserve contended keys lie under the same
-   * prefix.
-   */
+  /** The prefix of the marker's key. Reservations (keys that make competing transactions wait) are stored under the same prefix. */
   readonly prefix: string;
   readonly lease: bigint;
   /** A revision at which the marker didn't exist yet. */
@@ -25,10 +22,7 @@ export interface Marker {
   revision: number;
 }
 
-/**
- * The key prefix of commit markers for clients without a user, and for users who have no permission for their
- * own prefix.
- */
+/** The fallback key prefix of commit markers. It is used if the client has no user, or if the user may not write under its own prefix. */
 export const SHARED_PREFIX = "quorate/transactions/";
 /**
  * The TTL of the lease of commit markers. A lease with markers is never renewed, so the markers are deleted
@@ -61,6 +55,7 @@ interface MarkerLease {
   endsAt: number;
   /** The commit markers of this lease that no transaction is using. */
   readonly free: Marker[];
+  /** The number of markers created with this lease. It also numbers their keys. */
   markerCount: number;
   /** The newest revision that the store is known to have reached. */
   revision: number;
@@ -89,15 +84,13 @@ export class Markers {
   constructor(
     private readonly client: () => MarkerClient,
     private readonly clock: Clock,
+    /** Returns the name of the logged-in user, or `undefined` if there is none. */
     private readonly user: () => string | undefined,
     /** Runs a task outside the trace of the call that caused the task. */
     private readonly inBackground: (task: () => Promise<void>) => Promise<void> = (task) => task(),
   ) {}
 
-  /**
-   * A revision that the store had at most 20 s ago, because a lease is used only for the first 20 s of its
-   * TTL. `undefined` if there is no usable lease.
-   */
+  /** A revision that the store had at most 20 s ago. It is recorded with the markers' lease, which is used only for the first 20 s of its TTL. `undefined` if there is no usable lease. */
   get recentRevision(): number | undefined {
     return this.#leaseUsableForMs < 0 ? undefined : this.#lease!.revision;
   }
@@ -131,10 +124,7 @@ export class Markers {
     this.#usesSharedPrefix = prefix === SHARED_PREFIX;
   }
 
-  /**
-   * Returns whether the user may read and write keys under `prefix`. The probe writes nothing, because its
-   * condition compares a revision that no key has.
-   */
+  /** Returns whether the user may read and write keys under `prefix`. The check sends a transaction with a put. That put never runs, because the transaction's condition is always false. */
   async mayUse(prefix: string, options: CallOptions): Promise<boolean> {
     const key = `${prefix}0/0`;
     const probe = this.client()
@@ -154,7 +144,7 @@ export class Markers {
    * @throws {QuorateError} The cluster grants no lease, or the signal was aborted.
    */
   async take(signal?: AbortSignal): Promise<Marker> {
-    while (this.#leaseUsableForMs < 0) await untilAborted(this.#grantOnce(), signal);
+    while (this.#leaseUsableForMs < 0) await untilAborted(this.#startOrJoinGrant(), signal);
     const lease = this.#lease!;
     const prefix = this.#usesSharedPrefix === true ? SHARED_PREFIX : this.prefixes[0];
     const marker = lease.free.pop();
@@ -215,20 +205,20 @@ export class Markers {
       lease.endsAt = sentAt + ttlSeconds * 1000;
       if (ttlSeconds > 0) return;
     }
-    await this.#grantOnce();
+    await this.#startOrJoinGrant();
   }
 
-  #grantOnce(): Promise<void> {
+  #startOrJoinGrant(): Promise<void> {
     return (this.#pendingGrant ??= this.#grant().finally(() => (this.#pendingGrant = undefined)));
   }
 
   async #grant(): Promise<void> {
-    const grant = async (attempts: number): Promise<void> => {
+    const grant = async (attemptNumber: number): Promise<void> => {
       const sentAt = this.clock.now();
       // The grant is safe to repeat: a lease whose response was lost has no keys and expires.
       let revision = 0;
       const { id, ttlSeconds } = await this.client().grantLease(MARKER_TTL_SECONDS, {
-        ...stepOptions(attempts),
+        ...stepOptions(attemptNumber),
         onHeader: (header) => (revision = header.revision),
       });
       // Test the permission for the user's own prefix now. Otherwise a transaction would be the first to use
@@ -236,7 +226,7 @@ export class Markers {
       // be found.
       const [userPrefix] = this.prefixes;
       if (userPrefix !== SHARED_PREFIX)
-        this.#usesSharedPrefix ??= !(await this.mayUse(userPrefix, stepOptions(attempts)));
+        this.#usesSharedPrefix ??= !(await this.mayUse(userPrefix, stepOptions(attemptNumber)));
       this.#lease = { id, endsAt: sentAt + ttlSeconds * 1000, free: [], markerCount: 0, revision };
     };
     await retryWithBackoff(grant, { clock: this.clock, retryForMs: GRANT_RETRY_MS });

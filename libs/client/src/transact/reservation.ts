@@ -10,6 +10,7 @@ const RESERVED_KEYS_MAX = 4;
 /** The maximum time for which a call's reservation makes other calls wait. */
 const RESERVED_MS_MAX = 5000;
 
+/** The keys of one transaction attempt that a reservation may cover. */
 export interface ReservationKeys {
   /** The keys that the attempt has read and changes. */
   readonly changed: readonly string[];
@@ -18,13 +19,9 @@ export interface ReservationKeys {
 }
 
 /**
- * Prevents starvation: a call that keeps losing conflicts reserves its keys for one attempt. The calls of all
- * clients of the same user then wait. Without reservations, a slow transaction function would never win
- * against fast functions.
+ * Prevents starvation: a call that keeps losing conflicts reserves its keys for one attempt. Competing calls then wait, in all clients of the same user. Without reservations, a slow transaction function would never win against fast functions.
  *
- * A reservation is a key that holds a number of milliseconds. A commit that finds a new reservation fails,
- * and its call waits that long. After that the call ignores the reservation, so a client that dies with a
- * reservation blocks nobody.
+ * A reservation is a key that holds a number of milliseconds. A commit that finds a new reservation fails, and its call waits that long. After that the call ignores the reservation, so a client that dies with a reservation blocks nobody.
  */
 export class Reservation {
   /** Whether this call has reserved its keys for the next attempt. */
@@ -55,12 +52,12 @@ export class Reservation {
     const checkedKeys =
       reserveMs === undefined ? reservationKeysToRespect : reservationKeysFor([...changed, ...read], prefix);
     this.#checkedKeys = checkedKeys;
-    const otherwise = checkedKeys.map((key) => operation.get(key));
+    const elseOperations = checkedKeys.map((key) => operation.get(key));
     if (reserveMs !== undefined) {
       const value = `${Math.ceil(Math.min(RESERVED_MS_MAX, reserveMs))}`;
       const conditions = checkedKeys.map((key) => this.#noNewReservationCondition(key));
       const then = checkedKeys.map((key) => operation.put(key, value, { lease }));
-      otherwise.push(operation.txn({ conditions, then, otherwise: [] }));
+      elseOperations.push(operation.txn({ conditions, then, otherwise: [] }));
     }
     return {
       conditions: [
@@ -68,7 +65,7 @@ export class Reservation {
         ...reservationKeysToRespect.map((key) => withAbsoluteKey(this.#noNewReservationCondition(key))),
       ],
       then: [...plan.then, ...this.#keysToDelete.map((key) => withAbsoluteKey(operation.delete(key)))],
-      otherwise: otherwise.map(withAbsoluteKey),
+      otherwise: elseOperations.map(withAbsoluteKey),
     };
   }
 
@@ -96,10 +93,7 @@ export class Reservation {
   }
 }
 
-/**
- * Returns the keys that hold the reservations of the given keys. Reservation keys are named by a hash,
- * because a user who may not read a key may still read its reservation.
- */
+/** Returns the keys that hold the reservations of the given keys. A reservation is named by the hash of its key, to hide the key's name: a user may be able to read the reservation but not the key. */
 function reservationKeysFor(keys: readonly string[], prefix: string): string[] {
   return [...new Set(keys)].slice(0, RESERVED_KEYS_MAX).map((key) => {
     return `${prefix}reserved/${createHash("sha256").update(key, "latin1").digest("hex").slice(0, 16)}`;

@@ -1,13 +1,9 @@
 /**
- * Group commit: lets the adds or the finishes of a queue that are ready at the same moment share one
- * transaction, and so one marker and one revision.
+ * Group commit for a work queue: calls that add or finish jobs at the same moment share one transaction. Each such call is a *part* of the transaction. The parts share one revision and one commit marker (the key that shows the outcome if the response is lost).
  *
- * The shared transaction has the conditions and the writes of all its parts. So it takes effect as a whole or
- * not at all, and its one marker tells the outcome of each part. If a condition fails, or the cluster refuses
- * it, each part is committed alone and gets its own response.
+ * The shared transaction has the conditions and the writes of all its parts. So it takes effect as a whole or not at all, and its marker tells the outcome of each part. If a condition fails, or the cluster refuses the transaction, each part is committed alone and gets its own response.
  *
- * A part depends on no key that it doesn't write, and no two parts write the same key. So the result is that
- * of one part after the other.
+ * A part depends only on keys that it writes, and no two parts write the same key. So the result is the same as if the parts ran one after the other.
  */
 import { systemScheduler, type Scheduler } from "@quorate/base";
 import type { ClientSpans } from "../calls/client-spans";
@@ -30,7 +26,9 @@ import { WRITES_MAX } from "./transaction-scope";
  */
 export const SHARING = Symbol("sharing");
 
+/** The settings with which a `transact` call joins a group commit. */
 export interface Sharing {
+  /** Collects the calls of a group commit. If it is `undefined`, the call is committed alone. */
   readonly commits: SharedCommits | undefined;
   /**
    * How many of the commit's conditions are on keys that only this call writes. A commit with more conditions
@@ -85,16 +83,16 @@ export class SharedCommits {
     let groupKeys = new Set<string>();
     let groupBytes = 0;
     for (const part of this.#waitingParts.splice(0)) {
-      const size = estimatePartBytes(part);
+      const partBytes = estimatePartBytes(part);
       if (
         part.signal?.aborted === true ||
-        size > GROUP_BYTES_MAX / 2 ||
+        partBytes > GROUP_BYTES_MAX / 2 ||
         part.keys.some((key) => groupKeys.has(key))
       ) {
         part.resolve(undefined);
         continue;
       }
-      if (groupKeys.size + part.keys.length > this.#writesMax || groupBytes + size > GROUP_BYTES_MAX) {
+      if (groupKeys.size + part.keys.length > this.#writesMax || groupBytes + partBytes > GROUP_BYTES_MAX) {
         void this.#send(group);
         group = [];
         groupKeys = new Set();
@@ -102,36 +100,32 @@ export class SharedCommits {
       }
       group.push(part);
       for (const key of part.keys) groupKeys.add(key);
-      groupBytes += size;
+      groupBytes += partBytes;
     }
     void this.#send(group);
   };
 
   async #send(parts: readonly WaitingPart[]): Promise<void> {
-    let decision: Decision | undefined;
-    const then = parts.flatMap(({ plan }) => plan.then);
+    let outcome: Decision | undefined;
+    const writeOperations = parts.flatMap(({ plan }) => plan.then);
     try {
       if (parts.length > 1) {
         using aborts = new SharedAborts(parts);
-        const plan = { conditions: parts.flatMap((part) => part.plan.conditions), then, otherwise: [] };
-        decision = await commitWithKnownOutcome(plan, aborts.options, this.dependencies);
+        const plan = { conditions: parts.flatMap((part) => part.plan.conditions), then: writeOperations, otherwise: [] };
+        outcome = await commitWithKnownOutcome(plan, aborts.options, this.dependencies);
       }
     } catch (error) {
-      if (isOversized(error)) this.#writesMax = Math.min(this.#writesMax, Math.floor(then.length / 2));
+      if (isOversized(error)) this.#writesMax = Math.min(this.#writesMax, Math.floor(writeOperations.length / 2));
       const mayBeCausedByOnePart = hasHadNoEffect(error) && !isTemporary(error);
       if (!mayBeCausedByOnePart) for (const { reject } of parts) reject(errorForOtherParts(error, parts));
     }
     const isApplied =
-      decision?.kind === "answered" ? decision.result.succeeded : decision?.kind === "applied";
-    for (const { resolve } of parts) resolve(isApplied ? decision : undefined);
+      outcome?.kind === "answered" ? outcome.result.succeeded : outcome?.kind === "applied";
+    for (const { resolve } of parts) resolve(isApplied ? outcome : undefined);
   }
 }
 
-/**
- * Combines the abort signals of the parts of a group commit. The first part that is aborted cancels the
- * shared request, because only cancelling shows whether the request was already sent. If it was sent, the
- * search for its outcome continues as long as any part is still waiting.
- */
+/** Combines the abort signals of the calls (the parts) in a group commit. The first abort cancels the shared request, because only cancelling shows whether the request was already sent. If it was sent, the search for its outcome continues as long as any part is still waiting. */
 class SharedAborts implements Disposable {
   readonly #firstAbortController = new AbortController();
   readonly #allAbortedController = new AbortController();

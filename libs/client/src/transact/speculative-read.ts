@@ -1,14 +1,9 @@
 /**
  * Pipelines the commits on a hot key, so that calls don't wait for each other's responses.
  *
- * A call that reads after its predecessor's response costs two round trips, and the key takes nothing else
- * meanwhile. But the client knows what the predecessor writes. So the next function runs at once on a
- * *speculative read* of the key, and its commit follows right behind.
+ * Without pipelining, each call waits for the preceding call's response, reads the key and commits. That takes two round trips, during which no other call can change the key. But the client knows what the preceding call writes. So the next function runs at once on that predicted value (a *speculative read*), and its commit follows right behind.
  *
- * The revision of that write isn't known yet, so the commit can't compare it. It compares the predecessor's
- * commit marker, which proves that the write has happened, and the key's version and create revision, which
- * prove that no other write has followed. If the predecessor fails, or is overtaken, these conditions fail,
- * and the function runs again.
+ * The revision of the preceding write isn't known yet, so the commit can't compare it. The commit compares two other things. The preceding call's commit marker (a key written in the same transaction) proves that the write has happened. The key's version and create revision prove that no other write has followed. If the preceding write fails or is overtaken, these conditions fail, and the function runs again.
  */
 import { copyBytes } from "@quorate/base";
 import { untilAborted } from "../calls/abort";
@@ -19,6 +14,7 @@ import type { RangeResult, ResponseHeader } from "../values/results";
 
 /** A put of an existing key, in a commit that is in flight. */
 export class InFlightWrite {
+  /** The predicted state of the key after this write. */
   readonly after: Omit<KeyValueFields, "key" | "modRevision">;
   /** Set once the write has taken effect. */
   header: ResponseHeader | undefined;
@@ -27,6 +23,7 @@ export class InFlightWrite {
 
   constructor(
     { before, after }: { readonly before: KeyValue; readonly after: KeyValue },
+    /** A condition that holds only if this write has taken effect. */
     readonly proof: Condition,
   ) {
     const { value, lease } = after;
@@ -66,7 +63,7 @@ export class SpeculativeRead {
    * got 0, and must run again.
    */
   wasRevisionNeeded = false;
-  /** The write's revision, if it was read back because the write's outcome was unknown. */
+  /** The write's revision as read from the store. Set only if the write's own call ended without learning its outcome. */
   readBackRevision: number | undefined;
 
   /**

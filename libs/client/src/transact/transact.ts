@@ -39,11 +39,14 @@ export const TRANSACT_OPTIONS = {
   onHeader: callback<(header: ResponseHeader) => void>(),
 };
 export type TransactOptions = OptionsOf<typeof TRANSACT_OPTIONS>;
+/** Validates the options of `transact`. */
 export const TRANSACT = new CallDeclaration("transact", TRANSACT_OPTIONS);
 
 /** The options of `transact`, with those that only the library's own calls may set. */
 export interface InnerTransactOptions extends TransactOptions {
+  /** A permit from the limit on concurrent transactions, if the caller holds one already. */
   readonly [PLACE]?: Disposable | undefined;
+  /** Lets the first commit be combined with other calls' commits into one transaction. */
   readonly [SHARING]?: Sharing | undefined;
 }
 
@@ -53,13 +56,9 @@ const TIMEOUT_MS_MAX = 300_000;
 const KEYS_IN_ERROR_MAX = 3;
 
 /**
- * Calls `run`, and commits its writes if nothing that it has read has changed. Otherwise it calls `run`
- * again.
+ * Calls `run`, and commits its writes if all that it has read is unchanged. Otherwise `run` is called again.
  *
- * The writes take effect once and at one revision, or not at all. That also holds if responses are lost: see
- * commit-with-known-outcome.ts. Calls of one client that contend for a key are queued (key-queues.ts), and
- * each runs on the result of the one before (speculative-read.ts). Calls of different clients back off, and
- * one that keeps losing makes the others wait (reservation.ts).
+ * The writes take effect once and at one revision, or not at all. That also holds if responses are lost: see commit-with-known-outcome.ts. Calls of one client that contend for a key are queued (key-queues.ts), and each runs on the result of the one before (speculative-read.ts). Calls of different clients back off. A call that keeps losing makes the others wait (reservation.ts).
  */
 export async function transact<T>(
   run: TransactionFunction<T>,
@@ -74,7 +73,7 @@ export async function transact<T>(
   const releasePermit = (): void => permit?.[Symbol.dispose]();
   const hasAttemptsMax = attemptsMax !== Infinity;
   const maySpeculate = !hasAttemptsMax;
-  using ticket = new KeyTicket(
+  using queueTicket = new KeyTicket(
     { timeoutMs, timeoutMsMax, signal, onWait: releasePermit, maySpeculate },
     dependencies,
   );
@@ -84,14 +83,14 @@ export async function transact<T>(
   const runWithGuard: typeof run = guard === undefined ? run : (tx) => (assume(tx, guard), run(tx));
   const attempts = new TransactionAttempts(
     runWithGuard,
-    { signal, ticket, sharing: options[SHARING], hasAttemptsMax },
+    { signal, ticket: queueTicket, sharing: options[SHARING], hasAttemptsMax },
     dependencies,
   );
   for (let attempt = 1; ; attempt += 1) {
     if (signal?.aborted === true) throw cancelledError(signal);
     const result = await attempts.next(attempt >= attemptsMax);
     if (result.kind === "done") {
-      ticket.recordWrite();
+      queueTicket.recordWrite();
       if (guard !== undefined && !result.hasWritten) await checkGuard(guard, { signal }, dependencies.client);
       if (result.header !== undefined) onHeader?.(result.header);
       return result.value;
@@ -101,15 +100,15 @@ export async function transact<T>(
       await checkGuard(guard, { signal }, dependencies.client).catch((error: unknown) => {
         if (!isTemporary(error)) throw error;
       });
-    if (attempt >= attemptsMax || clock.now() + result.pauseMs >= ticket.deadline)
+    if (attempt >= attemptsMax || clock.now() + result.pauseMs >= queueTicket.deadline)
       throw gaveUpError(attempt, result);
     releasePermit();
     if (result.pauseMs > 0) await delay(clock, result.pauseMs, signal);
   }
 }
 
-function gaveUpError(attempts: number, result: FailedAttempt): QuorateError {
-  const messagePrefix = `the transaction gave up after ${attempts} ${attempts === 1 ? "attempt" : "attempts"}`;
+function gaveUpError(attemptCount: number, result: FailedAttempt): QuorateError {
+  const messagePrefix = `the transaction gave up after ${attemptCount} ${attemptCount === 1 ? "attempt" : "attempts"}`;
   if (result.kind === "failed") {
     const { error } = result;
     return new QuorateError(error.code, `${messagePrefix}: ${error.message}`, "definite", {

@@ -20,7 +20,9 @@ import { adviceFor, CallDeclaration, LIMIT, rejectOptions } from "../calls/optio
 
 export type TransactionPutOptions = CreateOptions;
 
+/** Validates the options of `tx.put`. */
 const TX_PUT_CALL = new CallDeclaration("tx.put", CREATE_OPTIONS, TXN_PART_ADVICE);
+/** Validates the options of `tx.range`. */
 const TX_RANGE_CALL = new CallDeclaration(
   "tx.range",
   { limit: LIMIT },
@@ -37,10 +39,7 @@ export const checkTxDeleteOptions = rejectOptions("tx.delete", TXN_PART_ADVICE);
  * returned.
  */
 export interface Transaction {
-  /**
-   * Reads one key. All reads of an attempt see the state at one revision, plus the function's own earlier
-   * writes. A value from such a write has 0 as its revisions and version.
-   */
+  /** Reads one key. All reads of an attempt see the state at one revision, plus the function's own earlier writes. If the function itself wrote the key, the result's revisions and version are 0. */
   get(key: Bytes): Promise<KeyValue | undefined>;
   /**
    * Reads a range of keys, in key order. A string means exactly this key. If another client creates a key in
@@ -50,12 +49,9 @@ export interface Transaction {
    *   conflict. Default: no limit.
    */
   range(range: Bytes | KeyRange, options?: { readonly limit?: number | undefined }): Promise<KeyValue[]>;
-  /**
-   * Writes a key when the function has returned. A key that the function has read keeps its TTL or its lease,
-   * unless the options say otherwise.
-   */
+  /** Buffers a put, which is committed after the function has returned. If the function has read the key, the key keeps its TTL or its lease, unless the options say otherwise. */
   put(key: Bytes, value: Bytes, options?: TransactionPutOptions): void;
-  /** Deletes a key when the function has returned. */
+  /** Buffers a delete, which is committed after the function has returned. */
   delete(key: Bytes): void;
 }
 
@@ -85,11 +81,7 @@ export interface KeyHome {
   readonly keys: KeySpace;
 }
 
-/**
- * The read set and the buffered writes of one attempt of a transaction. All keys are absolute, so one
- * transaction can span several namespaces. Each namespace gets its own view of the transaction from
- * {@link in}.
- */
+/** The read set and the buffered writes of one attempt of a transaction. All keys include their namespace prefix, so one transaction can span several namespaces. Each namespace gets its own view of the transaction from {@link in}. */
 export class TransactionScope implements Transaction {
   /** The header of the first read. All reads of the transaction use this header's revision. */
   header: ResponseHeader | undefined;
@@ -107,7 +99,7 @@ export class TransactionScope implements Transaction {
   #firstRead: Promise<RangeResult> | undefined;
   /** The result of each read key, by the key as a binary string. */
   readonly #readSet = new Map<string, KeyValue | undefined>();
-  /** The ranges that were requested, and the part of each that the function has seen. */
+  /** The ranges that were read. `seen` is the part of the `requested` range that the function got. It is shorter if a limit cut off the result. */
   readonly #readRanges: { readonly requested: KeyRange; readonly seen: KeyRange }[] = [];
   readonly #writes = new Map<string, BufferedWrite>();
   /** The conditions that the library expects to hold, and so adds to the commit without a read. */
@@ -121,11 +113,11 @@ export class TransactionScope implements Transaction {
     this.#read = dependencies.read;
   }
 
-  /** Returns this transaction as a namespace sees it: the same object for the same prefix. */
-  in(keys: KeySpace): Transaction {
-    if (keys.prefix.length === 0) return this;
+  /** Returns a view of this transaction for a namespace. Calls with the same prefix return the same view. */
+  in(keySpace: KeySpace): Transaction {
+    if (keySpace.prefix.length === 0) return this;
     this.#views ??= new Map();
-    return this.#views.getOrInsertComputed(binaryString(keys.prefix), () => new NamespaceView(this, keys));
+    return this.#views.getOrInsertComputed(binaryString(keySpace.prefix), () => new NamespaceView(this, keySpace));
   }
 
   get hasPendingSteps(): boolean {
@@ -164,17 +156,17 @@ export class TransactionScope implements Transaction {
     TX_RANGE_CALL.check(options);
     const requestedRange = toKeyRange(keys);
     const limit = options.limit === Infinity ? 0 : (options.limit ?? 0);
-    const writes = [...this.#writes].filter(([binaryKey]) =>
+    const writesInRange = [...this.#writes].filter(([binaryKey]) =>
       rangeIncludes(requestedRange, binaryStringToBytes(binaryKey)),
     );
     // Keys that the function has deleted don't count towards the limit, so read that many more keys.
-    const deletedCount = writes.filter(([, { after }]) => after === undefined).length;
+    const deletedCount = writesInRange.filter(([, { after }]) => after === undefined).length;
     const { keyValues } = await this.#readAtOneRevision(
       requestedRange,
       limit === 0 ? 0 : limit + deletedCount,
     );
     const mergedKeyValues = new Map(keyValues.map((keyValue) => [binaryString(keyValue.key), keyValue]));
-    for (const [binaryKey, { after }] of writes) {
+    for (const [binaryKey, { after }] of writesInRange) {
       if (after === undefined) mergedKeyValues.delete(binaryKey);
       else mergedKeyValues.set(binaryKey, after);
     }
@@ -211,7 +203,7 @@ export class TransactionScope implements Transaction {
       });
     const expiry = {
       ttlSeconds,
-      // An earlier write of this function may have dropped the stored lease.
+      // Keep the stored key's lease only if no earlier write of this function has dropped that lease.
       keepTtl: keepTtl && (earlierWrite === undefined || earlierWrite.expiry !== undefined),
     };
     const isLeaseUnresolved = expiry.keepTtl || expiry.ttlSeconds !== undefined;
@@ -228,8 +220,7 @@ export class TransactionScope implements Transaction {
       if (expiry?.keepTtl !== true) return;
       const lease = (await this.#readStored(binaryKey, after!.key))?.lease ?? 0n;
       if (lease === 0n) return;
-      // Use `ignoreLease`, because a put that names the lease needs permission to write all keys of that
-      // lease.
+      // Keep the lease with `ignoreLease`. A put that gives the lease id would need permission to write all keys of that lease.
       const putOperation = operation.put(after!.key, after!.value, { ignoreLease: true });
       this.#writes.set(binaryKey, {
         ...createPut(after!.key, after!.value, { lease }),
@@ -309,6 +300,7 @@ export class TransactionScope implements Transaction {
     return this.#writes.size;
   }
 
+  /** Adds a condition to the commit, without reading its key first. */
   assume(condition: Assumption): void {
     this.#assumptions.push(condition);
   }
@@ -363,12 +355,13 @@ export class TransactionScope implements Transaction {
     return this.writesIf([...keyConditions, ...rangeConditions]);
   }
 
+  /** Returns the transaction that applies the buffered writes if `conditions` and all assumed conditions hold. */
   writesIf(conditions: readonly Condition[]): TransactionPlan {
-    const then = [...this.#writes.values()].map((write) => withAbsoluteKey(write.operation));
+    const writeOperations = [...this.#writes.values()].map((write) => withAbsoluteKey(write.operation));
     const assumedConditions = this.#assumptions.flatMap((assumption) =>
       typeof assumption === "function" ? assumption() : assumption,
     );
-    return { conditions: [...assumedConditions, ...conditions].map(withAbsoluteKey), then, otherwise: [] };
+    return { conditions: [...assumedConditions, ...conditions].map(withAbsoluteKey), then: writeOperations, otherwise: [] };
   }
 
   #write(key: Uint8Array, write: BufferedWrite): void {
@@ -434,14 +427,11 @@ class NamespaceView implements Transaction {
     return this.keys.request({ key: toBytes(key, "key") }).key;
   }
 
-  /**
-   * Removes the prefix from a key-value's key. The getters are copied without being called, because a
-   * speculative read detects any access to its revision.
-   */
+  /** Removes the prefix from a key-value's key. The getters are copied without being called. The key-value may be a prediction whose revision isn't known yet, and reading that revision would make the function run again. */
   #stripPrefix(keyValue: KeyValue): KeyValue {
-    const fields = Object.getOwnPropertyDescriptors(keyValue);
-    const key = { ...fields.key, value: keyValue.key.subarray(this.keys.prefix.length) };
-    return Object.create(KeyValue.prototype, { ...fields, key }) as KeyValue;
+    const propertyDescriptors = Object.getOwnPropertyDescriptors(keyValue);
+    const keyDescriptor = { ...propertyDescriptors.key, value: keyValue.key.subarray(this.keys.prefix.length) };
+    return Object.create(KeyValue.prototype, { ...propertyDescriptors, key: keyDescriptor }) as KeyValue;
   }
 }
 
@@ -449,8 +439,8 @@ class NamespaceView implements Transaction {
  * Marks a condition or operation as having an absolute key, so that the sending client doesn't add its
  * namespace prefix.
  */
-export function withAbsoluteKey<T extends Condition | Operation>(step: T): T {
-  return { ...step, isOutsideNamespace: true };
+export function withAbsoluteKey<T extends Condition | Operation>(conditionOrOperation: T): T {
+  return { ...conditionOrOperation, isOutsideNamespace: true };
 }
 
 function createPut(
@@ -497,10 +487,7 @@ export function trackStep<T>(tx: Transaction, step: () => Promise<T>): Promise<T
   return scopeOf(tx)?.trackStep(step) ?? step();
 }
 
-/**
- * Adds a condition that is likely to hold to the commit of a `transact` transaction. This saves the round
- * trip of a read.
- */
+/** Adds a condition to the commit of a `transact` transaction. The caller expects the condition to be true, and saves the round trip of reading the key first. */
 export function assume(tx: Transaction, condition: Assumption): void {
   if (tx instanceof TransactionScope) return tx.assume(condition);
   if (!(tx instanceof NamespaceView)) throw new TypeError("A condition must never be dropped");

@@ -13,13 +13,14 @@ export interface KeyRange {
   readonly end?: Uint8Array | undefined;
 }
 
+/** A single zero byte. As a range's start it is the lowest key, and as its end it means no upper bound. */
 const UNBOUNDED_KEY = new Uint8Array([0]);
 
 /**
  * Validates and copies the range argument of a call. A string or bytes stand for exactly this key, as in
  * `get`.
  *
- * @throws {QuorateError} INVALID_ARGUMENT: it is no range, or a string that looks like a prefix or a
+ * @throws {QuorateError} INVALID_ARGUMENT: the argument is no range, or is a string that looks like a prefix or a
  *   wildcard.
  */
 export function toKeyRange(range: Bytes | KeyRange): KeyRange {
@@ -43,10 +44,7 @@ export function looksLikePrefixError(key: string): QuorateError {
   );
 }
 
-/**
- * The start of a range that was built from an empty prefix or an empty start. Only object identity
- * distinguishes this value from the start of `everyKey()`.
- */
+/** The start of a range that was built from an empty prefix or an empty start. Its bytes equal the start of `everyKey()`, but it is a separate object. So `toExplicitRange` can recognize and reject such a range. */
 const EMPTY_START = Uint8Array.of(0);
 
 /**
@@ -114,6 +112,6 @@ export function rangeIncludes({ start, end }: KeyRange, key: Uint8Array): boolea
   return compareBytes(key, start) >= 0 && (isUnbounded(end) || compareBytes(key, end) < 0);
 }
 
-function copyBound(key: Bytes, name: "start" | "end" = "start"): Uint8Array {
-  return toBytes(copyIfBytes(key), `${name} of a range`);
+function copyBound(key: Bytes, boundName: "start" | "end" = "start"): Uint8Array {
+  return toBytes(copyIfBytes(key), `${boundName} of a range`);
 }

@@ -12,11 +12,7 @@ import {
 import { KeyValue } from "./key-value";
 import { withJson } from "../json";
 
-/**
- * The header of a response. `memberId` is the member whose id the gateway reports, or else the leader. The
- * request may have been served by another member. In the results of a transaction's operations, all fields
- * but the revision are 0.
- */
+/** The header of a response. `memberId` is the id under which the gateway answers: that of its own member, or else of the leader. Another member may have served the request. A transaction's nested results have headers too, in which all fields but the revision are 0. */
 export interface ResponseHeader {
   readonly clusterId: bigint;
   readonly memberId: bigint;
@@ -46,6 +42,7 @@ export interface RangeResult {
 export interface DeleteResult {
   readonly header: ResponseHeader;
   readonly revision: number;
+  /** The number of deleted keys. */
   readonly deleted: number;
   /** The deleted versions in the order of their keys, if requested. */
   readonly previous: readonly KeyValue[];
@@ -93,10 +90,7 @@ export interface MemberStatus {
    * are none.
    */
   readonly directPeers?: readonly string[];
-  /**
-   * What this voter knows about the tie-breaking object in the witness store, such as "open" or "claimed".
-   * `undefined` if the cluster has no witness.
-   */
+  /** The state of the witness as this voter knows it, such as "open" or "claimed". The witness is an external object that breaks a tie between two halves of the voters. `undefined` if the cluster has no witness. */
   readonly witness?: string;
 }
 
@@ -142,7 +136,7 @@ export interface LeaseTimeToLive {
   readonly keys: readonly Uint8Array[];
 }
 
-// These functions copy the bytes they keep, because decoded messages are views into the transport's buffers.
+// The functions below convert protobuf responses into the client's results. They copy the bytes that they keep, because decoded messages are views into the transport's buffers.
 export function putResult(response: etcdserverpb.PutResponse.$Properties): PutResult {
   return {
     ...headerFields(response),

@@ -6,15 +6,15 @@ import { invalidArgument } from "../errors";
  *
  * @throws {QuorateError} `value` isn't a safe integer, so the server would get a different number.
  */
-export function checkWholeNumber(name: string, value: number | undefined): number {
+export function checkWholeNumber(argumentName: string, value: number | undefined): number {
   if (value === undefined || Number.isSafeInteger(value)) return value ?? 0;
-  throw invalidArgument(`${name} must be a whole number below 2^53, not ${describeValue(value)}`);
+  throw invalidArgument(`${argumentName} must be a whole number below 2^53, not ${describeValue(value)}`);
 }
 
 /** Like {@link checkWholeNumber}, for an argument that must be given. */
-export function requireWholeNumber(name: string, value: number): number {
-  if (value === undefined) throw invalidArgument(`${name} is undefined: give a whole number`);
-  return checkWholeNumber(name, value);
+export function requireWholeNumber(argumentName: string, value: number): number {
+  if (value === undefined) throw invalidArgument(`${argumentName} is undefined: give a whole number`);
+  return checkWholeNumber(argumentName, value);
 }
 
 /** Checks the id of a lease or a member, which has 64 bits. */

@@ -18,21 +18,23 @@ export interface WatchPorts {
   readonly transport: ClientTransport;
   /** Sends the requests to open a stream. Default: `transport`. */
   readonly requests?: Requests | undefined;
+  /** Throttles the watch's messages when a fan-out can't keep up. */
   readonly pace?: WatchThrottles | undefined;
-  /** Called when no fan-out has opened the stream, which may be a reason to move to another broker. */
+  /** Called when no fan-out has accepted the request to open the stream. The client may then move to another broker. */
   readonly unserved?: (() => void) | undefined;
   /**
    * What the client knows about the store's identity and revision. It is used to detect a restore from a
    * backup. If it is omitted, a restore isn't noticed.
    */
   readonly store?: KnownStore | undefined;
+  /** Creates the tracing spans of calls. */
   readonly spans?: ClientSpans | undefined;
   readonly subjects: PublicSubjects;
   /** The namespace in which the watcher sees keys. */
   readonly keys: KeySpace;
   /** The prefix of the subjects on which events arrive. */
   readonly inboxPrefix: string;
-  /** The header with the name of the client. */
+  /** The message headers that carry the client's name. */
   readonly named?: Headers | undefined;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -59,7 +61,7 @@ export const NO_STREAM: WatchStream = {
   close: () => undefined,
 };
 
-const WINDOW_BYTES = 1024 * 1024;
+const FLOW_CONTROL_WINDOW_BYTES = 1024 * 1024;
 const HEARTBEAT_MS = 1000;
 const HEARTBEAT_TIMEOUT_MS = 1000;
 
@@ -112,7 +114,7 @@ function connect(ports: WatchPorts, listener: WatchListener): WatchStream {
   const { transport, subjects, inboxPrefix, randomId, store } = ports;
   if ("openWatch" in transport) return transport.openWatch(listener, ports.login);
   const inboxToken = randomId().toString(36);
-  const outage = new OutageWarning("A watch", ports.clock);
+  const outageWarning = new OutageWarning("A watch", ports.clock);
   let isClosed = false;
   const close = (): void => {
     isClosed = true;
@@ -130,13 +132,12 @@ function connect(ports: WatchPorts, listener: WatchListener): WatchStream {
       openSubject: subjects.api("watch", "create"),
       controlSubject: (source) => subjects.watchStream(source),
       get deliverSubject() {
-        // After a move to another broker, a new subject makes the stream reopen at once. The stream's old
-        // fan-out is probably unreachable from the new broker.
+        // The subject changes when the client moves to another broker, which makes the stream reopen at once. Reopening is needed because the stream's old fan-out is probably unreachable from the new broker.
         const moveSuffix =
           transport instanceof MovingTransport && transport.moves > 0 ? `-${transport.moves}` : "";
         return `${transport.inboxPrefix?.() ?? inboxPrefix}.${inboxToken}${moveSuffix}`;
       },
-      windowBytes: WINDOW_BYTES,
+      windowBytes: FLOW_CONTROL_WINDOW_BYTES,
       heartbeatMs: HEARTBEAT_MS,
       answerMs: HEARTBEAT_TIMEOUT_MS,
     },
@@ -151,9 +152,9 @@ function connect(ports: WatchPorts, listener: WatchListener): WatchStream {
       lost: () => restoreCheck?.interrupted(),
       accepts: (origin, revision) => restoreCheck?.accepts(origin, revision) ?? true,
       outage: {
-        succeeded: () => outage.succeeded(),
+        succeeded: () => outageWarning.succeeded(),
         failed: (reason) => {
-          outage.failed(reason);
+          outageWarning.failed(reason);
           ports.unserved?.();
         },
       },

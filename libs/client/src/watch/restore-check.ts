@@ -29,7 +29,7 @@ export class KnownStore {
    * share its result.
    */
   #unsentRead: Promise<number> | undefined;
-  #lastRead: Promise<unknown> = Promise.resolve();
+  #latestRevisionRead: Promise<unknown> = Promise.resolve();
 
   /** @param readRevision Reads the store's current revision with a linearizable read. */
   constructor(private readonly readRevision: () => Promise<number>) {}
@@ -37,11 +37,11 @@ export class KnownStore {
   /** Returns the store's revision at some time after this call. */
   revision(): Promise<number> {
     if (this.#unsentRead !== undefined) return this.#unsentRead;
-    const revisionRead = (this.#unsentRead = this.#lastRead.then(() => {
+    const revisionRead = (this.#unsentRead = this.#latestRevisionRead.then(() => {
       this.#unsentRead = undefined;
       return this.readRevision();
     }));
-    this.#lastRead = revisionRead.catch(() => undefined);
+    this.#latestRevisionRead = revisionRead.catch(() => undefined);
     return revisionRead;
   }
 }
@@ -68,11 +68,7 @@ export class RestoreCheck {
     private readonly restored: (revision: number) => void,
   ) {}
 
-  /**
-   * Records the start revision of a new watcher as a revision that the store has reached. The caller may have
-   * passed a future revision by mistake, so the value is clamped to the last revision that this client has
-   * seen.
-   */
+  /** Records that the store has reached the revision just before a new watcher's start. The caller may have passed a future revision by mistake, so the value is clamped to the last revision that this client has seen. */
   recordStartRevision(startRevision: number): void {
     const { last } = this.store;
     if (startRevision === 0 || last === undefined) return;

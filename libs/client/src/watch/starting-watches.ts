@@ -1,7 +1,7 @@
 import type { Clock } from "@quorate/base";
 import { delay } from "../calls/retry-with-backoff";
 
-/** A watch of new events whose first revision isn't known yet. */
+/** A watch that was created without a start revision, and hasn't yet learned at which revision it starts. */
 export interface StartingWatch {
   /** Resolves when the watch has started or ended. */
   readonly settled: Promise<unknown>;
@@ -19,7 +19,7 @@ const START_WAIT_MS = 200;
  */
 export class StartingWatches {
   readonly #watches = new Set<StartingWatch>();
-  /** Resolves when the watches that earlier writes removed from `#watches` have a start revision. */
+  /** An earlier write has taken some watches out of `#watches`, and waits for them. This promise resolves when those watches have a start revision, so that later writes can wait for them too. */
   #earlierWatchesStarted: Promise<void> | undefined;
 
   constructor(
@@ -60,7 +60,7 @@ export class StartingWatches {
       const revision = await Promise.race([allStarted, this.readRevision()]);
       if (revision !== undefined) for (const watch of watches) watch.beginAfter(revision);
     } catch (error) {
-      // So that the next write tries again to give these watches a start revision.
+      // Register the watches again, so that the next write retries to give them a start revision.
       for (const watch of watches) this.add(watch);
       throw error;
     }

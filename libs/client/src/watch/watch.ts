@@ -33,11 +33,7 @@ import {
 export type WatchedRanges = Bytes | KeyRange | readonly (Bytes | KeyRange)[];
 
 export const WATCH_OPTIONS = {
-  /**
-   * The first revision to watch, such as that of a `range` plus one, or the `resumeRevision` of an event. A
-   * revision beyond the store's next one is rejected. Default: new events, which include all later writes of
-   * this client.
-   */
+  /** The first revision to watch, such as the revision of a `range` result plus one, or an event's `resumeRevision`. A revision beyond the store's next one is rejected. By default the watch delivers only new events, including those of all later writes of this client. */
   fromRevision: REVISION,
   /** Adds the previous key-value to each event. */
   previous: BOOLEAN,
@@ -52,6 +48,7 @@ export const WATCH_OPTIONS = {
   signal: SIGNAL,
 };
 export type WatchOptions = OptionsOf<typeof WATCH_OPTIONS>;
+/** Validates the options of `watch`. */
 const WATCH_CALL = new CallDeclaration("watch", WATCH_OPTIONS, READ_ADVICE);
 
 /** A change of one key. The events of a transaction come one after the other and have the same revision. */
@@ -81,7 +78,7 @@ export interface WatchEvent extends Traced {
 export class WatchCompactedError extends JsonError {
   override readonly name = "WatchCompactedError";
   readonly code = "compacted";
-  /** The failure name. A read at a compacted revision fails with the same name. */
+  /** Identifies the kind of failure. A read at a compacted revision has the same value in its error's `failure`. */
   readonly failure = "compacted";
 
   /**
@@ -119,6 +116,7 @@ export interface WatchDependencies extends WatchPorts {
 interface EventBatch {
   readonly number: number;
   readonly events: readonly Uint8Array[];
+  /** The trace contexts of the writes that caused the events, by revision. */
   readonly traces: RevisionTraces | undefined;
   /** False if more events of the last revision may follow. */
   readonly isComplete: boolean;
@@ -148,8 +146,8 @@ export class Watch
   #startingRequest: WatchRequest | undefined;
   #hasReceivedEvents = false;
   readonly #startedOrEnded = Promise.withResolvers<void>();
-  readonly #deliveries = new Deque<EventBatch>();
-  readonly #started = Promise.withResolvers<number>();
+  readonly #bufferedBatches = new Deque<EventBatch>();
+  readonly #startedResolvers = Promise.withResolvers<number>();
   readonly #reader = new EventReader<WatchEvent>(() => this.#nextEvent());
 
   constructor(
@@ -157,7 +155,7 @@ export class Watch
     private readonly options: WatchOptions,
     private readonly dependencies: WatchDependencies,
   ) {
-    this.started = this.#started.promise;
+    this.started = this.#startedResolvers.promise;
     this.started.catch(() => undefined); // avoids an unhandled rejection if the caller awaits only the events
     let request: WatchRequest;
     try {
@@ -169,7 +167,7 @@ export class Watch
       // the watch.
       this.#connection = NO_STREAM;
       this.#reader.end(error as Error);
-      this.#started.reject(error);
+      this.#startedResolvers.reject(error);
       return;
     }
     if (request.next === 0) this.#startingRequest = request;
@@ -213,14 +211,14 @@ export class Watch
    * when the watch ends. If the handler throws, the watch ends.
    */
   forEach(handler: (event: WatchEvent) => unknown): Promise<void>;
-  forEach(handler: (event: WatchEvent) => unknown, extra?: unknown): Promise<void> {
-    return forEachInTrace(this, handler, extra);
+  forEach(handler: (event: WatchEvent) => unknown, unexpectedOptions?: unknown): Promise<void> {
+    return forEachInTrace(this, handler, unexpectedOptions);
   }
 
   /** Ends the watch. `for await` calls it when the loop exits. */
   return(): Promise<IteratorResult<WatchEvent, undefined>> {
     this.#finish(this.dependencies.failure?.());
-    this.#deliveries.drain();
+    this.#bufferedBatches.drain();
     return Promise.resolve({ done: true, value: undefined });
   }
 
@@ -275,7 +273,7 @@ export class Watch
     if (request === undefined) return;
     this.#markStartedOrEnded();
     this.#connection.close();
-    this.#deliveries.drain();
+    this.#bufferedBatches.drain();
     this.#connection = this.#connect({ ...request, next: (revision + 1) as Revision });
   }
 
@@ -284,13 +282,13 @@ export class Watch
     this.#startedOrEnded.resolve();
   }
 
-  #receive(items: readonly WatchItem[], deliveryNumber: number, traces: RevisionTraces | undefined): void {
+  #receive(items: readonly WatchItem[], batchNumber: number, traces: RevisionTraces | undefined): void {
     const events: Uint8Array[] = [];
     let compactRevision: number | undefined;
     let isLastRevisionComplete = true;
     for (const item of items) {
       if (item.kind === "created") {
-        this.#started.resolve(item.next - 1);
+        this.#startedResolvers.resolve(item.next - 1);
         this.#markStartedOrEnded();
       } else if (item.kind === "events") {
         pushAll(events, item.events);
@@ -298,15 +296,15 @@ export class Watch
         this.#hasReceivedEvents = true;
       } else if (item.kind === "compacted") compactRevision = item.compactRevision;
     }
-    this.#deliveries.push({
-      number: deliveryNumber,
+    this.#bufferedBatches.push({
+      number: batchNumber,
       events,
       traces,
       isComplete: isLastRevisionComplete,
       next: 0,
     });
     this.#reader.wake();
-    this.#ackConsumedDeliveries();
+    this.#ackConsumedBatches();
     if (compactRevision !== undefined) this.#finish(new WatchCompactedError(compactRevision));
   }
 
@@ -315,30 +313,30 @@ export class Watch
    * returned.
    */
   #nextEvent(): WatchEvent | undefined {
-    this.#ackConsumedDeliveries();
-    const delivery = this.#deliveries.peek();
-    if (delivery === undefined) return undefined;
+    this.#ackConsumedBatches();
+    const batch = this.#bufferedBatches.peek();
+    if (batch === undefined) return undefined;
     const { keys } = this.dependencies;
-    const event = delivery.lookahead ?? decodeWatchEvent(delivery.events[delivery.next]!, keys);
-    delivery.next += 1;
-    const nextEncodedEvent = delivery.events[delivery.next];
-    delivery.lookahead = nextEncodedEvent && decodeWatchEvent(nextEncodedEvent, keys);
+    const event = batch.lookahead ?? decodeWatchEvent(batch.events[batch.next]!, keys);
+    batch.next += 1;
+    const nextEncodedEvent = batch.events[batch.next];
+    batch.lookahead = nextEncodedEvent && decodeWatchEvent(nextEncodedEvent, keys);
     const isLastOfRevision =
-      delivery.lookahead === undefined ? delivery.isComplete : delivery.lookahead.revision > event.revision;
+      batch.lookahead === undefined ? batch.isComplete : batch.lookahead.revision > event.revision;
     if (isLastOfRevision) (event as { resumeRevision: number }).resumeRevision += 1;
-    const traceparent = delivery.traces?.get(event.revision);
+    const traceparent = batch.traces?.get(event.revision);
     return traceparent === undefined ? event : Object.assign(event, { traceparent });
   }
 
-  #ackConsumedDeliveries(): void {
+  #ackConsumedBatches(): void {
     for (
-      let oldestBatch = this.#deliveries.peek();
+      let oldestBatch = this.#bufferedBatches.peek();
       oldestBatch !== undefined;
-      oldestBatch = this.#deliveries.peek()
+      oldestBatch = this.#bufferedBatches.peek()
     ) {
       if (oldestBatch.next < oldestBatch.events.length) return;
       this.#connection.consumed(oldestBatch.number);
-      this.#deliveries.shift();
+      this.#bufferedBatches.shift();
     }
   }
 
@@ -346,7 +344,7 @@ export class Watch
     if (this.#reader.isEnded) return;
     this.#reader.end(error);
     this.#markStartedOrEnded();
-    if (error !== undefined) this.#started.reject(error);
+    if (error !== undefined) this.#startedResolvers.reject(error);
     this.#connection.close();
     this.dependencies.ended(this);
     this.options.signal?.removeEventListener("abort", this.#abort);
@@ -355,6 +353,7 @@ export class Watch
 
 interface WatchRequest {
   readonly ranges: readonly KeyRange[];
+  /** The first revision to watch. 0 means only new events. */
   readonly next: Revision;
 }
 

@@ -18,16 +18,13 @@ export interface Row {
   readonly value: Uint8Array;
 }
 
-/**
- * The maximum depth of a bucket's B+tree. Even 2^48 pages with only two children per branch need no more
- * levels.
- */
+/** The maximum depth of a bucket's B+tree. This is enough for 2^48 pages, even if each branch has only two children. */
 const DEPTH_MAX = 48;
 /**
  * The default limit for the size of a page. By default etcd accepts requests of up to 1.5 MiB, and a row
  * isn't much larger than its request.
  */
-const LARGEST_PAGE_BYTES = 256 * 1024 * 1024;
+const DEFAULT_LARGEST_PAGE_BYTES = 256 * 1024 * 1024;
 
 /** How many branch pages are cached, so that looking up a key reads only its leaf. */
 const CACHED_BRANCHES_MAX = 8192;
@@ -38,27 +35,27 @@ const CACHED_BRANCHES_MAX = 8192;
  */
 export class DatabaseReader {
   readonly meta: Meta;
-  readonly #root: BucketReader;
+  readonly #rootBucket: BucketReader;
 
   /** @throws {CorruptDatabaseError} There is no valid meta page. */
   constructor(
     dependencies: { readonly readAt: ReadAt },
-    options: DatabaseReaderOptions = { largestPageBytes: LARGEST_PAGE_BYTES },
+    options: DatabaseReaderOptions = { largestPageBytes: DEFAULT_LARGEST_PAGE_BYTES },
   ) {
     const { readAt } = dependencies;
     this.meta = readMeta(readAt);
     const pages = new PageReader(options, { readAt, meta: this.meta });
-    this.#root = new BucketReader({ pages, root: this.meta.root });
+    this.#rootBucket = new BucketReader({ pages, root: this.meta.root });
   }
 
   /** The names of all buckets, in order. */
   bucketNames(): Generator<Uint8Array> {
-    return this.#root.bucketNames();
+    return this.#rootBucket.bucketNames();
   }
 
   /** Returns the bucket with this name, or `undefined` if there is none. */
   bucket(name: Uint8Array): BucketReader | undefined {
-    return this.#root.bucket(name);
+    return this.#rootBucket.bucket(name);
   }
 
   /** Reads all rows of a small bucket. Returns an empty array if the bucket doesn't exist. */
@@ -95,10 +92,10 @@ export class BucketReader {
 
   /** Estimates the fraction of the bucket's pages that come before `key`, from 0 to 1. */
   fractionBefore(key: Uint8Array): number {
-    const path = this.#pathTo((page) => findChildIndex(page, key));
-    const { page: leaf } = path.pop()!;
+    const pagesToLeaf = this.#pathTo((page) => findChildIndex(page, key));
+    const { page: leaf } = pagesToLeaf.pop()!;
     const leafFraction = leaf.count === 0 ? 1 : countKeysBelow(leaf, key) / leaf.count;
-    return path.reduceRight(
+    return pagesToLeaf.reduceRight(
       (fraction, { page, next: nextChildIndex }) => (nextChildIndex - 1 + fraction) / page.count,
       leafFraction,
     );
@@ -135,18 +132,18 @@ export class BucketReader {
     // Detects cycles in a corrupt tree: visiting more pages than the file has means that some pages are
     // visited twice.
     let pagesLeft = pages.count;
-    const path = this.#pathTo((page) => (from === undefined ? 0 : findChildIndex(page, from)));
-    for (let node = path.at(-1); node !== undefined; node = path.at(-1)) {
+    const pageStack = this.#pathTo((page) => (from === undefined ? 0 : findChildIndex(page, from)));
+    for (let node = pageStack.at(-1); node !== undefined; node = pageStack.at(-1)) {
       if (node.page.kind === "leaf") yield node.page;
       if (node.page.kind === "leaf" || node.next === node.page.count) {
-        path.pop();
+        pageStack.pop();
         continue;
       }
       const { child } = node.page.branchElement(node.next);
       node.next += 1;
       pagesLeft -= 1;
-      if (pagesLeft < 0 || path.length === DEPTH_MAX) throw notATreeError();
-      path.push({ page: pages.read(child), next: 0 });
+      if (pagesLeft < 0 || pageStack.length === DEPTH_MAX) throw notATreeError();
+      pageStack.push({ page: pages.read(child), next: 0 });
     }
   }
 
@@ -160,13 +157,13 @@ export class BucketReader {
       return [{ page: this.treeRoot.inline, next: 0 }];
     }
     const { pages, root } = this.treeRoot;
-    const path = [{ page: pages.read(root), next: 0 }];
-    for (let node = path[0]!; node.page.kind === "branch"; node = path.at(-1)!) {
-      if (node.page.count === 0 || path.length === DEPTH_MAX) throw notATreeError();
+    const pagesToLeaf = [{ page: pages.read(root), next: 0 }];
+    for (let node = pagesToLeaf[0]!; node.page.kind === "branch"; node = pagesToLeaf.at(-1)!) {
+      if (node.page.count === 0 || pagesToLeaf.length === DEPTH_MAX) throw notATreeError();
       node.next = chooseChild(node.page) + 1;
-      path.push({ page: pages.read(node.page.branchElement(node.next - 1).child), next: 0 });
+      pagesToLeaf.push({ page: pages.read(node.page.branchElement(node.next - 1).child), next: 0 });
     }
-    return path;
+    return pagesToLeaf;
   }
 }
 
@@ -195,9 +192,9 @@ function findChildIndex(branch: Page, key: Uint8Array): number {
 }
 
 function openBucket(pages: PageReader, value: Uint8Array): BucketReader {
-  const root = value.length < BUCKET_HEADER_BYTES ? undefined : readUint64LE(toDataView(value), 0);
-  if (root === undefined) throw new CorruptDatabaseError("a bucket", "its root page number is invalid");
-  if (root !== 0) return new BucketReader({ pages, root });
+  const rootPageId = value.length < BUCKET_HEADER_BYTES ? undefined : readUint64LE(toDataView(value), 0);
+  if (rootPageId === undefined) throw new CorruptDatabaseError("a bucket", "its root page number is invalid");
+  if (rootPageId !== 0) return new BucketReader({ pages, root: rootPageId });
   return new BucketReader({
     pages,
     inline: new Page(value.subarray(BUCKET_HEADER_BYTES), "an inline bucket"),
@@ -213,6 +210,7 @@ class PageReader {
     private readonly dependencies: { readonly readAt: ReadAt; readonly meta: Meta },
   ) {}
 
+  /** The number of pages that the file uses. */
   get count(): number {
     return this.dependencies.meta.highWater;
   }

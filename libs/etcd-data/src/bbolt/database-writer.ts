@@ -24,7 +24,7 @@ export interface DatabaseWriterDependencies {
 }
 
 /** The usual page size on the systems that etcd supports. */
-const PAGE_BYTES = 4096;
+const DEFAULT_PAGE_BYTES = 4096;
 /** Pages 0 and 1 are the meta pages. */
 const FIRST_DATA_PAGE_ID = 2;
 
@@ -42,7 +42,7 @@ export class DatabaseWriter {
 
   constructor(
     private readonly dependencies: DatabaseWriterDependencies,
-    options: DatabaseWriterOptions = { pageBytes: PAGE_BYTES },
+    options: DatabaseWriterOptions = { pageBytes: DEFAULT_PAGE_BYTES },
   ) {
     this.#pageBytes = options.pageBytes;
   }
@@ -71,11 +71,11 @@ export class DatabaseWriter {
    */
   end(): number {
     this.#endBucket();
-    const root = this.#writeRootBucket();
-    const freelist = this.#appendPage(emptyPage(PageFlag.FREELIST, this.#pageBytes));
-    const meta = { pageBytes: this.#pageBytes, root, freelist, highWater: this.#nextPageId };
-    for (const page of [0, 1])
-      this.dependencies.write(page * this.#pageBytes, encodeMetaPage(page, { ...meta, transaction: page }));
+    const rootPageId = this.#writeRootBucket();
+    const freelistPageId = this.#appendPage(emptyPage(PageFlag.FREELIST, this.#pageBytes));
+    const meta = { pageBytes: this.#pageBytes, root: rootPageId, freelist: freelistPageId, highWater: this.#nextPageId };
+    for (const pageId of [0, 1])
+      this.dependencies.write(pageId * this.#pageBytes, encodeMetaPage(pageId, { ...meta, transaction: pageId }));
     return this.#nextPageId * this.#pageBytes;
   }
 
@@ -106,8 +106,8 @@ export class DatabaseWriter {
   }
 }
 
-function emptyPage(flags: number, bytes: number): Uint8Array {
-  const page = new Uint8Array(bytes);
+function emptyPage(flags: number, pageBytes: number): Uint8Array {
+  const page = new Uint8Array(pageBytes);
   toDataView(page).setUint16(8, flags, true);
   return page;
 }

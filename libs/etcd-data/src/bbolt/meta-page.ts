@@ -17,10 +17,13 @@ import type { ReadAt } from "../file/read-at";
 /** The content of a meta page, the first or second page of a database. */
 export interface Meta {
   readonly pageBytes: number;
+  /** The id of the root page of the top-level bucket. */
   readonly root: number;
+  /** The id of the page that lists the free pages. `Infinity` if the file has no freelist. */
   readonly freelist: number;
   /** bbolt's high water mark: the number of pages in use. All page ids are below this number. */
   readonly highWater: number;
+  /** The id of the transaction that wrote this meta page. */
   readonly transaction: number;
 }
 
@@ -86,17 +89,17 @@ function tryReadMeta(readAt: ReadAt, offset: number): Meta | undefined {
   const pageBytes = view.getUint32(8, true);
   const isValidPageSize =
     pageBytes >= PAGE_BYTES_MIN && pageBytes <= PAGE_BYTES_MAX && isPowerOfTwo(pageBytes);
-  const root = readUint64LE(view, 16);
+  const rootPageId = readUint64LE(view, 16);
   const highWater = readUint64LE(view, 40);
-  const transaction = readUint64LE(view, 48);
-  if (!isValidPageSize || root === undefined || highWater === undefined || transaction === undefined)
+  const transactionId = readUint64LE(view, 48);
+  if (!isValidPageSize || rootPageId === undefined || highWater === undefined || transactionId === undefined)
     return undefined;
   // A freelist page id of 2^64-1 means that the file has no freelist. That value is returned as `Infinity`.
   return {
     pageBytes,
-    root,
+    root: rootPageId,
     highWater,
-    transaction,
+    transaction: transactionId,
     freelist: readUint64LE(view, 32) ?? Number.POSITIVE_INFINITY,
   };
 }

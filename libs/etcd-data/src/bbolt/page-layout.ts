@@ -12,6 +12,7 @@
  * page.
  */
 export const MAGIC = 0xed0cdaed;
+/** The version of bbolt's file format. */
 export const VERSION = 2;
 
 export const PAGE_HEADER_BYTES = 16;

@@ -11,6 +11,7 @@ export interface LeafElement {
 /** An element of a branch page: a child page and its first key, which is a view into the branch page. */
 export interface BranchElement {
   readonly key: Uint8Array;
+  /** The id of the child page. */
   readonly child: number;
 }
 
@@ -20,6 +21,7 @@ export interface BranchElement {
  */
 export class Page {
   readonly #view: DataView;
+  /** The number of elements in the page. */
   readonly count: number;
   readonly kind: "branch" | "leaf";
 

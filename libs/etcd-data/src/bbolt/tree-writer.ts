@@ -24,13 +24,12 @@ interface PageElement {
 /** One level of the tree, with its unfinished page. Level 0 has the leaves. */
 interface TreeLevel {
   elements: PageElement[];
+  /** The size of the unfinished page so far, including its header. */
   bytes: number;
   writtenPageCount: number;
 }
 
-/**
- * A branch with fewer elements is not split, even if its page exceeds the usual size. bbolt does the same.
- */
+/** A branch page with fewer elements than this is not split, even if it exceeds the usual page size. bbolt does the same. */
 const BRANCH_ELEMENTS_MIN = 4;
 /**
  * The maximum fraction of a leaf page that may stay unused. A leaf is extended with overflow pages until it
@@ -113,8 +112,8 @@ export class TreeWriter {
     const { sink } = this.dependencies;
     const level = this.#levels[height]!;
     level.writtenPageCount += 1;
-    const child = sink.append(encodePage(elements, height === 0, sink.pageBytes));
-    return { child, key: copyBytes(elements[0]!.key) };
+    const pageId = sink.append(encodePage(elements, height === 0, sink.pageBytes));
+    return { child: pageId, key: copyBytes(elements[0]!.key) };
   }
 }
 

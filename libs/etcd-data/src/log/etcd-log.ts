@@ -56,9 +56,11 @@ export interface EntryLocation {
  */
 export interface LogBookmark {
   readonly index: number;
+  /** The name of the WAL file that holds the entry. */
   readonly file: string;
   /** The offset in `file` of the WAL frame that holds the entry. */
   readonly frame: number;
+  /** The WAL's running checksum before the entry. */
   readonly checksum: number;
   /**
    * The last committed entry when the bookmark was created, with the WAL's running checksum before that
@@ -68,14 +70,12 @@ export interface LogBookmark {
   readonly witness: EtcdEntryId & { readonly checksum: number };
   readonly memberId: string;
   readonly clusterId: string;
+  /** The commit index when the bookmark was created. */
   readonly commit: number;
   readonly snapshots: readonly EtcdEntryId[];
-  /**
-   * The membership entries and etcd 2 requests between `outlineAfter` and `index`, in Base64.
-   * `EtcdLog.outline` needs them, because a reader that resumes at the bookmark doesn't read that part of the
-   * WAL.
-   */
+  /** The Base64 records of the membership entries and etcd 2 requests that lie between `outlineAfter` and `index`. A reader that resumes at the bookmark skips that part of the WAL, but `EtcdLog.outline` must still return these entries. */
   readonly outline: readonly string[];
+  /** The field `outline` covers only entries after this index. */
   readonly outlineAfter: number;
 }
 
@@ -91,13 +91,15 @@ export interface BookmarkRequest {
    * first applies. The resume point never lies before the first entry that was read.
    */
   readonly margin: { readonly entries: number; readonly bytes: number };
-  /** The lowest index that will later be passed to `EtcdLog.outline`. */
+  /** The bookmark keeps a copy of the membership entries and etcd 2 requests after this index. Give the lowest index that will later be passed to `EtcdLog.outline`. */
   readonly outlineAfter: number;
 }
 
 /** An entry, with the file, frame offset and checksum that are needed to resume reading at it. */
 interface LocatedEntry extends LoggedEntry {
+  /** The index of the file in the sorted list of WAL files. */
   readonly file: number;
+  /** The offset in the file of the WAL frame that holds the entry. */
   readonly frame: number;
   readonly checksum: number;
   /**
@@ -112,7 +114,7 @@ interface LocatedEntry extends LoggedEntry {
  * snapshot files by default.
  */
 const BOOKMARK_SNAPSHOTS_MAX = 100;
-const LOG_FILE_NAME = /^([0-9a-f]{16})-[0-9a-f]{16}\.wal$/;
+const LOG_FILE_NAME_PATTERN = /^([0-9a-f]{16})-[0-9a-f]{16}\.wal$/;
 const NO_OP_CONTENT: LoggedEntry["content"] = { kind: "other", request: { kind: "nothing" } };
 
 /**
@@ -120,7 +122,7 @@ const NO_OP_CONTENT: LoggedEntry["content"] = { kind: "other", request: { kind: 
  * preallocates, and copies of corrupt WAL files.
  */
 export function isLogFileName(name: string): boolean {
-  return LOG_FILE_NAME.test(name);
+  return LOG_FILE_NAME_PATTERN.test(name);
 }
 
 /**
@@ -132,10 +134,7 @@ export class EtcdLog {
   readonly clusterId: bigint;
   /** The last committed index that the member knew. */
   readonly commit: number;
-  /**
-   * The positions of the snapshots that the WAL records, in order. A snapshot file that the WAL doesn't
-   * record is incomplete.
-   */
+  /** The term and index of each snapshot that is recorded in the WAL, in order. If a snapshot file has no such record, the file is incomplete. */
   readonly snapshots: readonly EtcdEntryId[];
   /** All entries that were read, with consecutive indexes. */
   readonly #entries: readonly LocatedEntry[];
@@ -217,13 +216,13 @@ export class EtcdLog {
     if (lastCommitted === undefined) return undefined;
     let entry = this.#entryAt(Math.min(index, lastCommitted.index)) ?? this.#entries[0]!;
     for (
-      let bytes = 0, entriesLeft = margin.entries;
-      bytes < margin.bytes && entriesLeft > 0;
+      let marginBytesCovered = 0, entriesLeft = margin.entries;
+      marginBytesCovered < margin.bytes && entriesLeft > 0;
       entriesLeft -= 1
     ) {
       const previous = this.#entryAt(entry.index - 1);
       if (previous === undefined) break;
-      if (entry.content.kind === "change") bytes += entry.content.location.length;
+      if (entry.content.kind === "change") marginBytesCovered += entry.content.location.length;
       entry = previous;
     }
     return {
@@ -241,7 +240,7 @@ export class EtcdLog {
         ).values(),
       ].slice(-BOOKMARK_SNAPSHOTS_MAX),
       outline: this.#outlineEntriesAfter(outlineAfter)
-        .filter((earlier) => earlier.index < entry.index)
+        .filter((outlineEntry) => outlineEntry.index < entry.index)
         .map(({ record }) => Buffer.from(record!).toString("base64")),
       outlineAfter,
     };
@@ -317,7 +316,7 @@ function readWalFiles(files: readonly EtcdLogFile[], resumePoint: LogBookmark | 
   let checksum = resumePoint?.checksum;
   for (const [fileIndex, { name, read }] of files.entries()) {
     const previousFile = files[fileIndex - 1];
-    if (previousFile !== undefined && parseSequence(name) !== parseSequence(previousFile.name) + 1)
+    if (previousFile !== undefined && parseFileSequenceNumber(name) !== parseFileSequenceNumber(previousFile.name) + 1)
       throw new CorruptLogError(name, "the file before it is missing");
     const isLastFile = fileIndex === files.length - 1;
     const startOffset = fileIndex === 0 ? (resumePoint?.frame ?? 0) : 0;
@@ -335,8 +334,8 @@ function readWalFiles(files: readonly EtcdLogFile[], resumePoint: LogBookmark | 
   return contents;
 }
 
-function parseSequence(name: string): number {
-  return Number.parseInt(LOG_FILE_NAME.exec(name)?.[1] ?? "", 16);
+function parseFileSequenceNumber(name: string): number {
+  return Number.parseInt(LOG_FILE_NAME_PATTERN.exec(name)?.[1] ?? "", 16);
 }
 
 function addRecord(
@@ -379,11 +378,11 @@ function addSnapshot(contents: LogContents, snapshot: EtcdEntryId): void {
 
 function addEntry(contents: LogContents, entry: LocatedEntry, fileName: string): void {
   const firstIndex = contents.entries[0]?.index ?? entry.index;
-  const position = entry.index - firstIndex;
-  if (position > contents.entries.length)
+  const arrayIndex = entry.index - firstIndex;
+  if (arrayIndex > contents.entries.length)
     throw new CorruptLogError(fileName, `entry ${entry.index} does not follow the one before it`);
-  if (position < 0) contents.entries = [];
-  else contents.entries.length = position;
+  if (arrayIndex < 0) contents.entries = [];
+  else contents.entries.length = arrayIndex;
   contents.entries.push(entry);
 }
 

@@ -2,15 +2,14 @@ import { crc32c } from "@quorate/base";
 import { etcdlog } from "../../gen/log";
 import { CorruptLogError } from "../file/errors";
 
-/*
- * A file of etcd's log (WAL) is a sequence of frames, followed by zeros, because etcd allocates the whole file at first:
+/**
+ * A file of etcd's log (WAL) is a sequence of frames. Zeros follow the last frame, because etcd preallocates the whole file. A frame has three parts:
  *
- *    length   8 bytes, little endian. Bits 0 to 55: length of the record. If the highest bit is set, bits 56 to 58: length of the padding
- *    record   walpb.Record: type, checksum, data
- *    padding  up to a multiple of 8 bytes
+ * - length: 8 bytes, little endian. Bits 0 to 55 hold the length of the record. If the highest bit is set, bits 56 to 58 hold the length of the padding.
+ * - record: a walpb.Record, with type, checksum and data.
+ * - padding: fills the frame up to a multiple of 8 bytes.
  *
- * The checksum is a CRC-32C over the data of all records since the first file. Each file begins with a record that repeats the last
- * checksum of the file before it.
+ * The checksum is a CRC-32C over the data of all records since the first file. Each file begins with a record that repeats the last checksum of the file before it.
  */
 
 export type LogRecordKind = "metadata" | "entry" | "state" | "checksum" | "snapshot";
@@ -52,10 +51,7 @@ export interface LogFileOptions {
    * checksum is accepted without a check.
    */
   readonly checksum: number | undefined;
-  /**
-   * The file offset at which the given bytes begin, which must be the start of a frame. `checksum` is then
-   * the running checksum before that frame. The default is 0.
-   */
+  /** The file offset at which the bytes to read begin. It must be the start of a frame. Default: 0. With another offset, `checksum` must be the running checksum before that frame. */
   readonly start?: number;
 }
 
@@ -67,26 +63,26 @@ export interface LogFileOptions {
  * @throws {CorruptLogError}
  */
 export function* readLogRecords(
-  file: Uint8Array,
+  fileBytes: Uint8Array,
   { name, isLast, checksum, start = 0 }: LogFileOptions,
 ): Generator<LogRecord, number, undefined> {
-  const view = new DataView(file.buffer, file.byteOffset, file.byteLength);
+  const view = new DataView(fileBytes.buffer, fileBytes.byteOffset, fileBytes.byteLength);
   const corruptionError = (position: number, problem: string): CorruptLogError =>
     new CorruptLogError(`${name}, byte ${start + position}`, problem);
   let runningChecksum = checksum ?? 0;
   let position = 0;
-  while (position + FRAME_LENGTH_BYTES <= file.length) {
+  while (position + FRAME_LENGTH_BYTES <= fileBytes.length) {
     const frameEndOffset = frameEnd(view, position);
     if (frameEndOffset === undefined) return runningChecksum;
     const length = recordLength(view, position);
     const recordOffset = position + FRAME_LENGTH_BYTES;
-    if (frameEndOffset > file.length) {
+    if (frameEndOffset > fileBytes.length) {
       if (isLast) return runningChecksum;
       throw corruptionError(position, "the file ends in a record");
     }
     const isTorn = (): boolean =>
-      isLast && hasZeroedSector(file, { from: recordOffset, to: frameEndOffset, offset: start });
-    const record = tryDecodeRecord(file.subarray(recordOffset, recordOffset + length));
+      isLast && hasZeroedSector(fileBytes, { from: recordOffset, to: frameEndOffset, offset: start });
+    const record = tryDecodeRecord(fileBytes.subarray(recordOffset, recordOffset + length));
     if (record === undefined) {
       if (isTorn()) return runningChecksum;
       throw corruptionError(position, "a record is malformed");
@@ -103,7 +99,7 @@ export function* readLogRecords(
         if (isTorn()) return runningChecksum;
         throw corruptionError(position, "the checksum of a record is wrong");
       }
-      const offset = start + data.byteOffset - file.byteOffset;
+      const offset = start + data.byteOffset - fileBytes.byteOffset;
       yield { kind, data, offset, frame: start + position, checksum: runningChecksum };
       runningChecksum = nextChecksum;
     }
@@ -119,8 +115,8 @@ export function* readLogRecords(
 export function frameEnd(view: DataView, offset: number): number | undefined {
   const highWord = view.getUint32(offset + 4, true);
   if (highWord === 0 && view.getUint32(offset, true) === 0) return undefined;
-  const padding = highWord >>> 31 === 1 ? (highWord >>> 24) & 0x7 : 0;
-  return offset + FRAME_LENGTH_BYTES + recordLength(view, offset) + padding;
+  const paddingBytes = highWord >>> 31 === 1 ? (highWord >>> 24) & 0x7 : 0;
+  return offset + FRAME_LENGTH_BYTES + recordLength(view, offset) + paddingBytes;
 }
 
 function recordLength(view: DataView, offset: number): number {
@@ -146,12 +142,12 @@ function tryDecodeRecord(
  */
 function hasZeroedSector(
   file: Uint8Array,
-  { from, to, offset }: { readonly from: number; readonly to: number; readonly offset: number },
+  { from, to, offset: fileStartOffset }: { readonly from: number; readonly to: number; readonly offset: number },
 ): boolean {
-  for (let start = from; start < to;) {
-    const end = Math.min(to, start - ((offset + start) % SECTOR_BYTES) + SECTOR_BYTES);
-    if (file.subarray(start, end).every((byte) => byte === 0)) return true;
-    start = end;
+  for (let sectorStart = from; sectorStart < to;) {
+    const sectorEnd = Math.min(to, sectorStart - ((fileStartOffset + sectorStart) % SECTOR_BYTES) + SECTOR_BYTES);
+    if (file.subarray(sectorStart, sectorEnd).every((byte) => byte === 0)) return true;
+    sectorStart = sectorEnd;
   }
   return false;
 }

@@ -20,7 +20,7 @@ export function encodeFields(...fields: readonly MessageField[]): Uint8Array {
 
 /** Encodes the records of etcd's log in the frames that `log-file.ts` describes. */
 export class LogWriter {
-  #checksum = 0;
+  #runningChecksum = 0;
 
   /** Returns the two frames with which each WAL file begins: the checksum record and the metadata record. */
   headerFrames(ids: { readonly memberId: bigint; readonly clusterId: bigint }): Uint8Array[] {
@@ -31,13 +31,13 @@ export class LogWriter {
   }
 
   encodeFrame(kind: LogRecordKind, data: Uint8Array): Uint8Array {
-    this.#checksum = crc32c(data, this.#checksum);
+    this.#runningChecksum = crc32c(data, this.#runningChecksum);
     const dataFields: MessageField[] = data.length > 0 ? [[3, data]] : [];
-    const record = encodeFields([1, LOG_RECORD_KINDS.indexOf(kind)], [2, this.#checksum], ...dataFields);
-    const padding = (8 - (record.length % 8)) % 8;
-    const frame = new Uint8Array(FRAME_LENGTH_BYTES + record.length + padding);
+    const record = encodeFields([1, LOG_RECORD_KINDS.indexOf(kind)], [2, this.#runningChecksum], ...dataFields);
+    const paddingBytes = (8 - (record.length % 8)) % 8;
+    const frame = new Uint8Array(FRAME_LENGTH_BYTES + record.length + paddingBytes);
     new DataView(frame.buffer).setUint32(0, record.length, true);
-    if (padding > 0) frame[FRAME_LENGTH_BYTES - 1] = 0x80 | padding;
+    if (paddingBytes > 0) frame[FRAME_LENGTH_BYTES - 1] = 0x80 | paddingBytes;
     frame.set(record, FRAME_LENGTH_BYTES);
     return frame;
   }
@@ -47,8 +47,8 @@ export class LogWriter {
  * Formats the name of a WAL file (sequence and index) or of a snapshot file (term and index), without the
  * extension.
  */
-export function fileStem(first: number, second: number): string {
-  return [first, second].map((number) => number.toString(16).padStart(16, "0")).join("-");
+export function fileStem(sequenceOrTerm: number, index: number): string {
+  return [sequenceOrTerm, index].map((number) => number.toString(16).padStart(16, "0")).join("-");
 }
 
 function encodeVarint(value: number | bigint): Uint8Array {

@@ -16,13 +16,15 @@ export type LoggedRequest =
   | { readonly kind: "member-attributes"; readonly data: Uint8Array }
   /** A request of the etcd v2 API. etcd also stores its membership under v2 keys. */
   | V2Request
-  /** A request that only later versions of etcd know. */
+  /** A request that only later versions of etcd know. `field` is its protobuf field number. */
   | { readonly kind: "unknown"; readonly field: number };
 
 /** A request of the API of etcd 2. Times are in milliseconds since 1970. */
 export interface V2Request {
   readonly kind: "v2";
+  /** The HTTP-style method, such as "PUT" or "SYNC". */
   readonly method: string;
+  /** The v2 key, which looks like a file path. */
   readonly path: string;
   readonly value: string;
   readonly isDirectory: boolean;
@@ -34,9 +36,7 @@ export interface V2Request {
   readonly prevIndex: number;
   readonly prevExists: boolean | undefined;
   readonly expiresAt: number | undefined;
-  /**
-   * The leader's time in a SYNC request. Applying the SYNC deletes the keys that have expired by this time.
-   */
+  /** The leader's clock time. It is used by a SYNC request, which deletes the keys that have expired by this time. */
   readonly time: number;
 }
 
@@ -65,10 +65,7 @@ const CHANGE_KINDS = {
   roleGrantPermission: "role-grant-permission",
   roleRevokePermission: "role-revoke-permission",
 } as const satisfies Partial<Record<keyof etcdlog.Request, string>>;
-/**
- * The methods of the etcd v2 API. They identify a bare v2 request: such a request has its method string in
- * the protobuf field where an `InternalRaftRequest` has a nested message.
- */
+/** The methods of the etcd v2 API. They identify a v2 request that isn't wrapped in an `InternalRaftRequest`. Both messages use the same protobuf field: the v2 request for its method string, and the wrapper for a nested message. */
 const V2_METHODS: readonly string[] = ["GET", "PUT", "POST", "DELETE", "QGET", "SYNC", "HEAD"];
 
 /**
@@ -86,11 +83,11 @@ export function decodeLoggedRequest(data: Uint8Array): LoggedRequest {
     data,
   );
   // A decoded message has own properties only for the fields that were present in the bytes.
-  const field = Object.keys(request).find((name) => name !== "id" && name !== "header");
-  if (field === "v2") return decodeV2Request(V2_METHODS.includes(decodeUtf8(request.v2)) ? data : request.v2);
-  if (field === "memberAttributes") return { kind: "member-attributes", data: request.memberAttributes };
-  if (field !== undefined && isChangeField(field)) return { kind: CHANGE_KINDS[field], data: request[field] };
-  const unknownField = field === undefined ? request.$unknowns?.[0] : undefined;
+  const requestFieldName = Object.keys(request).find((name) => name !== "id" && name !== "header");
+  if (requestFieldName === "v2") return decodeV2Request(V2_METHODS.includes(decodeUtf8(request.v2)) ? data : request.v2);
+  if (requestFieldName === "memberAttributes") return { kind: "member-attributes", data: request.memberAttributes };
+  if (requestFieldName !== undefined && isChangeField(requestFieldName)) return { kind: CHANGE_KINDS[requestFieldName], data: request[requestFieldName] };
+  const unknownField = requestFieldName === undefined ? request.$unknowns?.[0] : undefined;
   return unknownField
     ? { kind: "unknown", field: Reader.create(unknownField).uint32() >>> 3 }
     : { kind: "nothing" };
@@ -124,7 +121,7 @@ function decodeV2Request(bytes: Uint8Array): V2Request {
   const { method, path, value, isDirectory, isRecursive, isRefresh, prevValue } = request;
   const toMilliseconds = (nanoseconds: typeof request.time): number => Number(unsignedId(nanoseconds)) / 1e6;
   const expiresAt = toMilliseconds(request.expiration);
-  const time = toMilliseconds(request.time);
+  const leaderTimeMs = toMilliseconds(request.time);
   return {
     kind: "v2",
     method,
@@ -134,7 +131,7 @@ function decodeV2Request(bytes: Uint8Array): V2Request {
     isRecursive,
     isRefresh,
     prevValue,
-    time,
+    time: leaderTimeMs,
     prevIndex: saturatingNumber(request.prevIndex),
     prevExists: Object.hasOwn(request, "prevExists") ? request.prevExists : undefined,
     expiresAt: expiresAt === 0 ? undefined : expiresAt,

@@ -26,7 +26,7 @@ export interface EtcdConfigurationChange {
  * The entry type of configuration changes with several members at once (`EntryConfChangeV2`), which etcd
  * never writes.
  */
-const ENTRY_CONFIGURATION_V2 = 2;
+const ENTRY_TYPE_CONF_CHANGE_V2 = 2;
 const CONFIGURATION_CHANGE_KINDS = ["add-voter", "remove", "update", "add-learner"] as const;
 
 /** @throws {DecodeError} */
@@ -34,7 +34,7 @@ export function decodeEntry(bytes: Uint8Array): EtcdEntry {
   const entry = decodeMessage("Entry", etcdlog.Entry, bytes);
   const { type, data } = entry;
   const { term, index } = toEntryId(entry);
-  if (type >= ENTRY_CONFIGURATION_V2) throw new UnknownEntryError(index);
+  if (type >= ENTRY_TYPE_CONF_CHANGE_V2) throw new UnknownEntryError(index);
   return { term, index, kind: type === 0 ? "normal" : "configuration", data };
 }
 

@@ -31,17 +31,14 @@ export function restoredPosition({ members }: RestoredCluster): EtcdEntryId {
   return { term: 1, index: members.length };
 }
 
-/**
- * Builds the initial WAL file and snapshot file of a restored member, which list the members (etcd:
- * etcdutl/snapshot/v3_snapshot.go).
- */
+/** Builds the initial WAL file and snapshot file of a restored member. Both files list the cluster's members. etcd does the same in etcdutl/snapshot/v3_snapshot.go. */
 export function buildInitialLog(cluster: RestoredCluster): {
   readonly log: NamedFile;
   readonly snapshot: NamedFile;
 } {
   const { members } = cluster;
   const { term, index } = restoredPosition(cluster);
-  const voters = encodeFields(...members.map(({ id }) => [1, id] as const));
+  const encodedVoters = encodeFields(...members.map(({ id }) => [1, id] as const));
   const writer = new LogWriter();
   const frames = [
     ...writer.headerFrames(cluster),
@@ -58,10 +55,10 @@ export function buildInitialLog(cluster: RestoredCluster): {
       );
     }),
     writer.encodeFrame("state", encodeFields([1, term], [2, members[0]!.id], [3, index])),
-    writer.encodeFrame("snapshot", encodeFields([1, index], [2, term], [3, voters])),
+    writer.encodeFrame("snapshot", encodeFields([1, index], [2, term], [3, encodedVoters])),
   ];
-  const position = encodeFields([1, voters], [2, index], [3, term]);
-  const snapshot = encodeFields([1, utf8(encodeV2Store(members))], [2, position]);
+  const snapshotMetadata = encodeFields([1, encodedVoters], [2, index], [3, term]);
+  const snapshot = encodeFields([1, utf8(encodeV2Store(members))], [2, snapshotMetadata]);
   return {
     log: { name: `${fileStem(0, 0)}.wal`, bytes: Buffer.concat(frames) },
     snapshot: {

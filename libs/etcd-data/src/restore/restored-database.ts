@@ -24,10 +24,10 @@ export interface RestoreRequest extends RestoredCluster {
 export function writeRestoredDatabase(
   reader: DatabaseReader,
   request: RestoreRequest,
-  file: DatabaseWriterDependencies,
+  outputFile: DatabaseWriterDependencies,
 ): void {
   const { KEY, META, MEMBERS, MEMBERS_REMOVED } = EtcdBucket;
-  const writer = new DatabaseWriter(file);
+  const writer = new DatabaseWriter(outputFile);
   const writeBucket = (name: Uint8Array, ...rowGroups: readonly Iterable<Row>[]): void => {
     writer.beginBucket(name);
     for (const rows of rowGroups) for (const { key, value } of rows) writer.put(key, value);

@@ -70,7 +70,7 @@ export function readEtcdRevisions(reader: DatabaseReader): {
     .readAllRows(EtcdBucket.META)
     .find(({ key }) => equalBytes(key, EtcdMeta.SCHEDULED_COMPACTION));
   const compactRevision = (row && parseRevisionKey(row.value)?.main) ?? -1;
-  // A compaction may have deleted the last change.
+  // The compact revision can be above the last stored change, because a compaction may have deleted that change.
   return { revision: Math.max(new EtcdHistory(reader).lastRevision(), compactRevision), compactRevision };
 }
 

@@ -41,12 +41,12 @@ export const EtcdMeta = {
  * file ends with a digest.
  */
 export const SNAPSHOT_DIGEST_BYTES = 32;
-const BLOCK_BYTES = 512;
+const DATABASE_ALIGNMENT_BYTES = 512;
 
 /**
  * Returns true if a file of this size ends with a SHA-256 digest. A snapshot that a client saved has a
  * digest, and a copied database file has none.
  */
 export function hasSnapshotDigest(fileBytes: number): boolean {
-  return fileBytes % BLOCK_BYTES === SNAPSHOT_DIGEST_BYTES;
+  return fileBytes % DATABASE_ALIGNMENT_BYTES === SNAPSHOT_DIGEST_BYTES;
 }

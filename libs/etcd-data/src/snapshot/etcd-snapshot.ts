@@ -30,6 +30,7 @@ import type { SpoolFile } from "./spool-file";
 export interface EtcdSnapshotOptions {
   /** The directory for data that doesn't fit into memory. */
   readonly directory: string;
+  /** How many bytes of key versions are sorted in memory. Beyond that, the sort uses files in `directory`. */
   readonly sortBytesMax: number;
 }
 
@@ -37,18 +38,18 @@ export interface EtcdSnapshotOptions {
 const PENDING_BYTES_MAX = 1024 * 1024;
 
 /**
- * Converts the RocksDB rows of a member's state to an etcd (bbolt) database. The column families must come in
- * the order `meta` (which has the compact revision), `lease`, `latest`, `history`, `event`.
+ * Converts the RocksDB rows of a member's state to an etcd (bbolt) database. The column families must come in the order `meta` (which has the compact revision), `lease`, `latest`, `history`, `event`.
  *
- * etcd stores changes by revision. The changes after the compact revision arrive in that order already. Older
- * versions arrive by key and without sub revisions, so {@link RetainedVersionWriter} sorts them.
+ * etcd stores changes in revision order. The changes after the compact revision arrive in that order already. Older versions arrive in key order and without sub revisions, so {@link RetainedVersionWriter} sorts them.
  */
 export class EtcdSnapshot implements AsyncDisposable {
   readonly #writer: DatabaseWriter;
   readonly #retainedVersions: RetainedVersionWriter;
   readonly #metaRows = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
+  /** Selects the rows of the column `history` that are still readable at the compact revision. */
   readonly #historyFilter = new RetainedHistoryFilter();
   #stateMachine: StateMachine | undefined;
+  /** The part of the input that is being converted. "values" are the large values up to the compact revision, and "changes" are the events after it. */
   #stage: "meta" | "leases" | "values" | "changes" = "meta";
 
   constructor(
@@ -68,19 +69,19 @@ export class EtcdSnapshot implements AsyncDisposable {
    *
    * @throws {UnsupportedVersionError} A newer build wrote the rows.
    */
-  async add(sections: readonly ColumnRows[]): Promise<void> {
-    for (const section of sections) {
-      for (let index = 0; index < section.keys.length; index += 1) {
-        const key = section.keys[index]!;
-        const value = section.values[index]!;
-        if (section.column === "event" && this.#stage !== "changes") {
+  async add(rowGroups: readonly ColumnRows[]): Promise<void> {
+    for (const rowGroup of rowGroups) {
+      for (let index = 0; index < rowGroup.keys.length; index += 1) {
+        const key = rowGroup.keys[index]!;
+        const value = rowGroup.values[index]!;
+        if (rowGroup.column === "event" && this.#stage !== "changes") {
           this.#beginLargeValuesStage();
           const largeKeyValue = retainedLargeValue(key, value, this.#compactRevision());
           if (largeKeyValue !== undefined) await this.#retainedVersions.addValue(largeKeyValue);
           if (changesAfter(key, value, this.#compactRevision()).length === 0) continue;
           await this.#beginChangesStage();
         }
-        this.#addRow(section.column, key, value);
+        this.#addRow(rowGroup.column, key, value);
       }
     }
     await this.#retainedVersions.spillIfFull();

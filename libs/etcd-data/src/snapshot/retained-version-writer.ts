@@ -4,14 +4,11 @@ import { revisionKey } from "../rows/revision-key";
 import { VersionSorter, type SortedVersion, type VersionSorterOptions } from "./version-sorter";
 
 /**
- * Writes the key versions that compaction retains (those readable at the compact revision) in etcd's order:
- * by main revision, with sub revisions assigned in key order. The methods are called in this sequence:
+ * Writes the key versions that are still readable at the compact revision. They are written in etcd's order: by main revision, with sub revisions assigned in key order. The methods are called in this sequence:
  *
  * `add(version)` for each version, then `addValue(kv)` for each large value, then `end()`.
  *
- * The versions arrive in key order, so this class must sort them by revision. Large values (which are stored
- * apart from their versions) arrive afterwards in revision order. So large values need no sorting, and only
- * those of one revision are buffered.
+ * The versions arrive in key order, so this class must sort them by revision. Large values are stored apart from their versions, and arrive afterwards in revision order. So large values need no sorting, and only those of one revision are buffered.
  */
 export class RetainedVersionWriter implements AsyncDisposable {
   readonly #sorter: VersionSorter;
@@ -42,12 +39,12 @@ export class RetainedVersionWriter implements AsyncDisposable {
     const { modRevision: main, key, value } = version;
     // Empty bytes stand for a large value that arrives later. This is unambiguous, because no encoded change
     // is empty.
-    const change =
+    const encodedChange =
       value instanceof UnreadValue
         ? EMPTY_BYTES
         : encodeEtcdChange({ kind: "put", kv: { ...version, value } });
     // The key is copied, because a view would keep the whole buffer of received rows in memory.
-    this.#sorter.add({ main, key: copyBytes(key), value: change });
+    this.#sorter.add({ main, key: copyBytes(key), value: encodedChange });
   }
 
   async spillIfFull(): Promise<void> {
@@ -93,12 +90,12 @@ export class RetainedVersionWriter implements AsyncDisposable {
   #write({ main, key, value }: SortedVersion): void {
     const largeValueRow =
       main === this.#largeValuesRevision ? this.#largeValuesByKey.get(binaryString(key)) : undefined;
-    const change = value.length > 0 ? value : largeValueRow;
-    invariant(change !== undefined, "each large value is in the snapshot", { main });
+    const encodedChange = value.length > 0 ? value : largeValueRow;
+    invariant(encodedChange !== undefined, "each large value is in the snapshot", { main });
     this.#lastWrittenRevision = {
       main,
       sub: main === this.#lastWrittenRevision.main ? this.#lastWrittenRevision.sub + 1 : 0,
     };
-    this.output.put(revisionKey({ ...this.#lastWrittenRevision, isTombstone: false }), change);
+    this.output.put(revisionKey({ ...this.#lastWrittenRevision, isTombstone: false }), encodedChange);
   }
 }

@@ -9,6 +9,7 @@ export interface SnapshotStatus {
   readonly revision: number;
   /** The number of rows in all buckets, so each version of a key counts. */
   readonly totalKey: number;
+  /** The size of the database's used pages, in bytes. */
   readonly totalSize: number;
 }
 

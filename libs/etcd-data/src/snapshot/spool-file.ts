@@ -41,10 +41,10 @@ export class SpoolFile implements AsyncDisposable {
 
   /** Buffers the bytes, without a copy, until the next {@link flush}. */
   write(offset: number, bytes: Uint8Array): void {
-    const last = this.#unwrittenRegions.at(-1);
-    if (last !== undefined && last.offset + last.bytes === offset) {
-      last.chunks.push(bytes);
-      last.bytes += bytes.length;
+    const lastRegion = this.#unwrittenRegions.at(-1);
+    if (lastRegion !== undefined && lastRegion.offset + lastRegion.bytes === offset) {
+      lastRegion.chunks.push(bytes);
+      lastRegion.bytes += bytes.length;
     } else this.#unwrittenRegions.push({ offset, bytes: bytes.length, chunks: [bytes] });
     this.#pendingBytes += bytes.length;
   }

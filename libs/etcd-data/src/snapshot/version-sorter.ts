@@ -24,7 +24,7 @@ interface RunFileRange {
 }
 
 /** A record starts with the main revision (8 bytes) and the sizes of key and value (4 bytes each). */
-const HEADER_BYTES = 16;
+const RECORD_HEADER_BYTES = 16;
 /** The estimated memory overhead of one version object, in addition to the bytes of its key and value. */
 const VERSION_OVERHEAD_BYTES = 250;
 const RUN_BUFFER_BYTES_MAX = 128 * 1024;
@@ -68,18 +68,17 @@ export class VersionSorter implements AsyncDisposable {
 
   /** Yields all versions in order, in batches. No version may be added afterwards. */
   async *sorted(): AsyncGenerator<readonly SortedVersion[]> {
-    // A large store has hundreds of sorted runs. To bound the memory, their read buffers together get the
-    // memory budget of one run.
+    // A large store has hundreds of sorted runs, each with a read buffer. To bound the memory, all these buffers share the budget `runBytesMax`.
     const bytesPerRun = Math.floor(this.options.runBytesMax / this.#runs.length);
-    const readBytes = Math.max(RUN_BUFFER_BYTES_MIN, Math.min(RUN_BUFFER_BYTES_MAX, bytesPerRun));
-    const sources: SortedRun[] = this.#runs.map((run) => new RunReader(this.#file!, run, readBytes));
-    sources.push(new MemoryRun(this.#takeSorted()));
-    for (const source of sources) await source.refill();
+    const readBufferBytes = Math.max(RUN_BUFFER_BYTES_MIN, Math.min(RUN_BUFFER_BYTES_MAX, bytesPerRun));
+    const sortedRuns: SortedRun[] = this.#runs.map((run) => new RunReader(this.#file!, run, readBufferBytes));
+    sortedRuns.push(new MemoryRun(this.#takeSorted()));
+    for (const source of sortedRuns) await source.refill();
     let batch: SortedVersion[] = [];
     let batchBytes = 0;
     for (;;) {
       let runWithSmallestHead: SortedRun | undefined;
-      for (const source of sources)
+      for (const source of sortedRuns)
         if (
           source.head &&
           (runWithSmallestHead?.head === undefined ||
@@ -179,7 +178,7 @@ class RunReader implements SortedRun {
       joined.set(chunk, unread.length);
       this.#buffer = joined;
       this.#bufferOffset = 0;
-      bytesToRead *= 2; // if the loop repeats, the next version is larger than the bytes read so far
+      bytesToRead *= 2; // If the loop repeats, the next record didn't fit into the buffer, so read more.
     }
   }
 }
@@ -189,12 +188,12 @@ function compareVersions(a: SortedVersion, b: SortedVersion): number {
 }
 
 function encodeVersion({ main, key, value }: SortedVersion): Uint8Array {
-  const record = new Uint8Array(HEADER_BYTES + key.length + value.length);
+  const record = new Uint8Array(RECORD_HEADER_BYTES + key.length + value.length);
   writeUint64(record, 0, main);
   writeUint32(record, 8, key.length);
   writeUint32(record, 12, value.length);
-  record.set(key, HEADER_BYTES);
-  record.set(value, HEADER_BYTES + key.length);
+  record.set(key, RECORD_HEADER_BYTES);
+  record.set(value, RECORD_HEADER_BYTES + key.length);
   return record;
 }
 
@@ -202,8 +201,8 @@ function decodeVersion(
   buffer: Uint8Array,
   offset: number,
 ): { readonly version: SortedVersion; readonly bytes: number } | undefined {
-  if (offset + HEADER_BYTES > buffer.length) return undefined;
-  const keyOffset = offset + HEADER_BYTES;
+  if (offset + RECORD_HEADER_BYTES > buffer.length) return undefined;
+  const keyOffset = offset + RECORD_HEADER_BYTES;
   const valueOffset = keyOffset + readUint32(buffer, offset + 8);
   const end = valueOffset + readUint32(buffer, offset + 12);
   if (end > buffer.length) return undefined;

@@ -59,6 +59,7 @@ export interface Http2ConnectionOptions {
 export interface Http2ConnectionDependencies {
   readonly socket: Duplex;
   readonly clock: Clock;
+  /** The pool of reusable write buffers. */
   readonly chunks: ChunkPool;
 }
 
@@ -71,10 +72,10 @@ const GOAWAY_GRACE_MS = 500;
  * such as curl 7.88, lose a response that arrives together with the reset.
  */
 const RESET_DELAY_MS = 50;
-/** How long running requests may continue after `closeSoon`, before the connection is destroyed. */
-const CLOSE_SOON_MS = 2000;
+/** How long running requests may continue after `closeSoon` was called. Then the connection is destroyed. */
+const FORCE_CLOSE_DELAY_MS = 2000;
 const CONTINUE_HEADERS = { ":status": 100 };
-const EMPTY = Buffer.alloc(0);
+const EMPTY_PAYLOAD = Buffer.alloc(0);
 
 /**
  * The server side of one HTTP/2 connection (RFC 9113), without server push and priorities. This class needs
@@ -90,7 +91,8 @@ const EMPTY = Buffer.alloc(0);
 export class Http2Connection extends EventEmitter implements StreamConnection {
   readonly #socket: Duplex;
   readonly #frameWriter: Http2FrameWriter;
-  readonly #decoder = new HeaderDecoder();
+  readonly #headerDecoder = new HeaderDecoder();
+  /** The rate limit for frames that cost the server more than the client, such as RST_STREAM and PING. */
   readonly #costlyFrameLimit: RateLimit;
   readonly #streams = new Map<number, Http2Stream>();
   /**
@@ -98,9 +100,11 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
    */
   readonly #blockedStreams = new Set<Http2Stream>();
   readonly #pingCallbacks: (() => void)[] = [];
-  readonly #reader: FrameReader;
+  readonly #frameReader: FrameReader;
+  /** The streams that the server closed while the client was still sending. Their late frames are ignored. */
   readonly #earlyEndedStreams = new EarlyEndedStreams();
   #lastStreamId = 0;
+  /** The connection's flow-control window: how many more bytes the server may send. */
   #sendWindow = DEFAULT_WINDOW_BYTES;
   /** The initial flow-control windows of a new stream. */
   #initialWindows: StreamWindows;
@@ -119,7 +123,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
    * sending headers.
    */
   #headersTimer: Timer | undefined;
-  /** The number of complete frames at the time when `#headersTimer` was started. */
+  /** The number of complete frames when `#headersTimer` was started. The timer restarts only after another frame is complete. */
   #framesAtTimerStart = 0;
   /** True after the final GOAWAY was sent. New streams are then ignored. */
   #isClosing = false;
@@ -145,7 +149,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
       send: DEFAULT_WINDOW_BYTES,
       receive: Math.max(streamWindowBytes, DEFAULT_WINDOW_BYTES),
     };
-    this.#reader = new FrameReader(this.#createFrameHandler());
+    this.#frameReader = new FrameReader(this.#createFrameHandler());
     const settings = settingsPayload({
       [Setting.MAX_CONCURRENT_STREAMS]: options.streamsMax,
       [Setting.INITIAL_WINDOW_SIZE]: streamWindowBytes,
@@ -215,7 +219,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
       this.goaway(ErrorCode.NO_ERROR);
       this.#endIfIdle();
     };
-    this.#sendGoaway(STREAM_ID_MAX, ErrorCode.NO_ERROR, EMPTY);
+    this.#sendGoaway(STREAM_ID_MAX, ErrorCode.NO_ERROR, EMPTY_PAYLOAD);
     this.#graceTimer = this.dependencies.clock.setTimer(GOAWAY_GRACE_MS, endGracePeriod);
     this.ping(endGracePeriod);
   }
@@ -225,7 +229,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
    *
    * @param code An HTTP/2 error code (RFC 9113, section 7).
    */
-  goaway(code: number, reason: Uint8Array = EMPTY): void {
+  goaway(code: number, reason: Uint8Array = EMPTY_PAYLOAD): void {
     this.#isClosing = true;
     this.#sendGoaway(this.#lastStreamId, code, reason);
   }
@@ -244,14 +248,14 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
 
   // The following methods implement `StreamConnection`. Only this connection's streams call them.
 
-  sendHeaders(stream: Http2Stream, headers: OutgoingHttpHeaders, isEnd: boolean): void {
+  sendHeaders(stream: Http2Stream, headers: OutgoingHttpHeaders, endsStream: boolean): void {
     this.#responseFrameCount += 1;
     let headerBlock = encodeHeaders(headers);
     if (!this.#hasSentHeaders) {
       this.#hasSentHeaders = true;
       headerBlock = Buffer.concat([DISABLE_DYNAMIC_TABLE, headerBlock]);
     }
-    let flags = isEnd ? Flag.END_STREAM : 0;
+    let flags = endsStream ? Flag.END_STREAM : 0;
     let type: number = FrameType.HEADERS;
     let offset = 0;
     for (; headerBlock.length - offset > DEFAULT_FRAME_BYTES_MAX; offset += DEFAULT_FRAME_BYTES_MAX) {
@@ -302,7 +306,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   }
 
   sendEnd(stream: Http2Stream): void {
-    this.#frameWriter.frame(FrameType.DATA, Flag.END_STREAM, stream.id, EMPTY);
+    this.#frameWriter.frame(FrameType.DATA, Flag.END_STREAM, stream.id, EMPTY_PAYLOAD);
   }
 
   finished(stream: Http2Stream): void {
@@ -318,7 +322,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
 
   closeSoon(): void {
     this.close();
-    this.#forceCloseTimer ??= this.dependencies.clock.setTimer(CLOSE_SOON_MS, () => this.destroy());
+    this.#forceCloseTimer ??= this.dependencies.clock.setTimer(FORCE_CLOSE_DELAY_MS, () => this.destroy());
   }
 
   /**
@@ -331,7 +335,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
       if (this.#isClosed) return;
       if (this.#earlyEndedStreams.has(id))
         this.#frameWriter.frame(FrameType.RST_STREAM, 0, id, encodeUint32s(ErrorCode.NO_ERROR));
-      else this.ping(); // curl 7.88 has finished its request by now, but waits for one more frame, so a PING is sent
+      else this.ping(); // Sends a PING because curl 7.88 waits for one more frame, even though it has finished its request.
     });
   }
 
@@ -370,7 +374,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   #handleClose(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#reader.stop();
+    this.#frameReader.stop();
     this.#graceTimer?.cancel();
     this.#forceCloseTimer?.cancel();
     this.#headersTimer?.cancel();
@@ -383,7 +387,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   #read(chunk: Buffer): void {
     this.#lastReceivedAt = this.dependencies.clock.now();
     try {
-      this.#reader.read(chunk);
+      this.#frameReader.read(chunk);
       this.#updateHeadersTimer();
     } catch (error) {
       if (error instanceof ConnectionError) return this.#fail(error);
@@ -403,7 +407,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
    * request's headers or its first SETTINGS frame.
    */
   #updateHeadersTimer(): void {
-    const { isAwaitingHeaders, completedFrameCount } = this.#reader;
+    const { isAwaitingHeaders, completedFrameCount } = this.#frameReader;
     if (
       isAwaitingHeaders &&
       this.#headersTimer !== undefined &&
@@ -456,29 +460,29 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
       throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "answers are not read", "unread-answers");
   }
 
-  #handleHeaders(id: number, block: Buffer, isEnd: boolean): void {
-    const headers = this.#decoder.decode(block);
+  #handleHeaders(id: number, headerBlock: Buffer, endsStream: boolean): void {
+    const headers = this.#headerDecoder.decode(headerBlock);
     if (headers === "undecodable")
       throw new ConnectionError(ErrorCode.COMPRESSION_ERROR, "invalid header block");
     const stream = this.#streams.get(id);
-    if (stream !== undefined) return this.#handleTrailers(stream, headers, isEnd);
+    if (stream !== undefined) return this.#handleTrailers(stream, headers, endsStream);
     if (id % 2 === 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "even stream identifier");
     if (id > this.#lastStreamId) {
-      if (!this.#isClosing) this.#openStream(id, headers, isEnd);
+      if (!this.#isClosing) this.#openStream(id, headers, endsStream);
       return;
     }
     if (!this.#earlyEndedStreams.has(id))
       throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "stream identifier lower than before");
-    if (isEnd) this.#earlyEndedStreams.delete(id);
+    if (endsStream) this.#earlyEndedStreams.delete(id);
   }
 
-  #openStream(id: number, headers: IncomingHttpHeaders | HeaderFault, isEnd: boolean): void {
+  #openStream(id: number, headers: IncomingHttpHeaders | HeaderFault, endsStream: boolean): void {
     this.#throwIfClientDoesNotRead();
     this.#lastStreamId = id;
-    const stream = new Http2Stream(id, this.#initialWindows, isEnd, this);
+    const stream = new Http2Stream(id, this.#initialWindows, endsStream, this);
     if (this.#streams.size >= this.options.streamsMax) return this.#refuseStream(stream);
     this.#streams.set(id, stream);
-    const { roles: fieldFlags } = this.#decoder;
+    const { roles: fieldFlags } = this.#headerDecoder;
     const errorStatus = refusalStatus(headers, fieldFlags);
     if (headers === "too-large") this.emit("limit", "header-bytes" satisfies Http2Limit);
     if (errorStatus === BAD_REQUEST) return this.#refuseMalformed(stream);
@@ -487,10 +491,10 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     if ((fieldFlags & Role.HEAD) !== 0) stream.isHead = true;
     if ((fieldFlags & Role.CONTENT_LENGTH) !== 0) {
       stream.remainingContentLength = Number(headers["content-length"]);
-      if (!matchesContentLength(stream, 0, isEnd)) return this.#refuseMalformed(stream);
+      if (!matchesContentLength(stream, 0, endsStream)) return this.#refuseMalformed(stream);
     }
     this.emit("stream", stream, headers);
-    if (isEnd) stream.receive(EMPTY, true);
+    if (endsStream) stream.receive(EMPTY_PAYLOAD, true);
     else if ((fieldFlags & Role.EXPECT) !== 0) this.#sendContinue(stream, headers);
   }
 
@@ -511,25 +515,25 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   }
 
   /** Trailers of a request are checked and dropped. */
-  #handleTrailers(stream: Http2Stream, headers: IncomingHttpHeaders | HeaderFault, isEnd: boolean): void {
+  #handleTrailers(stream: Http2Stream, headers: IncomingHttpHeaders | HeaderFault, endsStream: boolean): void {
     if (stream.clientHasEnded) return this.#failStream(stream, ErrorCode.STREAM_CLOSED);
-    const isMalformed = typeof headers === "string" || (this.#decoder.roles & PSEUDO_HEADER_MASK) !== 0;
-    if (isMalformed || !isEnd || !matchesContentLength(stream, 0, true)) return this.#refuseMalformed(stream);
-    stream.receive(EMPTY, true);
+    const isMalformed = typeof headers === "string" || (this.#headerDecoder.roles & PSEUDO_HEADER_MASK) !== 0;
+    if (isMalformed || !endsStream || !matchesContentLength(stream, 0, true)) return this.#refuseMalformed(stream);
+    stream.receive(EMPTY_PAYLOAD, true);
   }
 
-  #handleData(id: number, data: Buffer, paddedBytes: number, isEnd: boolean): void {
-    if (data.length === 0 && !isEnd) this.#countCostlyFrame();
+  #handleData(id: number, data: Buffer, paddedBytes: number, endsStream: boolean): void {
+    if (data.length === 0 && !endsStream) this.#countCostlyFrame();
     this.#unreadBytes += paddedBytes;
     if (this.#unreadBytes > this.options.connectionWindowBytes)
       throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, "flow-control window exceeded");
     const stream = this.#streams.get(id);
-    if (stream === undefined) return this.#handleDataOnClosedStream(id, paddedBytes, isEnd);
+    if (stream === undefined) return this.#handleDataOnClosedStream(id, paddedBytes, endsStream);
     stream.receiveWindow -= paddedBytes;
     if (
       stream.clientHasEnded ||
       stream.receiveWindow < 0 ||
-      !matchesContentLength(stream, data.length, isEnd)
+      !matchesContentLength(stream, data.length, endsStream)
     ) {
       this.#replenishWindow(paddedBytes);
       if (stream.clientHasEnded) return this.#failStream(stream, ErrorCode.STREAM_CLOSED);
@@ -537,17 +541,17 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
       return this.#refuseMalformed(stream);
     }
     if (data.length < paddedBytes) this.consumed(stream, paddedBytes - data.length);
-    stream.receive(data, isEnd);
+    stream.receive(data, endsStream);
   }
 
-  #handleDataOnClosedStream(id: number, bytes: number, isEnd: boolean): void {
+  #handleDataOnClosedStream(id: number, bytes: number, endsStream: boolean): void {
     if (this.#isIdleStream(id)) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "DATA on an idle stream");
     this.#replenishWindow(bytes);
     if (id > this.#lastStreamId) return; // the stream began after GOAWAY was sent, so it is ignored
     if (!this.#earlyEndedStreams.has(id)) {
       this.#countCostlyFrame();
       this.#frameWriter.frame(FrameType.RST_STREAM, 0, id, encodeUint32s(ErrorCode.STREAM_CLOSED));
-    } else if (isEnd) this.#earlyEndedStreams.delete(id);
+    } else if (endsStream) this.#earlyEndedStreams.delete(id);
   }
 
   /** Resets a stream because of a stream error (RFC 9113, section 5.4.2). */
@@ -590,7 +594,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.#countCostlyFrame();
     for (let offset = 0; offset < payload.length; offset += 6)
       this.#applySetting(payload.readUInt16BE(offset), payload.readUInt32BE(offset + 2));
-    this.#frameWriter.frame(FrameType.SETTINGS, Flag.ACK, 0, EMPTY);
+    this.#frameWriter.frame(FrameType.SETTINGS, Flag.ACK, 0, EMPTY_PAYLOAD);
     this.#resumeBlockedStreams();
   }
 
@@ -656,8 +660,8 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
  *
  * @returns False if the body is longer than `content-length`, or has ended and is shorter.
  */
-function matchesContentLength(stream: Http2Stream, bytes: number, isEnd: boolean): boolean {
+function matchesContentLength(stream: Http2Stream, bytes: number, endsStream: boolean): boolean {
   if (stream.remainingContentLength === undefined) return true;
   stream.remainingContentLength -= bytes;
-  return isEnd ? stream.remainingContentLength === 0 : stream.remainingContentLength >= 0;
+  return endsStream ? stream.remainingContentLength === 0 : stream.remainingContentLength >= 0;
 }

@@ -15,9 +15,9 @@ import {
  */
 export interface FrameHandler {
   /** @param bytes The length of the payload with its padding, which counts for flow control. */
-  data(streamId: number, data: Buffer, bytes: number, isEnd: boolean): void;
+  data(streamId: number, data: Buffer, bytes: number, endsStream: boolean): void;
   /** @param block The complete header block, even if it was split over several frames. */
-  headers(streamId: number, block: Buffer, isEnd: boolean): void;
+  headers(streamId: number, block: Buffer, endsStream: boolean): void;
   reset(streamId: number, code: number): void;
   settings(payload: Buffer): void;
   ping(payload: Buffer, isAck: boolean): void;
@@ -49,16 +49,14 @@ const FRAME_FORMATS: readonly FrameFormat[] = [
 ];
 const SETTING_BYTES = 6;
 const PRIORITY_BYTES = 5;
-/**
- * The size limit for the encoded headers of one request, over all their frames. Exceeding this limit closes
- * the connection. The limit is above the header decoder's limit, so that most clients with oversized headers
- * get an error response instead.
- */
+/** The size limit for the encoded headers of one request, over all their frames. Exceeding this limit closes the connection. The header decoder has a lower limit, which only causes an error response. So most clients with oversized headers keep their connection. */
 const HEADER_BLOCK_BYTES_MAX = 256 * 1024;
 const EMPTY = Buffer.alloc(0);
 
 interface PartialHeaderBlock {
+  /** The id of the stream that the headers belong to. */
   readonly stream: number;
+  /** True if the HEADERS frame had the flag END_STREAM. */
   readonly isEnd: boolean;
   readonly parts: Buffer[];
   bytes: number;

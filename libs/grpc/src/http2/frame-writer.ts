@@ -54,15 +54,14 @@ export class Http2FrameWriter {
   frame(type: number, flags: number, streamId: number, payload: Uint8Array, onSent?: WriteCallback): void {
     if (!this.#isFlushScheduled) process.nextTick(this.#runScheduledFlush);
     this.#isFlushScheduled = true;
-    // A payload with an `onSent` callback is never copied. The callback may release a larger buffer whose
-    // earlier parts the socket still holds, so the callback must wait for a real socket write.
+    // A payload with an `onSent` callback is never copied. The payload may be the last part of a larger buffer, which the callback releases. The socket may still hold earlier parts of that buffer, so the callback must wait for a real socket write.
     const isCopied = payload.length <= COPIED_BYTES_MAX && onSent === undefined;
-    const chunk = this.#chunkWithSpace(FRAME_HEAD_BYTES + (isCopied ? payload.length : 0));
+    const chunk = this.#writeBufferWithSpace(FRAME_HEAD_BYTES + (isCopied ? payload.length : 0));
     writeFrameHead(chunk, this.#usedBytes, payload.length, type, flags, streamId);
     this.#usedBytes += FRAME_HEAD_BYTES;
     if (!isCopied) {
       this.#cork();
-      this.#writeChunk();
+      this.#flushWriteBuffer();
       this.#write(payload, onSent);
       return;
     }
@@ -71,7 +70,7 @@ export class Http2FrameWriter {
   }
 
   flush(): void {
-    this.#writeChunk();
+    this.#flushWriteBuffer();
     if (!this.#isCorked) return;
     this.#isCorked = false;
     this.socket.uncork();
@@ -92,22 +91,21 @@ export class Http2FrameWriter {
     this.socket.cork();
   }
 
-  #chunkWithSpace(bytes: number): Buffer {
+  #writeBufferWithSpace(bytes: number): Buffer {
     if (this.#usedBytes + bytes > CHUNK_BYTES) {
       this.#cork();
-      this.#writeChunk();
+      this.#flushWriteBuffer();
     }
     return (this.#writeBuffer ??= this.chunks.take());
   }
 
-  #writeChunk(): void {
+  #flushWriteBuffer(): void {
     const chunk = this.#writeBuffer;
     if (chunk === undefined) return;
     const filledPart = chunk.subarray(0, this.#usedBytes);
     this.#writeBuffer = undefined;
     this.#usedBytes = 0;
-    // If the chunk is less than half full and the socket has a backlog, the bytes are copied. Otherwise each
-    // small write to a slow client would hold a whole pooled chunk.
+    // The buffer comes from a pool. If it is less than half full and the socket has a backlog, its bytes are copied and it is released at once. Otherwise each small write to a slow client would hold a whole pooled buffer.
     if (filledPart.length * 2 < CHUNK_BYTES && this.socket.writableLength > 0) {
       this.#write(Buffer.from(filledPart), undefined);
       return this.chunks.release(chunk);

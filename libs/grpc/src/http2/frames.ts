@@ -39,6 +39,7 @@ export const ErrorCode = {
   ENHANCE_YOUR_CALM: 11,
 } as const;
 
+/** The bytes with which a client begins every HTTP/2 connection. */
 export const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
 export const FRAME_HEAD_BYTES = 9;
 /** HTTP/2's default for the maximum payload size of a frame. This server never changes that setting. */

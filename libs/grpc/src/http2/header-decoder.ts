@@ -34,7 +34,7 @@ export class HeaderDecoder {
   readonly #table = new HeaderTable(DYNAMIC_TABLE_BYTES);
   #block: Uint8Array = new Uint8Array(0);
   #offset = 0;
-  /** The {@link Role} bit flags of all header fields in the last decoded block, combined. */
+  /** Bit flags that say which kinds of header fields the last decoded block had, such as `:method` or `content-length`. See {@link Role}. */
   roles = 0;
 
   /**
@@ -46,13 +46,13 @@ export class HeaderDecoder {
     this.#offset = 0;
     const headers = Object.create(null) as Record<string, string>;
     let headerListBytes = 0;
-    let roles = 0;
+    let blockFlags = 0;
     while (this.#offset < block.length) {
       const firstByte = block[this.#offset]!;
       if ((firstByte & 0xe0) === 0x20) {
-        const size = this.#readInteger(5);
+        const newTableBytes = this.#readInteger(5);
         // A dynamic table size update must come before all fields of the block (RFC 7541, section 4.2).
-        if (size === undefined || headerListBytes > 0 || !this.#table.resize(size)) return "undecodable";
+        if (newTableBytes === undefined || headerListBytes > 0 || !this.#table.resize(newTableBytes)) return "undecodable";
         continue;
       }
       const field =
@@ -62,24 +62,24 @@ export class HeaderDecoder {
       if (field === undefined) return "undecodable";
       const { name, value, roles: fieldRoles } = field;
       headerListBytes += name.length + value.length + FIELD_OVERHEAD_BYTES;
-      // Keeps decoding, because later fields may change the dynamic table.
+      // Keep decoding although the headers are too large, because later fields may change the dynamic table.
       if (headerListBytes > HEADER_LIST_BYTES_MAX) continue;
       const previousValue = headers[name];
       headers[name] =
         previousValue === undefined ? value : `${previousValue}${name === "cookie" ? "; " : ", "}${value}`;
       // Pseudo-header fields must come before regular fields, and must not repeat (RFC 9113, section 8.3).
       // `content-length` must not repeat either.
-      const uniqueRoles = fieldRoles & (PSEUDO_HEADER_MASK | Role.CONTENT_LENGTH);
+      const nonRepeatableFlags = fieldRoles & (PSEUDO_HEADER_MASK | Role.CONTENT_LENGTH);
       if (
-        (uniqueRoles & roles) !== 0 ||
-        ((fieldRoles & PSEUDO_HEADER_MASK) !== 0 && (roles & Role.REGULAR) !== 0)
+        (nonRepeatableFlags & blockFlags) !== 0 ||
+        ((fieldRoles & PSEUDO_HEADER_MASK) !== 0 && (blockFlags & Role.REGULAR) !== 0)
       )
-        roles |= Role.MALFORMED;
-      roles |= fieldRoles;
+        blockFlags |= Role.MALFORMED;
+      blockFlags |= fieldRoles;
     }
-    this.roles = roles;
+    this.roles = blockFlags;
     if (headerListBytes > HEADER_LIST_BYTES_MAX) return "too-large";
-    return (roles & Role.MALFORMED) === 0 ? headers : "malformed";
+    return (blockFlags & Role.MALFORMED) === 0 ? headers : "malformed";
   }
 
   #readIndexedField(): HeaderField | undefined {
@@ -132,8 +132,8 @@ export class HeaderDecoder {
 
 /** The status of a malformed request. */
 export const BAD_REQUEST = 400;
-const HEADERS_TOO_LARGE = 431;
-const NOT_IMPLEMENTED = 501;
+const STATUS_HEADERS_TOO_LARGE = 431;
+const STATUS_NOT_IMPLEMENTED = 501;
 
 /**
  * Returns the HTTP error status for a request that must be refused before the application sees it, or
@@ -142,11 +142,11 @@ const NOT_IMPLEMENTED = 501;
  * @param roles The combined `Role` bit flags of the request's header fields.
  */
 export function refusalStatus(headers: object | HeaderFault, roles: number): number | undefined {
-  if (headers === "too-large") return HEADERS_TOO_LARGE;
+  if (headers === "too-large") return STATUS_HEADERS_TOO_LARGE;
   if (typeof headers === "string") return BAD_REQUEST;
   // Checks that the request has the required pseudo-header fields (RFC 9113, sections 8.3.1 and 8.5).
   if ((roles & Role.CONNECT) !== 0)
-    return (roles & PSEUDO_HEADER_MASK) === (Role.METHOD | Role.AUTHORITY) ? NOT_IMPLEMENTED : BAD_REQUEST;
+    return (roles & PSEUDO_HEADER_MASK) === (Role.METHOD | Role.AUTHORITY) ? STATUS_NOT_IMPLEMENTED : BAD_REQUEST;
   const requiredFields = PSEUDO_HEADER_MASK & ~Role.AUTHORITY;
   return (roles & requiredFields) === requiredFields ? undefined : BAD_REQUEST;
 }

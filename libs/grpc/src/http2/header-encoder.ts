@@ -1,10 +1,11 @@
 import type { OutgoingHttpHeaders } from "node:http2";
 import { CONNECTION_FIELDS } from "./header-field";
 
+/** The one-byte HPACK encoding of `:status: 200`, as an index into the static table. */
 const STATUS_200 = 0x88;
 /** The first byte of an HPACK "literal header field without indexing" with a literal name. */
 const LITERAL_FIELD = 0;
-const LENGTH_MASK = 0x7f;
+const STRING_LENGTH_PREFIX_MAX = 0x7f;
 
 /**
  * An HPACK instruction that sets the dynamic table's size to 0. The server sends it once, before the first
@@ -59,10 +60,10 @@ function pushField(bytes: number[], name: string, value: string): void {
 
 function pushString(bytes: number[], text: string): void {
   let length = text.length;
-  if (length < LENGTH_MASK) bytes.push(length);
+  if (length < STRING_LENGTH_PREFIX_MAX) bytes.push(length);
   else {
-    bytes.push(LENGTH_MASK);
-    for (length -= LENGTH_MASK; length >= 0x80; length = Math.floor(length / 0x80))
+    bytes.push(STRING_LENGTH_PREFIX_MAX);
+    for (length -= STRING_LENGTH_PREFIX_MAX; length >= 0x80; length = Math.floor(length / 0x80))
       bytes.push((length & 0x7f) | 0x80);
     bytes.push(length);
   }

@@ -11,6 +11,7 @@ export const Role = {
   HEAD: 16,
   /** The method is CONNECT. */
   CONNECT: 32,
+  /** The field is an ordinary header, not a pseudo-header. */
   REGULAR: 64,
   CONTENT_LENGTH: 128,
   EXPECT: 256,

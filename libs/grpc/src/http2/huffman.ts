@@ -29,13 +29,13 @@ const SYMBOLS = CODE_LENGTHS.map((_length, byte) => byte).sort(
 const FIRST_CODE_BY_LENGTH: number[] = [];
 const FIRST_SYMBOL_BY_LENGTH: number[] = [];
 const CODE_COUNT_BY_LENGTH: number[] = [];
-for (let length = 1, code = 0, symbol = 0; length <= CODE_LENGTH_MAX; length += 1) {
-  const count = CODE_LENGTHS.filter((bits) => bits === length).length;
+for (let length = 1, code = 0, symbolIndex = 0; length <= CODE_LENGTH_MAX; length += 1) {
+  const codeCount = CODE_LENGTHS.filter((bits) => bits === length).length;
   FIRST_CODE_BY_LENGTH[length] = code;
-  FIRST_SYMBOL_BY_LENGTH[length] = symbol;
-  CODE_COUNT_BY_LENGTH[length] = count;
-  symbol += count;
-  code = (code + count) * 2;
+  FIRST_SYMBOL_BY_LENGTH[length] = symbolIndex;
+  CODE_COUNT_BY_LENGTH[length] = codeCount;
+  symbolIndex += codeCount;
+  code = (code + codeCount) * 2;
 }
 
 /**
@@ -46,21 +46,21 @@ for (let length = 1, code = 0, symbol = 0; length <= CODE_LENGTH_MAX; length += 
 export function decodeHuffman(bytes: Uint8Array, from: number, to: number): string | undefined {
   const decoded: number[] = [];
   let code = 0;
-  let length = 0;
+  let codeBits = 0;
   for (let index = from; index < to; index += 1) {
     const byte = bytes[index]!;
     for (let bit = 7; bit >= 0; bit -= 1) {
       code = code * 2 + ((byte >> bit) & 1);
-      length += 1;
-      if (length < CODE_LENGTH_MIN) continue;
-      if (length > CODE_LENGTH_MAX) return undefined;
-      const offset = code - FIRST_CODE_BY_LENGTH[length]!;
-      if (offset >= CODE_COUNT_BY_LENGTH[length]!) continue;
-      decoded.push(SYMBOLS[FIRST_SYMBOL_BY_LENGTH[length]! + offset]!);
+      codeBits += 1;
+      if (codeBits < CODE_LENGTH_MIN) continue;
+      if (codeBits > CODE_LENGTH_MAX) return undefined;
+      const indexAmongSameLength = code - FIRST_CODE_BY_LENGTH[codeBits]!;
+      if (indexAmongSameLength >= CODE_COUNT_BY_LENGTH[codeBits]!) continue;
+      decoded.push(SYMBOLS[FIRST_SYMBOL_BY_LENGTH[codeBits]! + indexAmongSameLength]!);
       code = 0;
-      length = 0;
+      codeBits = 0;
     }
   }
-  const isValidPadding = length <= PADDING_BITS_MAX && code === 2 ** length - 1;
+  const isValidPadding = codeBits <= PADDING_BITS_MAX && code === 2 ** codeBits - 1;
   return isValidPadding ? Buffer.from(decoded).toString("latin1") : undefined;
 }

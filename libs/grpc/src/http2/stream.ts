@@ -5,7 +5,7 @@ import type { WriteCallback } from "./frame-writer";
 
 /** The methods of an HTTP/2 connection that its streams call. */
 export interface StreamConnection {
-  sendHeaders(stream: Http2Stream, headers: OutgoingHttpHeaders, isEnd: boolean): void;
+  sendHeaders(stream: Http2Stream, headers: OutgoingHttpHeaders, endsStream: boolean): void;
   /** Sends queued data as far as the flow-control windows allow. */
   pump(stream: Http2Stream): void;
   /**
@@ -72,11 +72,13 @@ export class Http2Stream extends EventEmitter {
   #sentBytesOfFirstItem = 0;
   #queuedBytes = 0;
   #needsDrain = false;
-  #hasEmittedTrailers = false;
+  #hasEmittedWantTrailers = false;
+  /** True after `end` was called. Queued data may still be unsent. */
   #isEnding = false;
   readonly #undeliveredChunks: Buffer[] = [];
   #isPaused = false;
   #clientHasEnded: boolean;
+  /** True if the client has ended its request, but the "end" event hasn't been emitted yet. */
   #hasUndeliveredEnd = false;
 
   constructor(
@@ -150,11 +152,7 @@ export class Http2Stream extends EventEmitter {
     return this.#isPaused;
   }
 
-  /**
-   * Makes the stream emit an empty "data" event first when it resumes. A reader that paused with unprocessed
-   * messages can then process those messages before it gets new frames. The new frames stay unread in this
-   * stream meanwhile, so the client's flow-control window isn't replenished.
-   */
+  /** Makes the stream emit an empty "data" event when it resumes, before any real data. This helps a reader that paused with unprocessed messages: the event lets it process them first. The new frames stay unread in this stream meanwhile, so the client's flow-control window isn't replenished. */
   emitEmptyDataOnResume(): void {
     this.#undeliveredChunks.unshift(Buffer.alloc(0));
   }
@@ -243,21 +241,20 @@ export class Http2Stream extends EventEmitter {
       this.#needsDrain = false;
       process.nextTick(() => this.emit("drain"));
     }
-    if (!this.#isEnding || this.closed || this.#hasEmittedTrailers) return;
-    this.#hasEmittedTrailers = true;
+    if (!this.#isEnding || this.closed || this.#hasEmittedWantTrailers) return;
+    this.#hasEmittedWantTrailers = true;
     if (this.emit("wantTrailers")) return;
     this.connection.sendEnd(this);
     this.#finish();
   }
 
-  receive(payload: Buffer, isEnd: boolean): void {
-    if (isEnd) {
+  receive(payload: Buffer, endsStream: boolean): void {
+    if (endsStream) {
       this.#clientHasEnded = true;
       this.#hasUndeliveredEnd = true;
     }
     if (payload.length > 0) this.#undeliveredChunks.push(payload);
-    // Merges small chunks while paused, except into the empty chunk that `emitEmptyDataOnResume` queued,
-    // which must stay empty.
+    // While the stream is paused, merge small chunks to save memory. Don't merge into an empty chunk: `emitEmptyDataOnResume` queued it, and it must stay empty.
     if (this.#isPaused && this.#undeliveredChunks.at(-2)?.length !== 0)
       compactLastChunk(this.#undeliveredChunks);
     this.#emitReceivedData();

@@ -41,10 +41,10 @@ export class ShutdownState {
 /**
  * Creates a check that fails while the process has no broker connection.
  *
- * @param status Returns the status of the transport.
+ * @param transportStatus Returns the status of the transport.
  */
-export function brokerCheck(status: () => string): HealthCheck {
+export function brokerCheck(transportStatus: () => string): HealthCheck {
   return synchronousCheck("broker_connection", () =>
-    status() === "connected" ? undefined : "no connection to a broker",
+    transportStatus() === "connected" ? undefined : "no connection to a broker",
   );
 }

@@ -95,18 +95,18 @@ function withMetrics(probe: Probe, check: HealthCheck, registry: MetricRegistry)
     });
   const successCounter = createCounter("success");
   const errorCounter = createCounter("error");
-  let lastResult: number | undefined;
+  let lastGaugeValue: number | undefined;
   registry.observe(
     "gauge",
     "etcd_server_healthcheck",
     "1 if the check succeeded the last time, else 0.",
-    () => (lastResult === undefined ? undefined : [{ labels, value: lastResult }]),
+    () => (lastGaugeValue === undefined ? undefined : [{ labels, value: lastGaugeValue }]),
   );
   return {
     name,
     run: (done) =>
       check.run((fault) => {
-        lastResult = fault === undefined ? 1 : 0;
+        lastGaugeValue = fault === undefined ? 1 : 0;
         (fault === undefined ? successCounter : errorCounter).value += 1;
         done(fault);
       }),

@@ -45,7 +45,7 @@ export interface ProbeServerDependencies {
 }
 
 /** The timeouts for this server's clients, which are health probes and Prometheus. */
-const TIMEOUTS = { headersMs: 10_000, requestMs: 10_000, keepAliveMs: 5000 };
+const HTTP_TIMEOUTS = { headersMs: 10_000, requestMs: 10_000, keepAliveMs: 5000 };
 const CONNECTIONS_MAX = 256;
 
 /**
@@ -64,7 +64,7 @@ export class ProbeServer implements AsyncDisposable {
     tls: TlsOptions | undefined,
     logger: TlsDependencies["logger"],
   ) {
-    this.#httpServer = createHttp1Server(TIMEOUTS, (request, response) =>
+    this.#httpServer = createHttp1Server(HTTP_TIMEOUTS, (request, response) =>
       handler(request, response, "encrypted" in request.socket),
     );
     // This HTTP server never listens itself: separate listeners pass their sockets to it. Node tracks a

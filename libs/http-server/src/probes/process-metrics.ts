@@ -41,12 +41,12 @@ export function registerProcessMetrics(
     () =>
       listCredentialExpiries().map(({ source, renewBy }) => ({ labels: { source }, value: renewBy / 1000 })),
   );
-  const startSeconds = Date.now() / 1000 - process.uptime();
+  const processStartUnixSeconds = Date.now() / 1000 - process.uptime();
   registry.observe(
     "gauge",
     "process_start_time_seconds",
     "When the process started, in seconds since 1970.",
-    () => startSeconds,
+    () => processStartUnixSeconds,
   );
   registry.observe("gauge", "process_open_fds", "Open file descriptors.", openFileCount);
   registry.observe(
