@@ -25,7 +25,7 @@ export function tuneAllocator({
   arenas,
 }: Pick<MemoryBudget, "mmapThresholdBytes" | "arenas">): NativeAllocator {
   try {
-    // eslint-disable-next-line @typescript-eslint/no-require-imports -- the threads must not start before, and `import()` is asynchronous
+    // eslint-disable-next-line @typescript-eslint/no-require-imports -- `import()` is asynchronous, and the tuning must be done before any thread starts
     const libc = (require("koffi") as typeof koffi).load(null);
     const mallocTrim = libc.func("int malloc_trim(size_t)");
     const mallopt = libc.func("int mallopt(int, int)");

@@ -4,10 +4,7 @@ import type { Logger } from "@quorate/telemetry";
 /** The names of a client and of its connection, to which memory is charged. */
 type MemoryOwner = readonly [string, string];
 
-/**
- * The last `fraction` of the memory limit is reserved for connections that each use at most `ownFractionMax`
- * of the limit. So a client that opens very many watchers can't lock out small clients.
- */
+/** A part of the memory limit is reserved for small clients, so that a client with very many watchers can't lock them out. `fraction` is the size of that part. A connection is small if it uses at most `ownFractionMax` of the limit. */
 const SMALL_CLIENT_RESERVE = { fraction: 1 / 8, ownFractionMax: 1 / 64 };
 
 export interface ClientMemoryOptions {
@@ -24,8 +21,10 @@ export interface ClientMemoryOptions {
 export class ClientMemory {
   readonly #bytesByOwner = new Map<string, number>();
   #totalBytes = 0;
+  /** The memory reserved for watchers that the gateway has accepted, but that the fan-out hasn't counted yet. */
   #pendingWatcherBytes = 0;
-  #hasWarned = false;
+  #hasWarnedNearlyFull = false;
+  /** The client connection that was looked up last, with its key in `#bytesByOwner` as `name`. */
   #cachedOwnerKey: { readonly owner: MemoryOwner; readonly name: string } | undefined;
 
   constructor(
@@ -44,11 +43,11 @@ export class ClientMemory {
   findRefusal(owner: MemoryOwner, bytes: number): string | undefined {
     const { bytesMax } = this.options;
     const ownerBytes = (this.#bytesByOwner.get(this.#keyOf(owner)) ?? 0) + bytes;
-    const reservedBytes =
+    const bytesReservedForOthers =
       ownerBytes > SMALL_CLIENT_RESERVE.ownFractionMax * bytesMax
         ? SMALL_CLIENT_RESERVE.fraction * bytesMax + this.#pendingWatcherBytes
         : 0;
-    if (this.#totalBytes + bytes <= bytesMax - reservedBytes) return undefined;
+    if (this.#totalBytes + bytes <= bytesMax - bytesReservedForOthers) return undefined;
     return `quorate: too many watchers and streams: they may take ${formatMebibytes(bytesMax)} of this server's memory. Close some, or give the server more memory`;
   }
 
@@ -89,9 +88,9 @@ export class ClientMemory {
 
   #warnIfNearlyFull(): void {
     const { advisedBytes } = this.options;
-    if (this.#totalBytes < advisedBytes / 2) this.#hasWarned = false;
-    if (this.#hasWarned || this.#totalBytes <= advisedBytes * (1 - 2 * SMALL_CLIENT_RESERVE.fraction)) return;
-    this.#hasWarned = true;
+    if (this.#totalBytes < advisedBytes / 2) this.#hasWarnedNearlyFull = false;
+    if (this.#hasWarnedNearlyFull || this.#totalBytes <= advisedBytes * (1 - 2 * SMALL_CLIENT_RESERVE.fraction)) return;
+    this.#hasWarnedNearlyFull = true;
     this.logger?.warn(
       `watchers and streams take ${formatMebibytes(this.#totalBytes)} of the ${formatMebibytes(advisedBytes)} that the memory limit has for them`,
       { remedy: "raise the limit, or spread the clients over more servers" },

@@ -1,7 +1,7 @@
 import { setAlignedTimer, type Clock } from "@quorate/base";
 
 export interface GcSchedulerOptions {
-  /** How much garbage a thread may hold when memory is scarce. See `MemoryBudget`. */
+  /** How many bytes of garbage a thread may hold when memory is scarce. */
   readonly garbageBytes: number;
   /**
    * How long a thread must be idle before its heap is shrunk. See `MemoryBudget`. Default: {@link IDLE_MS}.
@@ -11,7 +11,9 @@ export interface GcSchedulerOptions {
 
 /** The memory that a thread uses, garbage included. */
 export interface HeapUsage {
+  /** The bytes of JavaScript objects on V8's heap. */
   readonly objectBytes: number;
+  /** The bytes of buffers, which lie outside V8's heap. */
   readonly bufferBytes: number;
 }
 
@@ -26,7 +28,9 @@ export type GcKind = "young" | "all" | "shrink";
 
 export interface GcSchedulerDependencies {
   readonly clock: Clock;
+  /** Returns the thread's current memory usage. */
   readonly measure: () => HeapUsage;
+  /** Forces a garbage collection. */
   readonly collect: (gcKind: GcKind) => void;
   /**
    * Returns whether a full garbage collection has run since the last call, including one that V8 started
@@ -85,10 +89,12 @@ export class GcScheduler {
    */
   #lowestBytesSinceYoungGc: number;
   #lowestBytesSinceFullGc: number;
+  /** The earliest time for the next forced full collection. It limits the share of time spent in such collections. */
   #nextFullGcAt = -Infinity;
   #lastRoutineGcAt: number;
   #idleSince: number;
   #lastBusyAt: number;
+  /** The bytes that the thread has allocated since `#idleSince`. */
   #recentlyAllocatedBytes = 0;
   /** What the thread has allocated in busy times since the heap was last shrunk. */
   #allocatedBytesSinceShrink = 0;
@@ -97,10 +103,10 @@ export class GcScheduler {
     private readonly options: GcSchedulerOptions,
     private readonly dependencies: GcSchedulerDependencies,
   ) {
-    const bytes = totalBytes(dependencies.measure());
-    this.#usedBytes = bytes;
-    this.#lowestBytesSinceYoungGc = bytes;
-    this.#lowestBytesSinceFullGc = bytes;
+    const initialBytes = totalBytes(dependencies.measure());
+    this.#usedBytes = initialBytes;
+    this.#lowestBytesSinceYoungGc = initialBytes;
+    this.#lowestBytesSinceFullGc = initialBytes;
     const now = dependencies.clock.now();
     this.#lastRoutineGcAt = now;
     this.#idleSince = now;
@@ -135,23 +141,23 @@ export class GcScheduler {
     this.#adjustCheckInterval(Math.abs(growthBytes));
     const isHeapSmall = usage.objectBytes <= SHRINKABLE_BYTES_MAX;
     const shouldShrink = this.#isIdleAfterWork(growthBytes) && isHeapSmall;
-    const isRoutineGcDue = this.#hasOldGarbage() && isHeapSmall;
+    const isRoutineGcDue = this.#isRoutineGcDue() && isHeapSmall;
     if (isRoutineGcDue) this.#lastRoutineGcAt = this.dependencies.clock.now();
     if (shouldShrink) this.#collect("shrink");
     else if (isRoutineGcDue && !this.dependencies.hasFullGcRun()) this.#collect("all");
-    else this.#collectGarbage();
+    else this.#collectIfOverBudget();
     this.dependencies.onChecked?.();
   }
 
-  #adjustCheckInterval(changedBytes: number): void {
+  #adjustCheckInterval(usageChangeBytes: number): void {
     const { garbageBytes } = this.options;
     const safeIntervalMs = Math.min(
       CHECK_INTERVAL_MS.max,
       Math.max(CHECK_INTERVAL_MS.usual, this.#toleratedGarbageBytes() / GROWTH_BYTES_PER_MS_MAX),
     );
-    if (changedBytes > garbageBytes / 8)
+    if (usageChangeBytes > garbageBytes / 8)
       this.#checkIntervalMs = Math.max(CHECK_INTERVAL_MS.min, this.#checkIntervalMs / 4);
-    else if (changedBytes < garbageBytes / 32) this.#checkIntervalMs *= 2;
+    else if (usageChangeBytes < garbageBytes / 32) this.#checkIntervalMs *= 2;
     this.#checkIntervalMs = Math.min(this.#checkIntervalMs, safeIntervalMs);
   }
 
@@ -164,14 +170,14 @@ export class GcScheduler {
     return Math.max(this.options.garbageBytes, this.dependencies.headroomBytes() / 3);
   }
 
-  #hasOldGarbage(): boolean {
+  #isRoutineGcDue(): boolean {
     return (
       this.#usedBytes - this.#lowestBytesSinceFullGc > IDLE_ALLOCATION_BYTES_MAX &&
       this.dependencies.clock.now() - this.#lastRoutineGcAt >= ROUTINE_GC_INTERVAL_MS
     );
   }
 
-  #collectGarbage(): void {
+  #collectIfOverBudget(): void {
     const { clock, headroomBytes } = this.dependencies;
     const toleratedBytes = this.#toleratedGarbageBytes();
     // V8 may have collected garbage on its own.
@@ -192,7 +198,7 @@ export class GcScheduler {
     if (gcKind === "young") return;
     this.#lowestBytesSinceFullGc = this.#usedBytes;
     this.#lastRoutineGcAt = startedAt;
-    this.dependencies.hasFullGcRun(); // the next call must not report this collection
+    this.dependencies.hasFullGcRun(); // resets the probe, so that its next call doesn't report this forced collection
     if (gcKind === "shrink") this.#allocatedBytesSinceShrink = 0;
     this.#nextFullGcAt = startedAt + (clock.now() - startedAt) / FULL_GC_TIME_FRACTION_MAX;
   }

@@ -7,7 +7,7 @@ export const HEADERS_TIMEOUT_MS = 10_000;
 export interface IncompleteRequestsOptions {
   /** The limit on the total size of all incomplete requests. */
   readonly bytesMax: number;
-  /** How long a request may take for each {@link PROGRESS_BYTES}, in milliseconds. */
+  /** The time within which a request must grow by {@link PROGRESS_BYTES}, in milliseconds. Otherwise it is refused. */
   readonly timeoutMs: number;
   /** The memory pressure monitor, which is notified of the request bytes that arrive. */
   readonly memory?: MemoryPressure;
@@ -17,7 +17,7 @@ export interface IncompleteRequestsOptions {
 export interface IncompleteRequest {
   /** The client's host. The value must not change while the request is tracked. */
   readonly host?: string | undefined;
-  /** Refuses the request. It must not be tracked again afterwards. */
+  /** Refuses the request, because it arrives too slowly ("too-late") or the memory limit is exceeded ("too-many"). The request must not be tracked again afterwards. */
   giveUp(reason: "too-late" | "too-many"): void;
 }
 
@@ -36,9 +36,11 @@ const AHEAD_OF_AVERAGE_FACTOR = 1.25;
 const RECENT_PROGRESS_MS = 1000;
 
 interface RequestProgress {
+  /** How many bytes of the request have arrived so far. */
   readonly bytes: number;
   /** When the request last grew by {@link PROGRESS_BYTES}. */
   readonly progressedAt: Instant;
+  /** The value that `bytes` had at the time `progressedAt`. */
   readonly bytesAtProgress: number;
 }
 
@@ -51,6 +53,7 @@ export const INCOMPLETE_REQUEST_DEFAULTS: IncompleteRequestsOptions = {
 interface HostRequests {
   /** The requests, ordered by the time of their last progress, oldest first. */
   readonly requests: Map<IncompleteRequest, RequestProgress>;
+  /** The bytes that have arrived for all these requests together. */
   bytes: number;
 }
 
@@ -63,9 +66,9 @@ export class IncompleteRequests {
   readonly #hosts = new Map<string | undefined, HostRequests>();
   /** The requests of all hosts, ordered by the time of their last progress. */
   readonly #requests = new Map<IncompleteRequest, RequestProgress>();
-  #bytes = 0;
+  #totalReceivedBytes = 0;
   #bytesMax: number;
-  #timer: Timer | undefined;
+  #slowRequestTimer: Timer | undefined;
 
   constructor(
     private readonly options: IncompleteRequestsOptions,
@@ -90,37 +93,37 @@ export class IncompleteRequests {
       requests: new Map(),
       bytes: 0,
     }));
-    const previous = this.#requests.get(request);
-    const addedBytes = bytes - (previous?.bytes ?? 0);
-    this.#bytes += addedBytes;
+    const previousProgress = this.#requests.get(request);
+    const addedBytes = bytes - (previousProgress?.bytes ?? 0);
+    this.#totalReceivedBytes += addedBytes;
     hostRequests.bytes += addedBytes;
     const isBelowMinimumProgress =
-      previous !== undefined && bytes - previous.bytesAtProgress < PROGRESS_BYTES;
+      previousProgress !== undefined && bytes - previousProgress.bytesAtProgress < PROGRESS_BYTES;
     const progress = isBelowMinimumProgress
-      ? { ...previous, bytes }
+      ? { ...previousProgress, bytes }
       : { bytes, progressedAt: this.clock.now(), bytesAtProgress: bytes };
     for (const requests of [this.#requests, hostRequests.requests]) {
       if (!isBelowMinimumProgress) requests.delete(request);
       requests.set(request, progress);
     }
     this.options.memory?.recordAllocation(addedBytes);
-    while (this.#bytes > this.#bytesMax) this.#refuseRequest(this.#pickVictim(), "too-many");
-    this.#timer ??= this.#startTimer();
+    while (this.#totalReceivedBytes > this.#bytesMax) this.#refuseRequest(this.#pickVictim(), "too-many");
+    this.#slowRequestTimer ??= this.#startTimer();
   }
 
   /** Stops tracking a request, because it is complete or its client has disconnected. Idempotent. */
   release(request: IncompleteRequest): void {
     const progress = this.#requests.get(request);
     if (progress === undefined) return;
-    const host = this.#hosts.get(request.host)!;
+    const hostRequests = this.#hosts.get(request.host)!;
     this.#requests.delete(request);
-    host.requests.delete(request);
-    this.#bytes -= progress.bytes;
-    host.bytes -= progress.bytes;
-    if (host.requests.size === 0) this.#hosts.delete(request.host);
+    hostRequests.requests.delete(request);
+    this.#totalReceivedBytes -= progress.bytes;
+    hostRequests.bytes -= progress.bytes;
+    if (hostRequests.requests.size === 0) this.#hosts.delete(request.host);
     if (this.#requests.size > 0) return;
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#slowRequestTimer?.cancel();
+    this.#slowRequestTimer = undefined;
   }
 
   /**
@@ -128,15 +131,15 @@ export class IncompleteRequests {
    * average and still growing are spared. Otherwise no request could finish during a flood of requests.
    */
   #pickVictim(): IncompleteRequest {
-    const host = [...this.#hosts.values()].reduce((largest, other) =>
+    const largestHost = [...this.#hosts.values()].reduce((largest, other) =>
       other.bytes > largest.bytes ? other : largest,
     );
     const aheadThresholdBytes = Math.max(
       PROGRESS_BYTES,
-      (AHEAD_OF_AVERAGE_FACTOR * host.bytes) / host.requests.size,
+      (AHEAD_OF_AVERAGE_FACTOR * largestHost.bytes) / largestHost.requests.size,
     );
     const now = this.clock.now();
-    for (const [request, { bytes, progressedAt }] of host.requests)
+    for (const [request, { bytes, progressedAt }] of largestHost.requests)
       if (bytes <= aheadThresholdBytes || now - progressedAt > RECENT_PROGRESS_MS) return request;
     throw new RangeError("Not all requests can be above their average");
   }
@@ -159,7 +162,7 @@ export class IncompleteRequests {
           this.clock.now() - oldestEntry[1].progressedAt >= this.options.timeoutMs
         )
           this.#refuseRequest(oldestEntry[0], "too-late");
-        this.#timer = this.#startTimer();
+        this.#slowRequestTimer = this.#startTimer();
       },
     );
   }

@@ -18,11 +18,13 @@ export interface LargeRequest {
   readonly isIncomplete: boolean;
   /** Lets the client send the remaining bytes of the request. */
   admit(bytes: number): void;
+  /** Refuses the request, because it has waited too long for admission. */
   giveUp(reason: "too-many"): void;
 }
 
 interface AdmittedRequest {
   readonly bytes: number;
+  /** When the request was admitted. */
   readonly since: Instant;
 }
 
@@ -31,7 +33,7 @@ interface AdmittedRequest {
  * queue to hold them all.
  */
 const ADMITTED_BYTES_MAX_UNDER_PRESSURE = 3 * 1024 * 1024;
-const CHECK_INTERVAL_MS = 500;
+const TIMEOUT_CHECK_INTERVAL_MS = 500;
 /**
  * An admitted request that hasn't fully arrived after this time stops counting against the limit on admitted
  * bytes, so that a slow client doesn't block other clients. The request isn't refused, and may still
@@ -50,13 +52,14 @@ export const RETRY_AFTER_MS = 1000;
  */
 export class LargeRequests {
   readonly #queue = new FairQueue<LargeRequest>();
+  /** The requests that wait for admission. Each has its place in the queue (`ticket`) and the time at which it began to wait. */
   readonly #waiting = new Map<
     LargeRequest,
     { readonly ticket: Ticket<LargeRequest>; readonly since: Instant }
   >();
   readonly #admitted = new Map<LargeRequest, AdmittedRequest>();
   #admittedBytes = 0;
-  #timer: Timer | undefined;
+  #timeoutCheckTimer: Timer | undefined;
 
   /** @param bytesMax The limit on the total size of the admitted requests. A single request may exceed it. */
   constructor(
@@ -90,7 +93,7 @@ export class LargeRequests {
       request.admit(bytes);
     }
     if (this.#waiting.size > 0)
-      this.#timer ??= this.clock.setTimer(CHECK_INTERVAL_MS, () => this.#checkTimeouts());
+      this.#timeoutCheckTimer ??= this.clock.setTimer(TIMEOUT_CHECK_INTERVAL_MS, () => this.#checkTimeouts());
   }
 
   #dequeue(request: LargeRequest): void {
@@ -100,7 +103,7 @@ export class LargeRequests {
   }
 
   #checkTimeouts(): void {
-    this.#timer = undefined;
+    this.#timeoutCheckTimer = undefined;
     const now = this.clock.now();
     for (const [request, { since }] of this.#admitted)
       if (request.isIncomplete && now - since >= ARRIVAL_TIMEOUT_MS) this.release(request);

@@ -9,10 +9,7 @@ const MIB = 1024 * KIB;
  */
 const BASELINE_BYTES = 176 * MIB;
 
-/**
- * The minimum memory size from which the budgets are computed. A container with less memory than the minimum
- * memory limit gets smaller budgets, but never smaller than the budgets for this size.
- */
+/** The budgets are computed as if the process had at least this much memory, even in a container that has less. */
 const BUDGET_BASIS_BYTES_MIN = 256 * MIB;
 
 /** The peak memory usage of one lease. The peak occurs while a new leader loads the leases. */
@@ -26,7 +23,7 @@ export interface CacheBudget {
   /** The cache may hold this much even under memory pressure. */
   readonly bytesMin: number;
   readonly bytesMax: number;
-  /** The cache grows only while the process has this much headroom before memory pressure. */
+  /** The cache grows only while the process can allocate at least this many more bytes before memory pressure begins. */
   readonly freeBytes: number;
 }
 
@@ -44,10 +41,13 @@ export interface MemoryBudget {
    */
   readonly criticalBytes: number;
 
+  /** The RocksDB memtables of the state database, which has the key-values. */
   readonly stateMemtableBytes: number;
-  /** RocksDB's cache for data, indexes and filters of the state. */
+  /** RocksDB's cache for data, indexes and filters of the state database. */
   readonly blockCacheBytes: number;
+  /** The RocksDB memtables of the Raft log's database. */
   readonly logMemtableBytes: number;
+  /** RocksDB's block cache for the Raft log's database. */
   readonly logCacheBytes: number;
   /**
    * The cache of the newest Raft entries. It exceeds `inflightBytes`, so that the next entries for a slow
@@ -60,6 +60,7 @@ export interface MemoryBudget {
   /** The window of the newest events, from which lagging watchers catch up. */
   readonly eventWindowBytes: number;
 
+  /** The maximum size of the uncommitted Raft entries at a leader. */
   readonly uncommittedBytes: number;
   /** The maximum size of the Raft entries in flight to one follower. */
   readonly inflightBytes: number;
@@ -72,6 +73,7 @@ export interface MemoryBudget {
    * requests wait. `undefined` means no limit, which saves a round trip.
    */
   readonly largeRequestBytes: number | undefined;
+  /** The maximum total size of the large responses that are in memory at the same time. */
   readonly largeResponseBytes: number;
   /**
    * How many bytes of changes the applier collects before it writes them. A log entry with more changes is
@@ -90,10 +92,7 @@ export interface MemoryBudget {
   readonly wholeResponseBytes: number;
   /** The maximum size of the events that are buffered for the client of one watch stream. */
   readonly watchStreamBytes: number;
-  /**
-   * The event buffers of all watch streams together. A new stream gets this, divided by the number of
-   * streams.
-   */
+  /** The total size of the event buffers of all watch streams. The buffer of a new stream gets this size divided by the number of streams. */
   readonly watchWindowsBytes: number;
   /** The buffered chunks of all running snapshot transfers and backups together. */
   readonly transferBytes: number;
@@ -102,6 +101,7 @@ export interface MemoryBudget {
    * converts one snapshot at a time.
    */
   readonly sortBytes: number;
+  /** The maximum number of client connections. */
   readonly connections: number;
   /** The memory for clients' watchers and open gRPC streams. See `ClientMemory`. */
   readonly clientBytes: number;
@@ -112,10 +112,7 @@ export interface MemoryBudget {
   readonly youngBytes: number;
   /** How much garbage one thread may hold under memory pressure, buffers included. */
   readonly garbageBytes: number;
-  /**
-   * An idle thread shrinks its heap after this long. V8 then drops its optimized code too, which slows the
-   * next burst by a tenth.
-   */
+  /** An idle thread shrinks its heap after this long. V8 then drops its optimized code too, which slows the next burst of requests by about 10%. */
   readonly shrinkAfterMs: number;
   /**
    * The mmap threshold of `malloc`: a freed block of this size returns to the system at once. Smaller ones
@@ -143,7 +140,7 @@ export interface MemoryBudget {
 /**
  * Divides the memory limit of a member into budgets. The memtables and the minimum cache sizes fill up under
  * any load, and together take less than half of the memory. The budgets for queues and responses are
- * overcommitted, because they are never all full at once. Backpressure from `pressureBytes` on keeps them
+ * overcommitted, because they are never all full at once. When the RSS reaches `pressureBytes`, backpressure keeps them
  * within the remaining memory. Above a limit of 2 GiB, only the caches grow.
  *
  * @param configuredLimit The value of `--memory-limit`.
@@ -154,6 +151,7 @@ export function memoryBudget(
 ): MemoryBudget {
   const totalBytes = Math.max(BUDGET_BASIS_BYTES_MIN, limit.availableBytes ?? limit.bytes);
   const divisibleBytes = totalBytes - BASELINE_BYTES;
+  /** Returns `divisibleBytes / divisor`, rounded down to whole KiB and kept between `min` and `max`. */
   const clampedShare = (divisor: number, min: number, max: number): number =>
     Math.min(max, Math.max(min, Math.floor(divisibleBytes / divisor / KIB) * KIB));
   const largeResponseBytes = clampedShare(3.5, 24 * MIB, 512 * MIB);

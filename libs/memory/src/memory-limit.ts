@@ -1,4 +1,4 @@
-/* eslint-disable quorate/no-blocking-calls -- /proc and /sys are no disks */
+/** eslint-disable quorate/no-blocking-calls -- /proc and /sys are virtual file systems, so reads never wait for a disk */
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { dirname, join } from "node:path";
@@ -13,8 +13,9 @@ const MACHINE_FRACTION = 0.5;
 /** The memory that a process and its broker may take together. */
 export interface MemoryLimit {
   readonly bytes: number;
+  /** Where the limit comes from: `--memory-limit`, the container's limit, or the machine's memory. */
   readonly source: "option" | "container" | "machine";
-  /** Set if the container or the machine has less than `bytes`. */
+  /** The memory that the container or the machine really has. Set only if that is less than `bytes`. */
   readonly availableBytes?: number;
 }
 
@@ -64,16 +65,15 @@ function availableMemory(): AvailableMemory {
  */
 export function containerMemory(root = "/"): number {
   const cgroupFileText = readSystemFile(join(root, "proc/self/cgroup"));
-  const v1Group = /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(\/.*)$/m.exec(cgroupFileText)?.[1];
-  const mount = join(root, "sys/fs/cgroup", v1Group === undefined ? "" : "memory");
-  const limitFileNames = v1Group === undefined ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"];
+  const cgroupV1Path = /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(\/.*)$/m.exec(cgroupFileText)?.[1];
+  const cgroupMountDir = join(root, "sys/fs/cgroup", cgroupV1Path === undefined ? "" : "memory");
+  const limitFileNames = cgroupV1Path === undefined ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"];
   let lowestLimit = Infinity;
-  // A container may see its own cgroup at the root, while the listed path is the host's and doesn't exist
-  // inside.
-  for (let group = v1Group ?? /^0::(\/.*)$/m.exec(cgroupFileText)?.[1] ?? "/"; ; group = dirname(group)) {
+  // A container may see its own cgroup at the root of the mount. The path in /proc/self/cgroup is then the host's path, which doesn't exist in the container. The loop still finds the limit, because it walks up to the root.
+  for (let cgroupPath = cgroupV1Path ?? /^0::(\/.*)$/m.exec(cgroupFileText)?.[1] ?? "/"; ; cgroupPath = dirname(cgroupPath)) {
     for (const file of limitFileNames)
-      lowestLimit = Math.min(lowestLimit, Number(readSystemFile(join(mount, group, file))) || Infinity);
-    if (group === "/") return lowestLimit;
+      lowestLimit = Math.min(lowestLimit, Number(readSystemFile(join(cgroupMountDir, cgroupPath, file))) || Infinity);
+    if (cgroupPath === "/") return lowestLimit;
   }
 }
 

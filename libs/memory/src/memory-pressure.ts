@@ -3,7 +3,9 @@ import type { MemoryBudget } from "./memory-budget";
 
 /** How near a process is to its memory limit. `MemoryBudget` has the two thresholds. */
 export interface MemoryPressure {
+  /** True above the first threshold: the process collects garbage at once, and accepts little new work. */
   readonly isUnderPressure: boolean;
+  /** True above the second threshold: the process also disconnects the clients with the most unread responses. */
   readonly isCritical: boolean;
   /**
    * Reports newly allocated bytes. After many of them the memory is measured again, because a burst can be
@@ -32,16 +34,14 @@ export interface PressureGaugeDependencies {
  */
 const TRIM_INTERVAL_MS = { growing: 30, steady: 1000 };
 
-/**
- * Compares the RSS with the budget. The allocator's free pages never count as pressure, because the gauge
- * trims them first.
- */
+/** Measures the memory pressure, by comparing the RSS with the budget. The allocator's free pages never count as pressure, because the gauge first returns them to the system ("trims" them). */
 export class PressureGauge {
   /** How much more the process may allocate before it is under memory pressure. */
   headroomBytes = 0;
+  /** True if the RSS was above the budget's `criticalBytes` at the last measurement. */
   isCritical = false;
   #trimmedAt = -Infinity;
-  #bytesAfterTrim = 0;
+  #lowestRssSinceTrim = 0;
 
   constructor(
     private readonly budget: Pick<MemoryBudget, "pressureBytes" | "criticalBytes" | "garbageBytes">,
@@ -50,23 +50,23 @@ export class PressureGauge {
 
   measure(): void {
     const { pressureBytes, criticalBytes, garbageBytes } = this.budget;
-    let bytes = this.dependencies.residentBytes();
+    let rssBytes = this.dependencies.residentBytes();
     const sinceTrimMs = this.dependencies.clock.now() - this.#trimmedAt;
     // If the RSS hasn't grown, trimming frees little. So trim less often then, because a process may stay
     // near its limit for days.
-    const hasGrown = bytes > this.#bytesAfterTrim + garbageBytes / 4;
+    const hasGrown = rssBytes > this.#lowestRssSinceTrim + garbageBytes / 4;
     const trimIntervalMs = hasGrown ? TRIM_INTERVAL_MS.growing : TRIM_INTERVAL_MS.steady;
-    if (bytes > pressureBytes && sinceTrimMs >= trimIntervalMs) bytes = this.#trim();
-    this.#bytesAfterTrim = Math.min(this.#bytesAfterTrim, bytes);
-    this.headroomBytes = pressureBytes - bytes;
-    this.isCritical = bytes > criticalBytes;
+    if (rssBytes > pressureBytes && sinceTrimMs >= trimIntervalMs) rssBytes = this.#trim();
+    this.#lowestRssSinceTrim = Math.min(this.#lowestRssSinceTrim, rssBytes);
+    this.headroomBytes = pressureBytes - rssBytes;
+    this.isCritical = rssBytes > criticalBytes;
   }
 
   /** Releases the allocator's free pages, and returns the RSS afterwards. */
   #trim(): number {
     this.dependencies.trim();
     this.#trimmedAt = this.dependencies.clock.now();
-    this.#bytesAfterTrim = this.dependencies.residentBytes();
-    return this.#bytesAfterTrim;
+    this.#lowestRssSinceTrim = this.dependencies.residentBytes();
+    return this.#lowestRssSinceTrim;
   }
 }

@@ -25,17 +25,19 @@ export interface MemoryBreakdown {
   readonly databases: number;
   /** Pages of programs and libraries. The system can drop them and read them again. */
   readonly code: number;
+  /** The RSS of the broker that this process has started. */
   readonly broker: number;
 }
 
 /** The memory is measured again after this many bytes of requests and responses. */
 const UNMEASURED_BYTES_MAX = 1024 * 1024;
-const BROKER_POLL_MS = 100;
+const BROKER_RSS_POLL_INTERVAL_MS = 100;
 
 /** Keeps a process and its broker within their budget. */
 export class ProcessMemory implements MemoryPressure {
   /** The pid of the broker that this process has started, if any. */
   brokerPid: number | undefined;
+  /** Counts the memory of the watchers and streams that clients keep open. */
   readonly clients: ClientMemory;
   /** The limit on partly received requests, which all ports of this process share. */
   readonly incomplete: IncompleteRequests;
@@ -44,14 +46,16 @@ export class ProcessMemory implements MemoryPressure {
    * a metric.
    */
   limitReached: (limit: "body-time" | "incomplete-requests" | "unread-answers") => void = () => undefined;
+  /** Called each time the process comes under memory pressure. */
   onPressure: () => void = () => undefined;
   readonly #sharedStats = new SharedMemoryStats();
   readonly #gauge: PressureGauge;
   readonly #gcScheduler: GcScheduler | undefined;
+  /** The bytes that were reported as allocated since the memory was last measured. */
   #unmeasuredBytes = 0;
   #brokerBytes = 0;
   #brokerMeasuredAt = -Infinity;
-  #pressureCount = 0;
+  #pressureEpisodeCount = 0;
   #lastPressureAt = -Infinity;
 
   constructor(
@@ -97,7 +101,7 @@ export class ProcessMemory implements MemoryPressure {
 
   /** How often the process has come near its limit. */
   get shortages(): number {
-    return this.#pressureCount;
+    return this.#pressureEpisodeCount;
   }
 
   recordAllocation(bytes: number): void {
@@ -107,16 +111,16 @@ export class ProcessMemory implements MemoryPressure {
 
   usageBreakdown(): MemoryBreakdown {
     const rssBytes = residentBytes();
-    const code = readProcStatusBytes("self", "RssFile");
-    const heaps = THREADS.reduce((bytes, thread) => bytes + this.#sharedStats.heapBytes(thread), 0);
+    const codeBytes = readProcStatusBytes("self", "RssFile");
+    const heapBytes = THREADS.reduce((bytes, thread) => bytes + this.#sharedStats.heapBytes(thread), 0);
     const allocatedBufferBytes = THREADS.reduce(
       (bytes, thread) => bytes + this.#sharedStats.bufferBytes(thread),
       0,
     );
     // Only the written pages of a buffer are resident, so the allocated bytes may exceed the resident bytes.
-    const nativeBytes = Math.max(0, rssBytes - code - heaps);
-    const buffers = Math.min(allocatedBufferBytes, nativeBytes);
-    return { heaps, buffers, databases: nativeBytes - buffers, code, broker: this.#brokerRss() };
+    const nativeBytes = Math.max(0, rssBytes - codeBytes - heapBytes);
+    const residentBufferBytes = Math.min(allocatedBufferBytes, nativeBytes);
+    return { heaps: heapBytes, buffers: residentBufferBytes, databases: nativeBytes - residentBufferBytes, code: codeBytes, broker: this.#brokerRss() };
   }
 
   #measure(): void {
@@ -126,13 +130,13 @@ export class ProcessMemory implements MemoryPressure {
     const hasPressureBegun = this.isUnderPressure && this.#sharedStats.headroomBytes >= 0;
     this.#sharedStats.headroomBytes = this.#gauge.headroomBytes;
     if (!hasPressureBegun) return;
-    this.#pressureCount += 1;
+    this.#pressureEpisodeCount += 1;
     this.onPressure();
   }
 
   #brokerRss(): number {
     const now = systemClock.now();
-    if (this.brokerPid === undefined || now - this.#brokerMeasuredAt < BROKER_POLL_MS)
+    if (this.brokerPid === undefined || now - this.#brokerMeasuredAt < BROKER_RSS_POLL_INTERVAL_MS)
       return this.#brokerBytes;
     this.#brokerMeasuredAt = now;
     this.#brokerBytes = readProcStatusBytes(this.brokerPid, "VmRSS");
@@ -140,11 +144,11 @@ export class ProcessMemory implements MemoryPressure {
   }
 }
 
-let instance: ProcessMemory | undefined;
+let processMemoryInstance: ProcessMemory | undefined;
 
 /** Returns the memory manager of this process, or `undefined` until {@link enforceMemoryLimit} was called. */
 export function processMemory(): ProcessMemory | undefined {
-  return instance;
+  return processMemoryInstance;
 }
 
 /**
@@ -152,7 +156,7 @@ export function processMemory(): ProcessMemory | undefined {
  * limit.
  */
 export function incompleteRequests(): IncompleteRequests {
-  return instance?.incomplete ?? new IncompleteRequests(INCOMPLETE_REQUEST_DEFAULTS, systemClock);
+  return processMemoryInstance?.incomplete ?? new IncompleteRequests(INCOMPLETE_REQUEST_DEFAULTS, systemClock);
 }
 
 /**
@@ -162,9 +166,9 @@ export function incompleteRequests(): IncompleteRequests {
  * @param configuredLimit The value of `--memory-limit`.
  */
 export function enforceMemoryLimit(configuredLimit: number | undefined, logger?: Logger): ProcessMemory {
-  if (instance !== undefined) return instance;
-  instance = new ProcessMemory(memoryBudget(configuredLimit), logger);
-  const { bytes, source, availableBytes } = instance.budget.limit;
+  if (processMemoryInstance !== undefined) return processMemoryInstance;
+  processMemoryInstance = new ProcessMemory(memoryBudget(configuredLimit), logger);
+  const { bytes, source, availableBytes } = processMemoryInstance.budget.limit;
   if (availableBytes !== undefined)
     logger?.warn(
       `the ${source} has only ${formatMebibytes(availableBytes)} of memory: a high load may get this process killed`,
@@ -174,7 +178,7 @@ export function enforceMemoryLimit(configuredLimit: number | undefined, logger?:
     );
   else if (configuredLimit !== undefined && source !== "option")
     logger?.warn(`--memory-limit is more than the ${source} has, so the limit is ${formatMebibytes(bytes)}`);
-  return instance;
+  return processMemoryInstance;
 }
 
 /** Reads a size from `/proc/PID/status`, in bytes. Returns 0 on systems without /proc. */

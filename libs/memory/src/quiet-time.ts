@@ -1,5 +1,6 @@
 import { backgroundClock, setAlignedInterval, type Clock } from "@quorate/base";
 
+/** The interval at which the CPU usage is sampled. */
 export const CPU_SAMPLE_MS = 1000;
 /** A process is busy if its CPU usage within one sample reaches this fraction of a core. */
 const BUSY_CPU_USAGE = 0.25;

@@ -7,17 +7,20 @@ import { SharedMemoryStats, type ThreadName } from "./shared-memory-stats";
 
 /** The budget of a process, which Node passes as environment data to every thread that starts later. */
 interface SharedBudget extends GcSchedulerOptions {
+  /** The shared memory behind the process's `SharedMemoryStats`. */
   readonly statsBuffer: SharedArrayBuffer;
 }
 
 const SHARED_BUDGET_KEY = "quorate memory budget";
 
+/** The argument of V8's `gc()` function for each kind of collection. */
 const GC_OPTIONS = {
   young: { type: "minor" },
   all: undefined,
   shrink: { type: "major", flavor: "last-resort" },
 } as const;
 
+/** Makes the garbage budget and the shared statistics available to this thread and to all threads that start later. */
 export function shareBudget(
   { garbageBytes, shrinkAfterMs }: GcSchedulerOptions,
   stats: SharedMemoryStats,

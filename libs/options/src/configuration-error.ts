@@ -18,10 +18,7 @@ export interface ConfigurationProblem {
   readonly isTransient?: boolean;
 }
 
-/**
- * An invalid combination of options: either just the error message, or the message (`allowed`) with the flag
- * `isTransient`.
- */
+/** Describes an invalid combination of options. It is either the error message alone, or an object with the message in `allowed` and the flag `isTransient`. */
 export type BrokenRule = string | Pick<ConfigurationProblem, "allowed" | "isTransient">;
 
 /** A process was started with invalid options. The message lists all problems, one per line. */
@@ -48,10 +45,11 @@ export class ConfigurationError extends Error {
 export interface OptionSummary {
   /** The name of the flag, without the leading dashes. */
   readonly flag: string;
+  /** The name of the option's environment variable. */
   readonly env: string;
   /** Other names of the option. */
   readonly aliases: readonly Pick<OptionSummary, "flag" | "env">[];
-  /** The option needs no value: `--flag` and `--no-flag`. */
+  /** True if the option is a boolean that needs no value: `--flag` and `--no-flag`. */
   readonly isSwitch: boolean;
   readonly description: string;
   /**
@@ -59,7 +57,7 @@ export interface OptionSummary {
    */
   readonly allowed: string | undefined;
   readonly unit: string | undefined;
-  /** `undefined` if there is no default, or if the option is a secret. */
+  /** The default value; `undefined` if there is none, or if the option is a secret. */
   readonly default: unknown;
   readonly isRequired: boolean;
 }

@@ -11,7 +11,7 @@ import {
 
 /** The definition of one option, which a command-line flag or an environment variable sets. */
 export interface OptionDefinition<Schema extends z.ZodType = z.ZodType> {
-  /** Checks and converts the text; see `schemas.ts`. A `z.boolean()` makes a switch. */
+  /** Checks and converts the option's text value. See `schemas.ts`. With `z.boolean()`, the option is a switch: a flag that needs no value. */
   readonly schema: Schema;
   /**
    * One line for the help text and the reference manual. It states the option's purpose and, for a limit,
@@ -27,7 +27,7 @@ export interface OptionDefinition<Schema extends z.ZodType = z.ZodType> {
   readonly default?: z.output<Schema>;
   /** Name of the flag without the dashes. Default: the option's name in kebab-case. */
   readonly flag?: string;
-  /** Name of the variable. Default: `QUORATE_` and the flag's name in upper snake case. */
+  /** The name of the environment variable. Default: `QUORATE_` and the flag's name in upper snake case. */
   readonly env?: string;
   /**
    * A second name for the option, with its own flag and `QUORATE_*` environment variable. If both flags or
@@ -39,12 +39,9 @@ export interface OptionDefinition<Schema extends z.ZodType = z.ZodType> {
    * value optional.
    */
   readonly preset?: string;
-  /** The value never appears in errors or in the help text. */
+  /** If true, the value never appears in errors or in the help text. */
   readonly secret?: boolean;
-  /**
-   * True if the value may contain a password, as a URL may. An invalid value is then left out of errors,
-   * because the password can't be located in it.
-   */
+  /** True if the value may contain a password, as a URL may. An invalid value is then left out of error messages altogether, because it can't be parsed to hide only the password. */
   readonly mayHoldPassword?: boolean;
 }
 
@@ -90,7 +87,7 @@ export interface ProgramDefinition<D extends OptionDefinitions> extends ProgramI
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
- * Reads the options of a program. A flag wins over its variable, which wins over the default.
+ * Reads the options of a program. A flag wins over its environment variable, which wins over the default.
  *
  * @param argv Arguments without the program: `process.argv.slice(2)`.
  * @returns Frozen options.
@@ -109,16 +106,16 @@ export type OptionsParser<D extends OptionDefinitions> = Parser<Readonly<Options
 export function defineOptions<const D extends OptionDefinitions>(
   program: ProgramDefinition<D>,
 ): OptionsParser<D> {
-  const settings = Object.entries(program.options).map(([name, option]) => toSetting(name, option));
+  const resolvedOptions = Object.entries(program.options).map(([name, option]) => resolveOption(name, option));
   const parse = (argv: readonly string[], env: Environment): OptionsOf<D> => {
-    const flags = readFlags(program, settings, argv);
+    const flagValues = readFlags(program, resolvedOptions, argv);
     const problems: ConfigurationProblem[] = [];
     const values: Record<string, unknown> = {};
-    for (const setting of settings) {
-      const rawValue = findRawValue(setting, flags, env);
-      const parseResult = rawValue.schema.safeParse(parseIfBooleanFlag(setting, rawValue.value));
-      if (parseResult.success) values[setting.name] = parseResult.data;
-      else problems.push(toProblem(setting, rawValue, parseResult.error));
+    for (const resolvedOption of resolvedOptions) {
+      const rawValue = findRawValue(resolvedOption, flagValues, env);
+      const parseResult = rawValue.schema.safeParse(parseIfBooleanFlag(resolvedOption, rawValue.value));
+      if (parseResult.success) values[resolvedOption.name] = parseResult.data;
+      else problems.push(toProblem(resolvedOption, rawValue, parseResult.error));
     }
     if (problems.length > 0) throw new ConfigurationError(problems);
     const options = Object.freeze(values) as OptionsOf<D>;
@@ -134,8 +131,8 @@ export function defineOptions<const D extends OptionDefinitions>(
     }
     return options;
   };
-  const variables = settings.flatMap((setting) => [setting, ...setting.aliases].map(({ env }) => env));
-  return Object.assign(parse, { variables });
+  const envVariableNames = resolvedOptions.flatMap((setting) => [setting, ...setting.aliases].map(({ env }) => env));
+  return Object.assign(parse, { variables: envVariableNames });
 }
 
 /**
@@ -165,6 +162,7 @@ interface OptionName extends Alias {
   readonly env: string;
 }
 
+/** An option's definition, together with its final flag name, environment variable and aliases. */
 interface ResolvedOption extends OptionName {
   readonly name: string;
   readonly aliases: readonly OptionName[];
@@ -177,6 +175,7 @@ interface RawValue {
   readonly source: string;
   /** `undefined` if neither a value nor a default exists. */
   readonly value: unknown;
+  /** The schema that parses the value: that of the option, or that of the alias under which the value was given. */
   readonly schema: z.ZodType;
 }
 
@@ -189,7 +188,7 @@ function envVariableName(flag: string): string {
   return `QUORATE_${flag.replaceAll("-", "_").toUpperCase()}`;
 }
 
-function toSetting(name: string, option: OptionDefinition): ResolvedOption {
+function resolveOption(name: string, option: OptionDefinition): ResolvedOption {
   const { schema, flag = flagName(name), env = envVariableName(flag), alias } = option;
   return {
     name,
@@ -204,22 +203,22 @@ function toSetting(name: string, option: OptionDefinition): ResolvedOption {
 
 function readFlags(
   program: ProgramIdentity,
-  settings: readonly ResolvedOption[],
+  resolvedOptions: readonly ResolvedOption[],
   argv: readonly string[],
 ): ReadonlyMap<string, unknown> {
   let helpOutput = "";
-  const flags = new Map<string, unknown>();
+  const flagValues = new Map<string, unknown>();
   const command = new Command(program.name)
     .description(program.description)
     .version(program.version ?? QUORATE_VERSION)
     .configureOutput({ writeOut: (text) => (helpOutput += text), writeErr: () => undefined })
     .exitOverride(); // throws instead of ending the process
-  for (const setting of settings) {
-    for (const { flag } of [setting, ...setting.aliases]) {
-      for (const commanderOption of commanderOptions(setting, flag)) {
+  for (const resolvedOption of resolvedOptions) {
+    for (const { flag } of [resolvedOption, ...resolvedOption.aliases]) {
+      for (const commanderOption of commanderOptions(resolvedOption, flag)) {
         command.addOption(commanderOption);
         command.on(`option:${commanderOption.name()}`, (value: string | null | undefined) => {
-          flags.set(flag, value ?? setting.option.preset ?? !commanderOption.negate);
+          flagValues.set(flag, value ?? resolvedOption.option.preset ?? !commanderOption.negate);
         });
       }
     }
@@ -228,28 +227,28 @@ function readFlags(
     command.parse(argv, { from: "user" });
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
-    if (error.exitCode === 0) throw new InformationRequest(helpOutput, settings.map(summarizeSetting));
+    if (error.exitCode === 0) throw new InformationRequest(helpOutput, resolvedOptions.map(summarizeOption));
     throw new ConfigurationError([
       { source: "", given: undefined, allowed: error.message.replace(/^error: /, "") },
     ]);
   }
-  return flags;
+  return flagValues;
 }
 
-function commanderOptions(setting: ResolvedOption, flag: string): CommanderOption[] {
-  const valuePlaceholder = setting.option.preset === undefined ? " <value>" : " [value]";
+function commanderOptions(resolvedOption: ResolvedOption, flag: string): CommanderOption[] {
+  const valuePlaceholder = resolvedOption.option.preset === undefined ? " <value>" : " [value]";
   const commanderOption = new CommanderOption(
-    `--${flag}${setting.isSwitch ? "" : valuePlaceholder}`,
-    formatHelp(setting),
+    `--${flag}${resolvedOption.isSwitch ? "" : valuePlaceholder}`,
+    formatHelp(resolvedOption),
   );
-  commanderOption.hideHelp(flag !== setting.flag);
-  if (!setting.isSwitch) return [commanderOption];
+  commanderOption.hideHelp(flag !== resolvedOption.flag);
+  if (!resolvedOption.isSwitch) return [commanderOption];
   commanderOption.optional = true; // accepts --switch=false, without showing a value in the help text
   // --no-FLAG also overrides the environment variable.
   return [commanderOption, new CommanderOption(`--no-${flag}`).hideHelp()];
 }
 
-function summarizeSetting({ flag, env, aliases, isSwitch, option }: ResolvedOption): OptionSummary {
+function summarizeOption({ flag, env, aliases, isSwitch, option }: ResolvedOption): OptionSummary {
   return {
     flag,
     env,
@@ -273,7 +272,7 @@ function describeAllowedValues(schema: z.ZodType): string | undefined {
   return schema instanceof z.ZodOptional ? describeAllowedValues(schema.unwrap() as z.ZodType) : undefined;
 }
 
-function formatHelp(setting: ResolvedOption): string {
+function formatHelp(resolvedOption: ResolvedOption): string {
   const {
     description,
     env,
@@ -282,30 +281,30 @@ function formatHelp(setting: ResolvedOption): string {
     unit,
     default: defaultValue,
     isRequired,
-  } = summarizeSetting(setting);
+  } = summarizeOption(resolvedOption);
   const details = [`env ${env}`];
   if (!isSwitch && allowed !== undefined)
     details.unshift(unit === undefined ? allowed : `${allowed}, in ${unit}`);
   if (defaultValue !== undefined) details.push(`default ${formatValue(defaultValue)}`);
   if (isRequired) details.push("required");
-  for (const { flag } of setting.aliases) details.push(`also --${flag}`);
+  for (const { flag } of resolvedOption.aliases) details.push(`also --${flag}`);
   return `${description} (${details.join("; ")})`;
 }
 
 function findRawValue(
-  setting: ResolvedOption,
-  flags: ReadonlyMap<string, unknown>,
+  resolvedOption: ResolvedOption,
+  flagValues: ReadonlyMap<string, unknown>,
   env: Environment,
 ): RawValue {
-  const { aliases, option } = setting;
-  for (const { flag, schema } of [setting, ...aliases])
-    if (flags.has(flag)) return { source: `--${flag}`, value: flags.get(flag), schema };
-  for (const { env: source, schema } of [setting, ...aliases]) {
+  const { aliases, option } = resolvedOption;
+  for (const { flag, schema } of [resolvedOption, ...aliases])
+    if (flagValues.has(flag)) return { source: `--${flag}`, value: flagValues.get(flag), schema };
+  for (const { env: source, schema } of [resolvedOption, ...aliases]) {
     const value = env[source];
     // An empty variable counts as unset, because Compose files and manifests leave an option out that way.
     if (value !== undefined && value !== "") return { source, value, schema };
   }
-  return { source: `--${setting.flag} or ${setting.env}`, value: option.default, schema: option.schema };
+  return { source: `--${resolvedOption.flag} or ${resolvedOption.env}`, value: option.default, schema: option.schema };
 }
 
 /** The values that etcd accepts for a boolean flag, plus "on" and "off". */
@@ -314,12 +313,12 @@ const BOOLEAN_VALUES: ReadonlyMap<unknown, boolean> = new Map([
   ...["false", "False", "FALSE", "f", "F", "0", "off"].map((word) => [word, false] as const),
 ]);
 
-function parseIfBooleanFlag(setting: ResolvedOption, value: unknown): unknown {
-  return setting.isSwitch ? (BOOLEAN_VALUES.get(value) ?? value) : value;
+function parseIfBooleanFlag(resolvedOption: ResolvedOption, value: unknown): unknown {
+  return resolvedOption.isSwitch ? (BOOLEAN_VALUES.get(value) ?? value) : value;
 }
 
 function toProblem(
-  setting: ResolvedOption,
+  resolvedOption: ResolvedOption,
   { source, value, schema }: RawValue,
   error: z.ZodError,
 ): ConfigurationProblem {
@@ -330,7 +329,7 @@ function toProblem(
   return {
     source,
     given:
-      setting.option.secret === true || setting.option.mayHoldPassword === true
+      resolvedOption.option.secret === true || resolvedOption.option.mayHoldPassword === true
         ? undefined
         : formatValue(value),
     allowed: requirementText,

@@ -18,20 +18,21 @@ export function dnsSearchNames(
   host: string = hostname(),
 ): string[] {
   if (name.endsWith(".")) return [name];
-  let domains: readonly string[] = [];
+  let searchDomains: readonly string[] = [];
+  /** A name with at least this many dots is tried as it is first, before the search domains are appended. */
   let ndots = 1;
   for (const line of resolvConfText.split("\n")) {
     const [keyword, ...values] = line.trim().split(/\s+/);
-    if (keyword === "search") domains = values;
-    if (keyword === "domain" && values.length > 0) domains = values.slice(0, 1);
+    if (keyword === "search") searchDomains = values;
+    if (keyword === "domain" && values.length > 0) searchDomains = values.slice(0, 1);
     const ndotsOption =
       keyword === "options" ? values.findLast((value) => value.startsWith("ndots:")) : undefined;
     if (ndotsOption !== undefined)
       ndots = Math.min(Number.parseInt(ndotsOption.split(":")[1]!, 10) || 0, NDOTS_MAX);
   }
-  domains = domains.filter((domain) => domain !== ".");
-  if (domains.length === 0) domains = /\.(.+)/.exec(host)?.slice(1) ?? [];
-  const qualifiedNames = domains.map((domain) => `${name}.${domain}`);
+  searchDomains = searchDomains.filter((domain) => domain !== ".");
+  if (searchDomains.length === 0) searchDomains = /\.(.+)/.exec(host)?.slice(1) ?? [];
+  const qualifiedNames = searchDomains.map((domain) => `${name}.${domain}`);
   return name.split(".").length > ndots ? [name, ...qualifiedNames] : [...qualifiedNames, name];
 }
 

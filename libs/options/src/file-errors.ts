@@ -17,7 +17,7 @@ const REASONS_BY_ERROR_CODE: Readonly<Record<string, string>> = {
 /**
  * Explains a file system error in plain words.
  *
- * @param createdPath The path that should have been created, if any. Node reports `ENOENT` for a directory
+ * @param createdPath The path that should have been created, if any. It is used to find the real cause, because Node reports `ENOENT` for a directory
  *   that it can't create.
  */
 export function describeFileError(error: unknown, createdPath?: string): string {

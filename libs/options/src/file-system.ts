@@ -11,7 +11,7 @@ export interface FileSystem {
   readonly kind: string;
   /** Free space for processes without privileges. */
   readonly freeBytes: number;
-  /** The directory that was examined: the nearest parent that exists. */
+  /** The directory that was examined: the requested directory, or its nearest existing parent. */
   readonly path: string;
 }
 
@@ -60,8 +60,8 @@ export function inspectFileSystem(dataDir: string): FileSystem {
   let path = dataDir;
   while (!existsSync(path) && dirname(path) !== path) path = dirname(path);
   const { type, bavail, bsize } = statfsSync(path);
-  const magic = type >>> 0;
-  return { kind: FILE_SYSTEM_TYPES.get(magic) ?? `0x${magic.toString(16)}`, freeBytes: bavail * bsize, path };
+  const magicNumber = type >>> 0;
+  return { kind: FILE_SYSTEM_TYPES.get(magicNumber) ?? `0x${magicNumber.toString(16)}`, freeBytes: bavail * bsize, path };
 }
 
 /**
@@ -90,8 +90,8 @@ export function listDataDirectory(directory: string): string[] {
  * Returns advice if this type of file system is unsuitable for a data directory. The advice's text has no
  * subject and begins with a verb, such as "is in memory".
  */
-export function fileSystemAdvice(kind: string): Advice | undefined {
-  return ADVICE_BY_FILE_SYSTEM_TYPE[kind];
+export function fileSystemAdvice(fileSystemType: string): Advice | undefined {
+  return ADVICE_BY_FILE_SYSTEM_TYPE[fileSystemType];
 }
 
 /**
@@ -120,6 +120,6 @@ export function formatMebibytes(bytes: number): string {
   return `${Math.floor(bytes / 2 ** 20)} MiB`;
 }
 
-function sameAdviceFor(kinds: readonly string[], advice: Advice): Record<string, Advice> {
-  return Object.fromEntries(kinds.map((kind) => [kind, advice]));
+function sameAdviceFor(fileSystemTypes: readonly string[], advice: Advice): Record<string, Advice> {
+  return Object.fromEntries(fileSystemTypes.map((kind) => [kind, advice]));
 }

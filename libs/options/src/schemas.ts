@@ -26,10 +26,10 @@ const BYTE_SIZE_PATTERN = /^(\d+(?:\.\d+)?) ?(?:([kmgt])(i)?)?b?$/i;
  * Parses a number of bytes, or a size with a unit: `384MiB`, `384Mi` and `0.5GiB` count by 1024, `400MB` and
  * `400M` by 1000. Returns NaN for other text.
  */
-export function parseByteSize(input: string): number {
-  const [, count, unit = " ", binarySuffix] = BYTE_SIZE_PATTERN.exec(input) ?? [];
+export function parseByteSize(sizeText: string): number {
+  const [, amountText, unit = " ", binarySuffix] = BYTE_SIZE_PATTERN.exec(sizeText) ?? [];
   const exponent = " kmgt".indexOf(unit.toLowerCase());
-  return Math.floor(Number(count) * (binarySuffix ? 1024 : 1000) ** exponent);
+  return Math.floor(Number(amountText) * (binarySuffix ? 1024 : 1000) ** exponent);
 }
 
 /** The schema of a size in bytes, with an optional unit. See {@link parseByteSize}. */
@@ -62,13 +62,13 @@ export function text(): z.ZodType<string> {
 /**
  * The schema of a text that `pattern` matches in full.
  *
- * @param allowed Describes the allowed values, as a phrase that completes "needs …".
+ * @param allowedValuesText Describes the allowed values, as a phrase that completes "needs …".
  */
-export function matching(pattern: RegExp, allowed: string): z.ZodType<string> {
+export function matching(pattern: RegExp, allowedValuesText: string): z.ZodType<string> {
   return z
     .string()
     .regex(new RegExp(`^(?:${pattern.source})$`, pattern.flags))
-    .describe(allowed);
+    .describe(allowedValuesText);
 }
 
 export const brokerAddress: z.ZodType<string> = z
@@ -105,15 +105,15 @@ export function onOrOff(): z.ZodBoolean {
 function textParsingSchema<T>(
   parse: (text: string) => T | undefined,
   isValid: (value: T) => boolean,
-  allowed: string,
+  allowedValuesText: string,
 ): z.ZodType<T> {
   return z
     .unknown()
     .transform((input, context): T => {
       const value = typeof input === "string" ? parse(input) : (input as T | undefined);
       if (value !== undefined && isValid(value)) return value;
-      context.addIssue({ code: "custom", message: `needs ${allowed}` });
+      context.addIssue({ code: "custom", message: `needs ${allowedValuesText}` });
       return z.NEVER;
     })
-    .describe(allowed);
+    .describe(allowedValuesText);
 }

@@ -6,7 +6,7 @@ import { LOG_OPTIONS } from "./log-options";
 import { checkTlsSettings, PROBE_TLS_SETTINGS, type TlsSettings } from "./tls-settings";
 import { brokerAddress, integer, listOf, matching, text } from "./schemas";
 
-/** Options for the login to the brokers. A broker's URL can have a user and a password instead. */
+/** The options with which a process logs in to the brokers. As an alternative, a broker's URL can contain a user and a password. */
 export const BROKER_OPTIONS = {
   brokerCredentials: {
     schema: text().optional(),
@@ -67,7 +67,7 @@ export const PROBE_OPTIONS = {
   ...PROBE_TLS_SETTINGS,
 } as const;
 
-/** The values of {@link PROBE_OPTIONS} for a service without a probe server. */
+/** The default values of {@link PROBE_OPTIONS}, with which a service serves no health probes and no metrics. */
 export const NO_PROBES = Object.fromEntries(
   Object.entries<OptionDefinition>(PROBE_OPTIONS).map(([name, option]) => [name, option.default]),
 ) as OptionsOf<typeof PROBE_OPTIONS>;

@@ -140,15 +140,15 @@ export function checkTlsSettings(settings: TlsSettings, urls: readonly string[])
     else if (certFile === undefined && !autoTls)
       problems.push("an https:// or tls:// address needs --cert-file and --key-file, or --auto-tls");
   }
-  const restrictingFlags = listSetFlags(settings, ["clientCrlFile", "clientCertAllowedHostname"]);
+  const clientCertFlagsText = listSetFlags(settings, ["clientCrlFile", "clientCertAllowedHostname"]);
   if (
     urls.some(isEncryptedUrl) &&
-    restrictingFlags !== "" &&
+    clientCertFlagsText !== "" &&
     !settings.clientCertAuth &&
     !settings.trustedCaFile
   )
     problems.push(
-      `${restrictingFlags} would have no effect: clients are not asked for a certificate. Give --trusted-ca-file, or leave these flags out`,
+      `${clientCertFlagsText} would have no effect: clients are not asked for a certificate. Give --trusted-ca-file, or leave these flags out`,
     );
   if (NODE_TLS_VERSIONS[settings.tlsMinVersion] > NODE_TLS_VERSIONS[settings.tlsMaxVersion])
     problems.push("--tls-min-version is above --tls-max-version");
@@ -160,15 +160,15 @@ export function checkTlsSettings(settings: TlsSettings, urls: readonly string[])
  * uses TLS.
  */
 export function checkClientCertificates(settings: TlsSettings, urls: readonly string[]): string[] {
-  const restrictingFlags = listSetFlags(settings, [
+  const clientCertFlagsText = listSetFlags(settings, [
     "trustedCaFile",
     "clientCertAuth",
     "clientCrlFile",
     "clientCertAllowedHostname",
   ]);
-  if (restrictingFlags === "" || urls.some(isEncryptedUrl)) return [];
+  if (clientCertFlagsText === "" || urls.some(isEncryptedUrl)) return [];
   return [
-    `${restrictingFlags} would have no effect: no client URL has TLS. Use https:// in --listen-client-urls, or leave these flags out`,
+    `${clientCertFlagsText} would have no effect: no client URL has TLS. Use https:// in --listen-client-urls, or leave these flags out`,
   ];
 }
 

@@ -1,9 +1,6 @@
 import type { Environment } from "./define-options";
 
-/**
- * The variables that the client commands and the image's health check read. These programs often run in the
- * environment of a member or a service.
- */
+/** The environment variables that the CLI's client commands and the Docker image's health check read. They don't count as unknown, because these programs often run in the environment of a member or a service. */
 const CLI_VARIABLES = [
   "QUORATE_ADMIN_DIR",
   "QUORATE_CLUSTER",
@@ -24,11 +21,7 @@ export function unknownVariables(env: Environment, knownNames: readonly string[]
   );
 }
 
-/**
- * Returns a warning that lists the unknown environment variables, if there are any. Unknown variables are not
- * an error, because several programs can share an environment, and Kubernetes sets such variables for a
- * Service named quorate or etcd.
- */
+/** Returns a warning that lists the unknown environment variables, if there are any. Unknown variables are not an error, for two reasons. Several programs can share an environment. And Kubernetes sets `QUORATE_*` or `ETCD_*` variables for a Service named quorate or etcd. */
 export function variableWarnings(unknownNames: readonly string[]): string[] {
   if (unknownNames.length === 0) return [];
   return [

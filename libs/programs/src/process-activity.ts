@@ -12,7 +12,7 @@ export interface ProcessActivity {
 }
 
 /** The length of a clock tick in `/proc`. It is the same on every architecture that Node supports. */
-const TICK_MS = 10;
+const PROC_CLOCK_TICK_MS = 10;
 
 /**
  * Reads the activity of a process from `/proc`. Returns `undefined` if that fails, as it does on all systems
@@ -21,10 +21,10 @@ const TICK_MS = 10;
 export async function processActivity(pid: number): Promise<ProcessActivity | undefined> {
   try {
     const statFields = await readStatFields(`/proc/${pid}`);
-    const cpuTimeMs = (Number(statFields[11]) + Number(statFields[12])) * TICK_MS;
-    for (const thread of await readdir(`/proc/${pid}/task`)) {
-      const [state] = await readStatFields(`/proc/${pid}/task/${thread}`);
-      if (state === "R" || state === "D") return { isRunnable: true, cpuTimeMs };
+    const cpuTimeMs = (Number(statFields[11]) + Number(statFields[12])) * PROC_CLOCK_TICK_MS;
+    for (const threadId of await readdir(`/proc/${pid}/task`)) {
+      const [threadState] = await readStatFields(`/proc/${pid}/task/${threadId}`);
+      if (threadState === "R" || threadState === "D") return { isRunnable: true, cpuTimeMs };
     }
     return { isRunnable: false, cpuTimeMs };
   } catch {
@@ -32,9 +32,7 @@ export async function processActivity(pid: number): Promise<ProcessActivity | un
   }
 }
 
-/**
- * Reads a `stat` file of `/proc`, and returns the fields after the program's name, which may contain spaces.
- */
+/** Reads a `stat` file of `/proc`, and returns the fields that follow the program's name. The name is cut off first, because it may contain spaces. */
 async function readStatFields(directory: string): Promise<string[]> {
   const text = await readFile(`${directory}/stat`, "latin1");
   return text.slice(text.lastIndexOf(")") + 2).split(" ");

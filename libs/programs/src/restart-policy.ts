@@ -3,6 +3,7 @@ import { backOffMs } from "@quorate/base";
 export type RestartDecision =
   { readonly kind: "restart"; readonly delayMs: number } | { readonly kind: "give-up" };
 
+/** The time span within which exits are counted towards giving up. */
 const EXIT_WINDOW_MS = 60_000;
 const EXITS_PER_WINDOW_MAX = 5;
 const BACK_OFF = { firstMs: 250, maxMs: 4000 };

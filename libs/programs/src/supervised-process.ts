@@ -19,10 +19,9 @@ export interface LaunchOptions {
   /** Lets this process exit while the child still runs. */
   readonly isBackground?: boolean;
   /**
-   * Runs the program under a guard: a wrapper shell that notices when this parent process exits or is killed.
-   * The guard then sends `signal` to the program, and deletes `directory`. The reported `pid` is the shell's.
-   * Without a guard, the program is killed when the parent exits normally, but survives if the parent is
-   * killed.
+   * Runs the program under a guard: a wrapper shell that notices when this parent process exits or is killed. The guard then sends `signal` to the program, and deletes `directory`. The reported `pid` is the shell's.
+   *
+   * Without a guard, the program is killed when the parent exits normally, but survives if the parent is killed.
    */
   readonly guard?: { readonly signal: "INT" | "KILL"; readonly directory?: string };
 }
@@ -67,13 +66,13 @@ const GUARD_SCRIPT =
 /** How long the guard (the wrapper shell) gets to forward a signal to the program, in milliseconds. */
 const GUARD_TIMEOUT_MS = 1000;
 
-/** Runs a program as a child of this process, and starts it again as its owner decides. */
+/** Runs a program as a child of this process. After an unexpected exit, the `exited` hook decides whether and when it is restarted. */
 export class SupervisedProcess {
   #child: ChildProcess | undefined;
   #exitPromise: Promise<void> = Promise.resolve();
   #status: ProcessStatus = "killed";
   #restartTimer: Timer | undefined;
-  /** True if `start` was called while the stopped process had not exited yet. */
+  /** True if `start` was called while the child was being stopped, but had not exited yet. The child is started again after its exit. */
   #isStartPending = false;
 
   constructor(private readonly supervision: SupervisionHooks) {}
@@ -95,7 +94,7 @@ export class SupervisedProcess {
     const child = spawnChild(this.supervision.launch());
     this.#child = child;
     let spawnErrorMessage: string | undefined;
-    child.on("error", (error) => (spawnErrorMessage ??= error.message)); // "close" follows
+    child.on("error", (error) => (spawnErrorMessage ??= error.message)); // a "close" event follows, and handles the exit
     this.#exitPromise = new Promise((resolve) => {
       child.once("close", (code, signal) => {
         resolve();
@@ -106,10 +105,10 @@ export class SupervisedProcess {
   }
 
   /** Sends a signal to the process. Does nothing if the process isn't running. */
-  signal(name: NodeJS.Signals): void {
+  signal(signalName: NodeJS.Signals): void {
     const guardStdin = this.#child?.stdin;
-    if (guardStdin) guardStdin.write(`${name.slice("SIG".length)}\n`);
-    else this.#child?.kill(name);
+    if (guardStdin) guardStdin.write(`${signalName.slice("SIG".length)}\n`);
+    else this.#child?.kill(signalName);
   }
 
   /** Suspends the process, like a host that hangs. */
@@ -130,8 +129,8 @@ export class SupervisedProcess {
     this.signal("SIGKILL");
     // The guard (the wrapper shell) gets time to forward the signal before it is killed too, because only the
     // guard can reap the program.
-    const timer = startTimer(GUARD_TIMEOUT_MS, () => killWithGuard(child));
-    child.once("close", () => timer.cancel());
+    const forceKillTimer = startTimer(GUARD_TIMEOUT_MS, () => killWithGuard(child));
+    child.once("close", () => forceKillTimer.cancel());
   }
 
   /** Sends the signal at once, and waits until the process has exited. The process is not restarted. */
@@ -170,9 +169,9 @@ export class SupervisedProcess {
       hasExitedInTime = false;
       killWithGuard(child);
     };
-    const timer = graceMs === undefined ? undefined : startTimer(graceMs, killAfterGrace);
+    const graceTimer = graceMs === undefined ? undefined : startTimer(graceMs, killAfterGrace);
     await this.#exitPromise;
-    timer?.cancel();
+    graceTimer?.cancel();
     return hasExitedInTime;
   }
 
@@ -211,9 +210,9 @@ function spawnChild({
     detached: isDetached || guard !== undefined,
   });
   if (typeof outputTarget === "number") closeSync(outputTarget);
-  for (const input of [child.stdout, child.stderr])
-    if (input && typeof output !== "string")
-      createInterface({ input, crlfDelay: Infinity }).on("line", output);
+  for (const outputStream of [child.stdout, child.stderr])
+    if (outputStream && typeof output !== "string")
+      createInterface({ input: outputStream, crlfDelay: Infinity }).on("line", output);
   child.stdin?.on("error", () => undefined); // the program has exited, which "close" reports
   if (guard === undefined) killOnExit(child);
   if (isBackground === true) for (const handle of [child, child.stdin as Socket | null]) handle?.unref();
@@ -232,6 +231,7 @@ function killWithGuard(child: ChildProcess): void {
   }
 }
 
+/** The running children that have no guard (wrapper shell). This process kills them when it exits. */
 const unguardedChildren = new Set<ChildProcess>();
 
 function killUnguarded(): void {

@@ -13,10 +13,12 @@ import { readRecoveryFile } from "./recovery-file";
  * from the member's lifecycle record, because a running member writes that record concurrently.
  */
 export const SUCCESSION_FILE = "succession.json";
+/** The version of the file's JSON format. */
 export const SUCCESSION_FORMAT = 1;
 
 const RECOVERY_INTENT_JSON = { format: SUCCESSION_FORMAT, schema: SUCCESSION };
 
+/** Returns true if the raft-node's directory has a recovery intent file. "In place" means that the recovery keeps using the data in this directory. */
 export function hasInPlaceIntent(nodeDir: string): boolean {
   return existsSync(join(nodeDir, SUCCESSION_FILE));
 }

@@ -12,10 +12,7 @@ const CHUNK_ROWS = { first: 16, max: 256 };
 /** The size limit of a chunk. A row limit alone is not enough, because a row may have several KiB. */
 const CHUNK_BYTES_MAX = 256 * 1024;
 
-/**
- * Keys are copied into their own arena, so that a caller that retains a key doesn't keep the memory of rows
- * alive.
- */
+/** The memory block (arena) into which cached keys are copied. It is separate from that of the rows, so that a caller that retains a key doesn't keep the memory of rows alive. */
 const KEY_ARENA = new ByteArena();
 const ROW_ARENA = new ByteArena();
 
@@ -35,9 +32,10 @@ export interface CachedScanDependencies {
   readonly isZeroCopy: boolean;
 }
 
-/** A scan of the engine over keys that the cache may lack. */
+/** A scan of the storage engine over a key range that the cache may not have in full. */
 interface CacheGapScan {
   readonly rows: RowIterator;
+  /** The exclusive end of the scanned key range; `undefined` means no upper end. */
   readonly to: Uint8Array | undefined;
 }
 
@@ -51,6 +49,7 @@ export class CachedScan implements RowIterator {
   #nextChunkStart: Uint8Array | undefined;
   #chunk: readonly Row[] = [];
   #indexInChunk = 0;
+  /** True if the current chunk consists of views into the cache, and the reader needs copies. */
   #mustCopyRows = false;
   #chunkRowsMax: number;
   #cacheGapScan: CacheGapScan | undefined;

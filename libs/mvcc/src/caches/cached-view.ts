@@ -14,12 +14,14 @@ import { keyFromBinaryString } from "../rows/named-rows";
 import { CachedScan } from "./cached-scan";
 import type { KeyValueCache } from "./key-value-cache";
 
+/** A reusable buffer for a key that is needed only briefly. */
 const SCRATCH_KEY = new ScratchMemory();
 
 /** A read-through cache in front of the engine, for the column `latest` and the current large values. */
 export class CachedView implements ReadView {
   #isZeroCopy = false;
 
+  /** Looks up large values in the cache, and offers it the values that were read from the engine. */
   readonly values: CachedValues = {
     find: (version) => {
       const value = this.cache.valueOf(version);
@@ -33,6 +35,7 @@ export class CachedView implements ReadView {
     private readonly cache: KeyValueCache,
   ) {}
 
+  /** True if large values that the engine returns stay valid after the read. See `ReadView`. */
   get hasLastingValues(): boolean | undefined {
     return this.engine.hasLastingValues;
   }
@@ -87,6 +90,7 @@ export class CachedView implements ReadView {
     return new CachedScan({ from, to, options }, { engine, cache, isZeroCopy: this.#isZeroCopy });
   }
 
+  /** Reads many rows at once from the engine, with their keys as binary strings. Returns `undefined` if the caller must use `scan` instead, as when the cache can serve the start of the range. */
   readNamed(column: MvccColumn, scan: NamedScan): NamedRows | undefined {
     if (column === "latest" && this.cache.isCompleteAt(scan.from)) return undefined;
     return this.engine.readNamed?.(column, scan);

@@ -7,8 +7,9 @@ interface Page {
   readonly from: Uint8Array;
   /** The addresses of the page's records, in key order. Only the first `size` are in use. */
   readonly addresses: Int32Array;
-  /** For each address, a few bits of its key's hash. */
+  /** For each address, a few bits of its key's hash. Lookups search these tags before they compare any keys. */
   readonly tags: Uint16Array;
+  /** The number of keys in the page. */
   size: number;
   /** True if the page has every key that the store has in the page's range. */
   isComplete: boolean;
@@ -40,10 +41,10 @@ const PAGE_OVERHEAD_BYTES = 500;
  */
 export class KeyIndex {
   #pages: Page[] = [];
-  #bytes = 0;
-  #page!: Page;
-  #pageIndex = 0;
-  #slot = 0;
+  #memoryBytes = 0;
+  #cursorPage!: Page;
+  #cursorPageIndex = 0;
+  #cursorSlot = 0;
   /** The length of the common prefix of the two keys in the last comparison. */
   #commonPrefixLength = 0;
 
@@ -56,21 +57,21 @@ export class KeyIndex {
   }
 
   get bytes(): number {
-    return this.#bytes;
+    return this.#memoryBytes;
   }
 
   /** The address of the record at the cursor. Valid only after `find` has returned true. */
   get address(): Address {
-    return this.#page.addresses[this.#slot]!;
+    return this.#cursorPage.addresses[this.#cursorSlot]!;
   }
 
   set address(address: Address) {
-    this.#page.addresses[this.#slot] = address;
+    this.#cursorPage.addresses[this.#cursorSlot] = address;
   }
 
   /** True if the cursor's page has every key that the store has in the page's key range. */
   get isComplete(): boolean {
-    return this.#page.isComplete;
+    return this.#cursorPage.isComplete;
   }
 
   /**
@@ -80,11 +81,11 @@ export class KeyIndex {
    */
   clear(): Int32Array[] {
     const recordAddresses = this.#pages.map(({ addresses, size }) => addresses.subarray(0, size));
-    this.#slot = 0;
-    this.#pageIndex = 0;
-    this.#bytes = 0;
-    this.#page = this.#newPage(EMPTY_BYTES, false);
-    this.#pages = [this.#page];
+    this.#cursorSlot = 0;
+    this.#cursorPageIndex = 0;
+    this.#memoryBytes = 0;
+    this.#cursorPage = this.#newPage(EMPTY_BYTES, false);
+    this.#pages = [this.#cursorPage];
     return recordAddresses;
   }
 
@@ -96,9 +97,9 @@ export class KeyIndex {
   find(key: Uint8Array): boolean {
     const tag = hashTag(key);
     // Try the cursor's slot and the next one first, because keys are often looked up twice, or in order.
-    if (this.#trySlot(this.#slot, key, tag) || this.#trySlot(this.#slot + 1, key, tag)) return true;
+    if (this.#trySlot(this.#cursorSlot, key, tag) || this.#trySlot(this.#cursorSlot + 1, key, tag)) return true;
     this.#seekPage(key);
-    for (let slot = this.#page.tags.indexOf(tag); slot >= 0; slot = this.#page.tags.indexOf(tag, slot + 1))
+    for (let slot = this.#cursorPage.tags.indexOf(tag); slot >= 0; slot = this.#cursorPage.tags.indexOf(tag, slot + 1))
       if (this.#trySlot(slot, key, tag)) return true;
     return false;
   }
@@ -106,22 +107,22 @@ export class KeyIndex {
   /** Adds a record to the index. `find` must just have been called for this key, and have returned false. */
   insert(key: Uint8Array, address: Address): void {
     this.#seekInPage(key);
-    if (this.#page.size === this.pageKeys) {
+    if (this.#cursorPage.size === this.pageKeys) {
       // An append moves only the last key to the new page, so that keys inserted in order produce full pages.
-      const splitSlot = this.#slot === this.pageKeys ? this.pageKeys - 1 : this.pageKeys >>> 1;
-      this.#split(splitSlot, this.slabs.key(this.#page.addresses[splitSlot]!));
+      const splitSlot = this.#cursorSlot === this.pageKeys ? this.pageKeys - 1 : this.pageKeys >>> 1;
+      this.#split(splitSlot, this.slabs.key(this.#cursorPage.addresses[splitSlot]!));
       this.#seek(key);
     }
-    const page = this.#page;
-    shiftKeys(page, this.#slot, 1);
-    page.addresses[this.#slot] = address;
-    page.tags[this.#slot] = hashTag(key);
+    const page = this.#cursorPage;
+    shiftKeys(page, this.#cursorSlot, 1);
+    page.addresses[this.#cursorSlot] = address;
+    page.tags[this.#cursorSlot] = hashTag(key);
   }
 
   /** Removes the key that `find` has just found. */
   delete(): void {
-    shiftKeys(this.#page, this.#slot + 1, -1);
-    if (this.#page.size <= this.pageKeys / 4) this.#mergeWithAdjacentPages();
+    shiftKeys(this.#cursorPage, this.#cursorSlot + 1, -1);
+    if (this.#cursorPage.size <= this.pageKeys / 4) this.#mergeWithAdjacentPages();
   }
 
   /**
@@ -129,7 +130,7 @@ export class KeyIndex {
    * about to evict.
    */
   markIncomplete(): void {
-    this.#page.isComplete = false;
+    this.#cursorPage.isComplete = false;
   }
 
   /** Records that the index has all keys of the store from `from` (included) to `to` (excluded). */
@@ -152,29 +153,29 @@ export class KeyIndex {
    */
   runFrom(from: Uint8Array, to: Uint8Array | undefined, keysMax: number): RecordRun | undefined {
     this.#seekPage(from);
-    const { addresses, size, isComplete } = this.#page;
+    const { addresses, size, isComplete } = this.#cursorPage;
     if (!isComplete) return undefined;
-    if (!equalBytes(from, this.#page.from)) this.#seekInPage(from);
-    const startSlot = this.#slot;
+    if (!equalBytes(from, this.#cursorPage.from)) this.#seekInPage(from);
+    const startSlot = this.#cursorSlot;
     let endSlot = size;
-    let next = this.#pages[this.#pageIndex + 1]?.from;
-    if (next !== undefined && to !== undefined && equalBytes(to, next)) next = undefined;
-    else if (to !== undefined && isBefore(to, next)) {
+    let restOfRangeStart = this.#pages[this.#cursorPageIndex + 1]?.from;
+    if (restOfRangeStart !== undefined && to !== undefined && equalBytes(to, restOfRangeStart)) restOfRangeStart = undefined;
+    else if (to !== undefined && isBefore(to, restOfRangeStart)) {
       this.#seekInPage(to);
-      endSlot = this.#slot;
-      next = undefined;
+      endSlot = this.#cursorSlot;
+      restOfRangeStart = undefined;
     }
     if (endSlot - startSlot > keysMax) {
       endSlot = startSlot + keysMax;
-      next = successorOf(this.slabs.key(addresses[endSlot - 1]!));
+      restOfRangeStart = successorOf(this.slabs.key(addresses[endSlot - 1]!));
     }
-    return { addresses: addresses.subarray(startSlot, endSlot), next };
+    return { addresses: addresses.subarray(startSlot, endSlot), next: restOfRangeStart };
   }
 
   /** Returns the start of the first complete page after `from`, or `to` if that comes first. */
   gapEnd(from: Uint8Array, to: Uint8Array | undefined): Uint8Array | undefined {
     this.#seekPage(from);
-    for (let pageIndex = this.#pageIndex + 1; ; pageIndex += 1) {
+    for (let pageIndex = this.#cursorPageIndex + 1; ; pageIndex += 1) {
       const page = this.#pages[pageIndex];
       if (page === undefined || !isBefore(page.from, to)) return to;
       if (page.isComplete) return page.from;
@@ -183,10 +184,10 @@ export class KeyIndex {
 
   /** Moves the cursor to a slot of its page if that slot has the key, and returns whether it did. */
   #trySlot(slot: number, key: Uint8Array, tag: number): boolean {
-    const { addresses, tags, size } = this.#page;
+    const { addresses, tags, size } = this.#cursorPage;
     if (slot >= size || tags[slot] !== tag || this.#compareWithRecord(key, addresses[slot]!) !== 0)
       return false;
-    this.#slot = slot;
+    this.#cursorSlot = slot;
     return true;
   }
 
@@ -196,27 +197,27 @@ export class KeyIndex {
   }
 
   /**
-   * Moves the cursor to the start of the key's page, by binary search. Keys often have long common prefixes.
-   * If the key shares a prefix with both bounds of the search, all keys between the bounds have that prefix
-   * too, so the comparison skips it.
+   * Moves the cursor to the start of the key's page, by binary search.
+   *
+   * Keys often have long common prefixes, which the comparisons skip. That is safe: if the key shares a prefix with the lower and the upper bound of the search, then all keys between them have that prefix too.
    */
   #seekPage(key: Uint8Array): void {
     const pages = this.#pages;
     let lowPrefixLength = 0;
     let highPrefixLength = 0;
-    let low = 1;
-    for (let high = pages.length; low < high;) {
-      const middle = (low + high) >>> 1;
+    let lowIndex = 1;
+    for (let high = pages.length; lowIndex < high;) {
+      const middle = (lowIndex + high) >>> 1;
       const { from } = pages[middle]!;
       if (this.#compare(key, from, 0, from.length, Math.min(lowPrefixLength, highPrefixLength)) >= 0) {
-        low = middle + 1;
+        lowIndex = middle + 1;
         lowPrefixLength = this.#commonPrefixLength;
       } else {
         high = middle;
         highPrefixLength = this.#commonPrefixLength;
       }
     }
-    this.#moveTo(low - 1, 0);
+    this.#moveTo(lowIndex - 1, 0);
   }
 
   /**
@@ -224,13 +225,13 @@ export class KeyIndex {
    * because keys often come in order.
    */
   #seekInPage(key: Uint8Array): void {
-    const { addresses, size } = this.#page;
+    const { addresses, size } = this.#cursorPage;
     let low = 0;
     for (let high = size, middle = size - 1; low < high; middle = (low + high) >>> 1) {
       if (this.#compareWithRecord(key, addresses[middle]!) > 0) low = middle + 1;
       else high = middle;
     }
-    this.#slot = low;
+    this.#cursorSlot = low;
   }
 
   #compareWithRecord(key: Uint8Array, address: Address): number {
@@ -257,30 +258,30 @@ export class KeyIndex {
   }
 
   #moveTo(pageIndex: number, slot: number): void {
-    this.#pageIndex = pageIndex;
-    this.#page = this.#pages[pageIndex]!;
-    this.#slot = slot;
+    this.#cursorPageIndex = pageIndex;
+    this.#cursorPage = this.#pages[pageIndex]!;
+    this.#cursorSlot = slot;
   }
 
   /** Returns the index of the page that begins exactly at `key`, and splits a page there if needed. */
   #ensurePageStart(key: Uint8Array): number {
     this.#seek(key);
-    if (compareBytes(this.#page.from, key) === 0) return this.#pageIndex;
-    this.#split(this.#slot, key);
-    return this.#pageIndex + 1;
+    if (compareBytes(this.#cursorPage.from, key) === 0) return this.#cursorPageIndex;
+    this.#split(this.#cursorSlot, key);
+    return this.#cursorPageIndex + 1;
   }
 
   /** Moves the keys of the cursor's page from `slot` on into a new page, which begins at `from`. */
   #split(slot: number, from: Uint8Array): void {
-    const page = this.#page;
+    const page = this.#cursorPage;
     const upperPage = this.#newPage(new Uint8Array(from), page.isComplete);
     moveKeys(page, slot, upperPage);
-    this.#pages.splice(this.#pageIndex + 1, 0, upperPage);
+    this.#pages.splice(this.#cursorPageIndex + 1, 0, upperPage);
   }
 
   #mergeWithAdjacentPages(): void {
-    this.#mergeWithNextPage(this.#pageIndex);
-    if (this.#pageIndex > 0) this.#mergeWithNextPage(this.#pageIndex - 1);
+    this.#mergeWithNextPage(this.#cursorPageIndex);
+    if (this.#cursorPageIndex > 0) this.#mergeWithNextPage(this.#cursorPageIndex - 1);
   }
 
   /** Merges a page with the next one if they have few keys, and both are complete or both incomplete. */
@@ -290,10 +291,10 @@ export class KeyIndex {
     if (nextPage?.isComplete !== page.isComplete) return;
     const isEitherEmpty = page.size === 0 || nextPage.size === 0;
     if (!isEitherEmpty && page.size + nextPage.size > (3 * this.pageKeys) / 4) return;
-    if (this.#page === nextPage) this.#moveTo(pageIndex, page.size + this.#slot);
+    if (this.#cursorPage === nextPage) this.#moveTo(pageIndex, page.size + this.#cursorSlot);
     moveKeys(nextPage, 0, page);
     this.#pages.splice(pageIndex + 1, 1);
-    this.#bytes -= pageMemoryBytes(nextPage);
+    this.#memoryBytes -= pageMemoryBytes(nextPage);
   }
 
   #newPage(from: Uint8Array, isComplete: boolean): Page {
@@ -306,7 +307,7 @@ export class KeyIndex {
       size: 0,
       isComplete,
     };
-    this.#bytes += pageMemoryBytes(page);
+    this.#memoryBytes += pageMemoryBytes(page);
     return page;
   }
 }

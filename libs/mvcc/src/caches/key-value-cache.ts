@@ -1,16 +1,9 @@
 /**
  * Caches the current key-values in memory, in key order.
  *
- * Each row that comes from the engine is an `ArrayBuffer` of its own, and allocating and collecting those
- * takes most of the time of a list request. So the cache stores each key, its row of `latest` and its large
- * value as one record in a slab. Writes update the cache. If the whole store fits, a get, a list and the
- * lookup of a put need the engine only for values that the cache hasn't loaded yet, or that are too large for
- * it.
+ * Each row that comes from the engine is an `ArrayBuffer` of its own. Allocating and collecting those takes most of the time of a list request. So the cache packs its data into large memory blocks (slabs). One record holds a key, its row of the `latest` column and its large value. Writes update the cache. If the whole store fits, then gets, lists and the lookups of puts need the engine only for large values: those that the cache hasn't loaded yet, or that are too large for it.
  *
- * The cache returns views into its slabs. Reads only add records, so the views stay valid until the next
- * `change` or `reclaim`. `reclaim` defragments the slabs: it moves the live records out of the emptiest one.
- * If memory is short, it evicts from the oldest slab instead. A record that was read since it was written
- * then gets a second chance. Any other record first loses its value, and the next time its row.
+ * The cache returns views into its slabs. Reads only add records, so the views stay valid until the next `change` or `reclaim`. `reclaim` defragments the slabs: it moves the live records out of the emptiest one. If memory is short, it evicts from the oldest slab instead. A record that was read since it was written then gets a second chance. An unread record loses its large value at its first eviction, and is removed at its second.
  */
 import { EMPTY_BYTES } from "@quorate/base";
 import type { KeyValue, Revision } from "../model/types";
@@ -25,6 +18,7 @@ import { Slabs, type Address } from "./slabs";
  * KiB. Larger ones are read fast enough from the engine.
  */
 const SLAB_BYTES = { min: 256, max: 256 * 1024 };
+/** The slab size is chosen so that the cache has room for at least this many slabs. */
 const SLABS_MIN = 16;
 const KEYS_PER_INDEX_PAGE = { min: 4, max: 256 };
 
@@ -39,10 +33,7 @@ const WATERMARKS = { full: 5 / 8, evict: 7 / 8, index: 1 / 2 };
  * would make each write move more records.
  */
 const FRAGMENTATION_MAX = 1 / 3;
-/**
- * The maximum number of slabs that one `reclaim` call frees. The maximum rises by the same number for each
- * slab that was filled since the last call.
- */
+/** The base number of slabs (memory blocks) that one `reclaim` call may free. The call may free this many more for each slab that was filled since the last call. */
 const SLABS_PER_RECLAIM = 4;
 /**
  * How much memory in freed slabs is retained for reuse: this fraction of the used memory, at least one slab
@@ -50,6 +41,7 @@ const SLABS_PER_RECLAIM = 4;
  */
 const SPARE_MEMORY = { fraction: 1 / 4, bytesMax: 16 * 1024 * 1024 };
 
+/** What a read missed in the cache. The admission policy tracks misses of rows and of large values separately. */
 const MISS_KIND = { rows: 1, values: 2 };
 
 /** The first rows of a range. */
@@ -86,10 +78,7 @@ export class KeyValueCache {
   readonly #slabs: Slabs;
   readonly #index: KeyIndex;
   readonly #misses = new RecentMisses();
-  /**
-   * The addresses of the records with large values that writes have replaced since the last `reclaim`. They
-   * are remembered because watchers are about to request these values.
-   */
+  /** The addresses of the records with large values that writes have replaced since the last `reclaim`. They are remembered, because the events for watchers are about to need these previous values. */
   readonly #supersededAddresses: Address[] = [];
   /**
    * The addresses of the replaced records, by main revision and sub-revision. The addresses are moved here
@@ -165,6 +154,7 @@ export class KeyValueCache {
     return this.#index.gapEnd(from, to);
   }
 
+  /** Returns the cached large value of a key's version, or `undefined` on a cache miss. */
   valueOf(version: ReferringVersion): Uint8Array | undefined {
     const address = this.#findRecord(version) ?? this.#findSupersededRecord(version);
     if (address === undefined || !this.#slabs.hasValue(address)) return undefined;
@@ -185,7 +175,7 @@ export class KeyValueCache {
     const bytes = rows.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
     if (!this.#shouldAdmit(from, MISS_KIND.rows, bytes)) return;
     const areAllRowsCached = rows.every(({ key, value }) => this.#addRow(key, value));
-    if (areAllRowsCached && this.#hasCapacity) this.#index.markComplete(from, to);
+    if (areAllRowsCached && this.#hasRoomForAnotherSlab) this.#index.markComplete(from, to);
   }
 
   /**
@@ -222,10 +212,9 @@ export class KeyValueCache {
       if (oldAddress !== undefined) this.#deleteRecordAtCursor();
       return;
     }
-    // A full cache takes no large value for a key that had none cached. Values that nobody reads would
-    // displace the small `latest` rows, which every write must look up.
+    // In a full cache, a large value is stored only if the key's previous value was cached too. Otherwise values that nobody reads would displace the small `latest` rows, which every write must look up.
     const shouldCacheValue =
-      (hadValue || !this.#isFull) && this.#canStoreRecord(key.length + row.length + value.length);
+      (hadValue || !this.#isAboveFullWatermark) && this.#canStoreRecord(key.length + row.length + value.length);
     const cachedValue = shouldCacheValue ? value : EMPTY_BYTES;
     if (oldAddress !== undefined && cachedValue.length === 0 && slabs.overwrite(oldAddress, row)) return;
     if (!shouldCacheValue && !this.#canStoreRecord(key.length + row.length)) {
@@ -253,32 +242,32 @@ export class KeyValueCache {
       this.#usedBytes > WATERMARKS.evict * this.#limitBytes
     )
       this.#clear();
-    let remainingSlabBudget =
+    let slabsLeftToFree =
       SLABS_PER_RECLAIM * (1 + Math.max(0, slabs.usedBytes - this.#usedBytesAtLastReclaim) / slabs.slabBytes);
-    while (remainingSlabBudget > 0 && this.#freeOneSlab()) remainingSlabBudget -= 1;
+    while (slabsLeftToFree > 0 && this.#freeOneSlab()) slabsLeftToFree -= 1;
     this.#usedBytesAtLastReclaim = slabs.usedBytes;
     const spareBytes = Math.min(
       SPARE_MEMORY.bytesMax,
       Math.max(slabs.slabBytes, SPARE_MEMORY.fraction * slabs.usedBytes),
     );
     slabs.trim(Math.min(spareBytes, this.#limitBytes - this.#usedBytes));
-    return remainingSlabBudget === 0;
+    return slabsLeftToFree === 0;
   }
 
   get #usedBytes(): number {
     return this.#slabs.usedBytes + this.#index.bytes;
   }
 
-  get #isFull(): boolean {
+  get #isAboveFullWatermark(): boolean {
     return this.#slabs.liveBytes + this.#index.bytes >= WATERMARKS.full * this.#limitBytes;
   }
 
-  get #hasCapacity(): boolean {
+  get #hasRoomForAnotherSlab(): boolean {
     return this.#usedBytes + this.#slabs.slabBytes <= this.#limitBytes;
   }
 
   #canStoreRecord(bytes: number): boolean {
-    return this.#hasCapacity && this.#slabs.canStore(bytes);
+    return this.#hasRoomForAnotherSlab && this.#slabs.canStore(bytes);
   }
 
   /**
@@ -286,9 +275,9 @@ export class KeyValueCache {
    * accepts only the data of reads that miss repeatedly.
    */
   #shouldAdmit(firstKey: Uint8Array, missKind: number, bytes: number): boolean {
-    if (!this.#isFull) return true;
+    if (!this.#isAboveFullWatermark) return true;
     return (
-      this.#hasCapacity &&
+      this.#hasRoomForAnotherSlab &&
       this.#misses.recordMiss(firstKey, missKind, bytes, WATERMARKS.full * this.#limitBytes)
     );
   }
@@ -370,6 +359,7 @@ export class KeyValueCache {
     return true;
   }
 
+  /** Moves a record to the newest slab, and keeps its "was read" flag. */
   readonly #relocate = (address: Address): void => {
     const newAddress = this.#moveToNewestSlab(address, this.#slabs.value(address));
     if (this.#slabs.wasRead(address)) this.#slabs.markRead(newAddress);

@@ -17,12 +17,15 @@ export type Address = number;
 
 /** A block of memory that is filled with records from its start. */
 export interface Slab {
+  /** The slab's index in the list of all slabs. */
   readonly number: number;
   /**
    * The slab's memory. It has its own field, because reading the `buffer` property of a typed array is slow.
    */
   readonly memory: ArrayBuffer;
+  /** A view of `memory` as bytes. */
   readonly bytes: Buffer;
+  /** A view of `memory` as 32-bit words, for the record headers. */
   readonly words: Uint32Array;
   usedBytes: number;
   /** The bytes of the records that were not removed. */
@@ -36,6 +39,7 @@ export interface Slab {
 const RECORD_HEADER_BYTES = 12;
 const FLAG_REMOVED = 1;
 const FLAG_WAS_READ = 2;
+/** The number of low bits in a header's first word that hold flags. The key length is in the bits above them. */
 const FLAG_BITS = 2;
 /** The largest record, as a fraction of a slab. Larger records would waste too much at the end of a slab. */
 const RECORD_FRACTION_MAX = 1 / 4;
@@ -53,11 +57,13 @@ export class Slabs {
   readonly #freeSlabNumbers: number[] = [];
   /** The slabs that take no more records, oldest first. */
   readonly #closedSlabs = new Set<Slab>();
+  /** The slab to which new records are appended. */
   #openSlab: Slab | undefined;
   /**
    * Freed slabs that are kept for reuse, because newly allocated memory costs a page fault for every 4 KiB.
    */
   readonly #spareSlabs: Slab[] = [];
+  /** The number of low bits in an address that hold the record's offset within its slab. */
   readonly #offsetBits: number;
   readonly #offsetMask: number;
   #liveBytes = 0;
@@ -113,10 +119,10 @@ export class Slabs {
     words[wordOffset] = key.length << FLAG_BITS;
     words[wordOffset + 1] = row.length;
     words[wordOffset + 2] = value.length;
-    const start = 4 * wordOffset + RECORD_HEADER_BYTES;
-    bytes.set(key, start);
-    bytes.set(row, start + key.length);
-    if (value.length > 0) bytes.set(value, start + key.length + row.length);
+    const keyStart = 4 * wordOffset + RECORD_HEADER_BYTES;
+    bytes.set(key, keyStart);
+    bytes.set(row, keyStart + key.length);
+    if (value.length > 0) bytes.set(value, keyStart + key.length + row.length);
     return address;
   }
 
@@ -137,10 +143,10 @@ export class Slabs {
   remove(address: Address): void {
     const slab = this.#slabOf(address);
     const wordOffset = address & this.#offsetMask;
-    const size = storedRecordSize(slab.words, wordOffset);
+    const recordBytes = storedRecordSize(slab.words, wordOffset);
     slab.words[wordOffset]! |= FLAG_REMOVED;
-    slab.liveBytes -= size;
-    this.#liveBytes -= size;
+    slab.liveBytes -= recordBytes;
+    this.#liveBytes -= recordBytes;
   }
 
   /**
@@ -205,9 +211,9 @@ export class Slabs {
   value(address: Address): Uint8Array {
     const { memory, words } = this.#slabOf(address);
     const wordOffset = address & this.#offsetMask;
-    const start =
+    const valueStart =
       4 * wordOffset + RECORD_HEADER_BYTES + (words[wordOffset]! >>> FLAG_BITS) + words[wordOffset + 1]!;
-    return new Uint8Array(memory, start, words[wordOffset + 2]);
+    return new Uint8Array(memory, valueStart, words[wordOffset + 2]);
   }
 
   markRead(address: Address): void {
@@ -221,16 +227,16 @@ export class Slabs {
   /**
    * Frees a closed slab for reuse.
    *
-   * @param evacuate Is called first for each live record, and must remove it.
+   * @param evacuate Is called for each live record before the slab is freed. It must remove the record from this slab.
    */
   free(slab: Slab, evacuate: (address: Address) => void): void {
-    const { words, number, usedBytes } = slab;
+    const { words, number: slabNumber, usedBytes } = slab;
     for (
       let wordOffset = 0;
       slab.liveBytes > 0 && 4 * wordOffset < usedBytes;
       wordOffset += storedRecordSize(words, wordOffset) / 4
     )
-      if ((words[wordOffset]! & FLAG_REMOVED) === 0) evacuate((number << this.#offsetBits) | wordOffset);
+      if ((words[wordOffset]! & FLAG_REMOVED) === 0) evacuate((slabNumber << this.#offsetBits) | wordOffset);
     invariant(slab.liveBytes === 0, "a slab is freed without live records");
     this.#closedSlabs.delete(slab);
     slab.usedBytes = 0;
@@ -240,9 +246,9 @@ export class Slabs {
   /** Returns the spare slabs beyond `bytesMax` to the allocator. */
   trim(bytesMax: number): void {
     while (this.#spareSlabs.length > 0 && this.spareBytes > bytesMax) {
-      const { number, memory } = this.#spareSlabs.pop()!;
-      this.#slabs[number] = undefined;
-      this.#freeSlabNumbers.push(number);
+      const { number: slabNumber, memory } = this.#spareSlabs.pop()!;
+      this.#slabs[slabNumber] = undefined;
+      this.#freeSlabNumbers.push(slabNumber);
       memory.transfer(0); // frees the memory now, instead of at the next full garbage collection
     }
   }
@@ -251,16 +257,16 @@ export class Slabs {
     return this.#slabs[address >>> this.#offsetBits]!;
   }
 
-  #allocateRecord(size: number): Address {
-    if (this.#openSlab === undefined || this.#openSlab.usedBytes + size > this.slabBytes) {
+  #allocateRecord(recordBytes: number): Address {
+    if (this.#openSlab === undefined || this.#openSlab.usedBytes + recordBytes > this.slabBytes) {
       if (this.#openSlab !== undefined) this.#closedSlabs.add(this.#openSlab);
       this.#openSlab = this.#spareSlabs.pop() ?? this.#allocateSlab();
     }
     const slab = this.#openSlab;
     const address = (slab.number << this.#offsetBits) | (slab.usedBytes >>> 2);
-    slab.usedBytes += size;
-    slab.liveBytes += size;
-    this.#liveBytes += size;
+    slab.usedBytes += recordBytes;
+    slab.liveBytes += recordBytes;
+    this.#liveBytes += recordBytes;
     return address;
   }
 

@@ -11,6 +11,7 @@ export interface BatchCost {
   bytes: number;
 }
 
+/** The options of a scan that merges stored rows with the changes of an apply batch. */
 export interface MergedScan {
   /** The lower bound of the scan of stored rows. `to` is the upper bound. */
   readonly from: Uint8Array;
@@ -33,6 +34,7 @@ export class MergedRows implements RowIterator {
   readonly #storedRows: RowIterator;
   readonly #changes: SortedRows<ChangedRow>;
   readonly #scanOptions: MergedScan;
+  /** The node of the sorted list of changes that the scan reaches next. */
   #nextChangeLink: Link<ChangedRow> | undefined;
   #storedRow: Row | undefined;
   #isStoredRowLoaded = false;
@@ -60,14 +62,14 @@ export class MergedRows implements RowIterator {
         if (this.#storedRow !== undefined && removed?.has(this.#storedRow.key) === true) continue;
         this.#isStoredRowLoaded = true;
       }
-      const link = this.#linkInBounds();
-      if (link === undefined) return this.#takeStoredRow();
-      const comparison = this.#storedRow === undefined ? 1 : this.#compareKeys(this.#storedRow.key, link.key);
+      const nextChangeLink = this.#nextChangeInBounds();
+      if (nextChangeLink === undefined) return this.#takeStoredRow();
+      const comparison = this.#storedRow === undefined ? 1 : this.#compareKeys(this.#storedRow.key, nextChangeLink.key);
       if (comparison < 0) return this.#takeStoredRow();
       if (comparison === 0) this.#isStoredRowLoaded = false; // the change replaces this row
-      this.#nextChangeLink = reverse ? link.previous : link.next;
-      const { row } = link.change;
-      if (row !== undefined) return { key: link.key, value: row };
+      this.#nextChangeLink = reverse ? nextChangeLink.previous : nextChangeLink.next;
+      const { row } = nextChangeLink.change;
+      if (row !== undefined) return { key: nextChangeLink.key, value: row };
     }
   }
 
@@ -96,7 +98,7 @@ export class MergedRows implements RowIterator {
     return this.#scanOptions.reverse ? compareBytes(b, a) : compareBytes(a, b);
   }
 
-  #linkInBounds(): Link<ChangedRow> | undefined {
+  #nextChangeInBounds(): Link<ChangedRow> | undefined {
     const { from, to, reverse } = this.#scanOptions;
     const link = this.#nextChangeLink;
     if (link === undefined) return undefined;

@@ -2,7 +2,7 @@ import { binaryString, binaryStringToBytes, compareBytes } from "@quorate/base";
 import { isBefore } from "../model/key-range";
 import type { Revision } from "../model/types";
 
-/** Keys of the store that one deletion has removed: at least one, ascending. */
+/** The keys that one bulk deletion has removed from the store, in ascending order. There is at least one. */
 export interface RemovedSpan {
   /** The keys as binary strings. */
   readonly names: readonly string[];
@@ -11,6 +11,7 @@ export interface RemovedSpan {
 }
 
 interface RemovedSpanAtRevision extends RemovedSpan {
+  /** The revision of the deletion. */
   readonly main: Revision;
 }
 
@@ -23,16 +24,14 @@ export class RemovedKeys {
   /** The keys of the deletion that is in progress. */
   #pendingKeyStrings: string[] = [];
   #pendingLiveBytes: number[] = [];
-  /**
-   * The bulk-deleted keys that a later command of the same batch has accessed. Each of these keys is
-   * "materialized": it now has its own `LatestEntry` object.
-   */
+  /** The bulk-deleted keys that a later command of the same batch has accessed. Such a key is "materialized": the batch tracks it with an object of its own (`LatestEntry`), like any other changed key. */
   readonly #materializedKeys = new Set<string>();
   /**
    * The revision that deleted each key. The map is filled lazily, when a key between the lowest and the
    * highest deleted key is looked up. After most large deletions, no such lookup happens.
    */
   readonly #deleteRevisions = new Map<string, Revision>();
+  /** How many of the deletions in `#spans` have been entered into `#deleteRevisions`. */
   #indexedSpanCount = 0;
   /** The lowest and the highest key of the finished deletions. */
   #bounds: { readonly lowest: Uint8Array; readonly highest: Uint8Array } | undefined;
@@ -48,16 +47,16 @@ export class RemovedKeys {
 
   /** Ends the deletion that is in progress. Lookups find its keys from now on. */
   finish(deleteRevision: Revision): void {
-    const names = this.#pendingKeyStrings;
-    if (names.length === 0) return;
-    const firstKey = binaryStringToBytes(names[0]!);
-    const lastKey = binaryStringToBytes(names.at(-1)!);
+    const keyStrings = this.#pendingKeyStrings;
+    if (keyStrings.length === 0) return;
+    const firstKey = binaryStringToBytes(keyStrings[0]!);
+    const lastKey = binaryStringToBytes(keyStrings.at(-1)!);
     const { lowest = firstKey, highest = lastKey } = this.#bounds ?? {};
     this.#bounds = {
       lowest: compareBytes(firstKey, lowest) < 0 ? firstKey : lowest,
       highest: compareBytes(lastKey, highest) > 0 ? lastKey : highest,
     };
-    this.#spans.push({ names, liveBytes: this.#pendingLiveBytes, main: deleteRevision });
+    this.#spans.push({ names: keyStrings, liveBytes: this.#pendingLiveBytes, main: deleteRevision });
     this.#pendingKeyStrings = [];
     this.#pendingLiveBytes = [];
   }
@@ -91,10 +90,10 @@ export class RemovedKeys {
   /** The bulk-deleted keys that have no `LatestEntry` object of their own, grouped by deletion. */
   get spans(): readonly RemovedSpanAtRevision[] {
     if (this.#materializedKeys.size === 0) return this.#spans;
-    return this.#spans.flatMap(({ names, liveBytes, main }) => {
+    return this.#spans.flatMap(({ names: keyStrings, liveBytes, main: deleteRevision }) => {
       const isRemaining = (_element: unknown, index: number): boolean =>
-        !this.#materializedKeys.has(names[index]!);
-      const remaining = { names: names.filter(isRemaining), liveBytes: liveBytes.filter(isRemaining), main };
+        !this.#materializedKeys.has(keyStrings[index]!);
+      const remaining = { names: keyStrings.filter(isRemaining), liveBytes: liveBytes.filter(isRemaining), main: deleteRevision };
       return remaining.names.length === 0 ? [] : remaining;
     });
   }
@@ -104,8 +103,8 @@ export class RemovedKeys {
     if (bounds === undefined || compareBytes(key, bounds.lowest) < 0 || compareBytes(key, bounds.highest) > 0)
       return undefined;
     for (; this.#indexedSpanCount < this.#spans.length; this.#indexedSpanCount += 1) {
-      const { names, main } = this.#spans[this.#indexedSpanCount]!;
-      for (const name of names) this.#deleteRevisions.set(name, main);
+      const { names: keyStrings, main: deleteRevision } = this.#spans[this.#indexedSpanCount]!;
+      for (const keyString of keyStrings) this.#deleteRevisions.set(keyString, deleteRevision);
     }
     return this.#deleteRevisions.get(binaryString(key));
   }

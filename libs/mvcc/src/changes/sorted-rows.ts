@@ -6,12 +6,13 @@ export interface ChangedRow {
   readonly row: Uint8Array | undefined;
 }
 
-/** A changed row of `latest`. `stored` is true if the store had a row for the key before. */
+/** A changed row of the `latest` column, which has the current version of each key. */
 export interface ChangedLatestRow extends ChangedRow {
+  /** True if the store had a row for the key before the change. */
   readonly stored: boolean;
   /** The bytes of the key and its value before the change; 0 if the key was missing. */
   readonly liveBytesBefore: number;
-  /** The value to which the row refers. */
+  /** The key's new value, if it is a large value, to which the row only refers. */
   readonly largeValue: Uint8Array | undefined;
 }
 
@@ -40,8 +41,9 @@ export interface Link<T> {
  */
 const PAGE_LINKS_MAX = 256;
 
+/** A run of consecutive list nodes, held in an array so that a key can be found by binary search. */
 interface Page<T> {
-  /** The page's lower bound: no link of this page is below it, and all links of earlier pages are. */
+  /** The page's lower bound. The keys of this page are at or above it, and the keys of all earlier pages are below it. */
   readonly key: Uint8Array;
   readonly links: Link<T>[];
 }
@@ -52,9 +54,10 @@ interface Page<T> {
  */
 export class SortedRows<T extends ChangedRow> {
   readonly #rows: T[] = [];
+  /** How many of `#rows`, from the start, have been inserted into the sorted list. */
   #sortedCount = 0;
   readonly #pages: Page<T>[] = [{ key: EMPTY_BYTES, links: [] }];
-  #last: Link<T> | undefined;
+  #lastLink: Link<T> | undefined;
 
   /** Adds a changed row. Each key may be added only once. */
   add(row: T): void {
@@ -77,7 +80,7 @@ export class SortedRows<T extends ChangedRow> {
   before(key: Uint8Array | undefined): Link<T> | undefined {
     this.#sortNewRows();
     const nextLink = key && this.from(key);
-    return nextLink === undefined ? this.#last : nextLink.previous;
+    return nextLink === undefined ? this.#lastLink : nextLink.previous;
   }
 
   #sortNewRows(): void {
@@ -91,9 +94,9 @@ export class SortedRows<T extends ChangedRow> {
     const { links } = this.#pages[pageIndex]!;
     const index = indexOfKey(links, key);
     const next = links[index] ?? links.at(-1)?.next;
-    const link: Link<T> = { key, change, previous: next === undefined ? this.#last : next.previous, next };
+    const link: Link<T> = { key, change, previous: next === undefined ? this.#lastLink : next.previous, next };
     if (link.previous !== undefined) link.previous.next = link;
-    if (next === undefined) this.#last = link;
+    if (next === undefined) this.#lastLink = link;
     else next.previous = link;
     links.splice(index, 0, link);
     if (links.length <= PAGE_LINKS_MAX) return;
@@ -111,12 +114,12 @@ export class SortedRows<T extends ChangedRow> {
  * Index of the first row at or after `key`. The rows must be in key order; the search starts at index `low`.
  */
 export function indexOfKey(rows: readonly { readonly key: Uint8Array }[], key: Uint8Array, low = 0): number {
-  let from = low;
-  let to = rows.length;
-  while (from < to) {
-    const middle = (from + to) >>> 1;
-    if (compareBytes(rows[middle]!.key, key) < 0) from = middle + 1;
-    else to = middle;
+  let lowIndex = low;
+  let highIndex = rows.length;
+  while (lowIndex < highIndex) {
+    const middle = (lowIndex + highIndex) >>> 1;
+    if (compareBytes(rows[middle]!.key, key) < 0) lowIndex = middle + 1;
+    else highIndex = middle;
   }
-  return from;
+  return lowIndex;
 }

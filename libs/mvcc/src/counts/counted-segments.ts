@@ -15,10 +15,7 @@ export interface KeyTotals {
 export interface Segment extends KeyTotals {
   from: Uint8Array;
   readonly to: Uint8Array | undefined;
-  /**
-   * The number of keys that this key range had when its keys were read. The number exceeds the target size of
-   * a range if the keys are too long to serve as range boundaries.
-   */
+  /** The number of keys that this key range had when it was counted by reading them. The number can exceed the target number of keys per range, because very long keys can't serve as range boundaries. */
   readonly readCount?: number;
 }
 
@@ -124,10 +121,7 @@ export class CountedSegments {
     }
   }
 
-  /**
-   * Returns the end of a range that contains its last `keyCount` keys, rounded up to whole segments (counted
-   * key ranges). Returns `undefined` unless the segments cover exactly the given range.
-   */
+  /** Returns the last part of a range that has at least `keyCount` keys, or all keys if the range has fewer. The part consists of whole segments (counted key ranges). Returns `undefined` unless the segments cover exactly the given range. */
   tail(from: Uint8Array, to: Uint8Array | undefined, keyCount: number): RangeTail | undefined {
     if (this.sum(from, to) === undefined) return undefined;
     const tail = { from, to, count: 0 };
@@ -227,20 +221,20 @@ export class CountedSegments {
     const mergedSegments: Segment[] = [];
     this.#memoryBytes = 0;
     this.#lastChangedSegment = undefined;
-    let previous: Segment | undefined;
+    let previousSegment: Segment | undefined;
     for (const segment of this.#segments) {
       const fitsIntoPrevious =
-        previous !== undefined && previous.count + segment.count <= this.#targetKeysPerSegment;
-      if (fitsIntoPrevious && previous!.to !== undefined && isSameBoundary(previous!.to, segment.from)) {
-        previous = {
-          from: previous!.from,
+        previousSegment !== undefined && previousSegment.count + segment.count <= this.#targetKeysPerSegment;
+      if (fitsIntoPrevious && previousSegment!.to !== undefined && isSameBoundary(previousSegment!.to, segment.from)) {
+        previousSegment = {
+          from: previousSegment!.from,
           to: segment.to,
-          count: previous!.count + segment.count,
-          bytes: previous!.bytes + segment.bytes,
+          count: previousSegment!.count + segment.count,
+          bytes: previousSegment!.bytes + segment.bytes,
         };
-        mergedSegments[mergedSegments.length - 1] = previous;
+        mergedSegments[mergedSegments.length - 1] = previousSegment;
       } else {
-        previous = segment;
+        previousSegment = segment;
         mergedSegments.push(segment);
       }
     }
@@ -258,23 +252,23 @@ export class CountedSegments {
 
   /** Index of the first segment that begins after `key`. */
   #indexAfter(key: Uint8Array): number {
-    return this.#search((from) => compareBytes(from, key) <= 0);
+    return this.#binarySearch((from) => compareBytes(from, key) <= 0);
   }
 
   /** Index of the first segment that begins at or after `key`. */
   #indexAtOrAfter(key: Uint8Array): number {
-    return this.#search((from) => compareBytes(from, key) < 0);
+    return this.#binarySearch((from) => compareBytes(from, key) < 0);
   }
 
-  #search(isBeforeTarget: (from: Uint8Array) => boolean): number {
-    let from = 0;
-    let to = this.#segments.length;
-    while (from < to) {
-      const middle = (from + to) >>> 1;
-      if (isBeforeTarget(this.#segments[middle]!.from)) from = middle + 1;
-      else to = middle;
+  #binarySearch(isBeforeTarget: (from: Uint8Array) => boolean): number {
+    let lowIndex = 0;
+    let highIndex = this.#segments.length;
+    while (lowIndex < highIndex) {
+      const middle = (lowIndex + highIndex) >>> 1;
+      if (isBeforeTarget(this.#segments[middle]!.from)) lowIndex = middle + 1;
+      else highIndex = middle;
     }
-    return from;
+    return lowIndex;
   }
 }
 

@@ -18,17 +18,11 @@ import type {
 } from "../model/view";
 
 export interface CountedViewOptions {
-  /**
-   * Memory for the counts of `latest`. Default 4 MiB, which is enough to count ranges of ten million keys
-   * within milliseconds.
-   */
+  /** The memory limit for the cached key counts of the current revision. The default is 4 MiB, which is enough to count ranges of ten million keys within milliseconds. */
   readonly bytesMax?: number;
   /** The target number of keys in each key range whose count is cached. See `KeyCountsOptions`. */
   readonly segmentKeys?: number;
-  /**
-   * Is called for each key that is counted or created, and so for every key once all are counted. The key is
-   * valid only during the call, and may be passed more than once.
-   */
+  /** Is called for each key that is counted or created. So when the whole store is counted, the callback has seen every key. The key is valid only during the call, and may be passed more than once. */
   readonly onKey?: ((key: Uint8Array) => void) | undefined;
 }
 
@@ -44,6 +38,7 @@ const FIRST_PAGE_READS_MAX = 4096;
 export class CountedView implements ReadView {
   readonly #currentCounts: KeyCounts;
   readonly #pastCounts: PastCounts;
+  /** The cache of large values, passed through from the wrapped view. */
   readonly values: ReadView["values"];
   readonly hasLastingValues: ReadView["hasLastingValues"];
   readonly #onKey: CountedViewOptions["onKey"];
@@ -92,15 +87,16 @@ export class CountedView implements ReadView {
   countKeys(
     from: Uint8Array,
     to: Uint8Array | undefined,
-    { revision: pastRevision, readMax, lastKeys }: CountOptions,
+    { revision: pastRevision, readMax: keysToReadMax, lastKeys: tailKeyCount }: CountOptions,
   ): KeyCount {
-    if (pastRevision !== undefined) return this.#pastCounts.count(pastRevision, from, to, readMax);
-    const keyCount = this.#currentCounts.count(from, to, readMax);
-    return lastKeys === undefined
+    if (pastRevision !== undefined) return this.#pastCounts.count(pastRevision, from, to, keysToReadMax);
+    const keyCount = this.#currentCounts.count(from, to, keysToReadMax);
+    return tailKeyCount === undefined
       ? keyCount
-      : { ...keyCount, tail: this.#currentCounts.tail(from, to, lastKeys) };
+      : { ...keyCount, tail: this.#currentCounts.tail(from, to, tailKeyCount) };
   }
 
+  /** Records that a page of a paginated list was served, so that the request for the next page needn't count the remaining keys again. */
   recordPage(page: ListPage): void {
     const countRemainingKeys = (): number | undefined => {
       const { count, next } = this.#currentCounts.count(page.from, page.to, FIRST_PAGE_READS_MAX);
@@ -114,12 +110,12 @@ export class CountedView implements ReadView {
     return this.#currentCounts.measure(from, to, readMax);
   }
 
-  /** See {@link KeyCounts.countAround}. */
+  /** Counts the keys near `boundary` in advance. See {@link KeyCounts.countAround}. */
   countAround(boundary: Uint8Array, readMax: number): boolean {
     return this.#currentCounts.countAround(boundary, readMax);
   }
 
-  /** See {@link KeyCounts.keyAtByte}. */
+  /** Returns the key that lies about `bytes` bytes into a range. See {@link KeyCounts.keyAtByte}. */
   keyAtByte(from: Uint8Array, to: Uint8Array | undefined, bytes: number): Uint8Array | undefined {
     return this.#currentCounts.keyAtByte(from, to, bytes);
   }

@@ -45,10 +45,10 @@ export interface KeySize extends KeyCount {
 }
 
 export interface KeyCountsOptions {
-  /** Memory for the counts. */
+  /** The memory limit for the cached counts. */
   readonly bytesMax: number;
   /**
-   * The target number of keys in a segment (a key range whose count is cached). Default 512, which take a
+   * The target number of keys in a segment (a key range whose count is cached). The default is 512. That many keys take a
    * millisecond or two to read.
    */
   readonly segmentKeys?: number;
@@ -86,6 +86,7 @@ export class KeyCounts {
   /** How often each short range was counted, by its start as a binary string. */
   readonly #countRequestsByShortRange = new Map<string, number>();
   #isFullyCounted = false;
+  /** The number and the bytes of all keys in the store; `undefined` until all keys are counted. */
   #total: KeyTotals | undefined;
 
   constructor(open: OpenKeys, options: KeyCountsOptions) {
@@ -114,34 +115,34 @@ export class KeyCounts {
   /**
    * Counts the keys of a range.
    *
-   * @param readMax The count stops after it has read about this many keys. At least 1.
+   * @param keysToReadMax The count stops after it has read about this many keys. At least 1.
    */
-  count(from: Uint8Array, to: Uint8Array | undefined, readMax = Number.POSITIVE_INFINITY): KeyCount {
-    const { count, read, next } = this.measure(from, to, readMax);
+  count(from: Uint8Array, to: Uint8Array | undefined, keysToReadMax = Number.POSITIVE_INFINITY): KeyCount {
+    const { count, read, next } = this.measure(from, to, keysToReadMax);
     return { count, read, next };
   }
 
   /** Counts the keys of a range like `count`, and also adds up the bytes of the keys and their values. */
-  measure(from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeySize {
+  measure(from: Uint8Array, to: Uint8Array | undefined, keysToReadMax: number): KeySize {
     if (!isBefore(from, to)) return { count: 0, bytes: 0, read: 0, next: undefined };
     const cachedTotals = this.#segments.sum(from, to);
     if (cachedTotals !== undefined) return { ...cachedTotals, read: 0, next: undefined };
-    const canBeBoundaries = from.length <= BOUNDARY_BYTES_MAX && (to?.length ?? 0) <= BOUNDARY_BYTES_MAX;
+    const areBoundsShortEnoughToCache = from.length <= BOUNDARY_BYTES_MAX && (to?.length ?? 0) <= BOUNDARY_BYTES_MAX;
     const scannedSize = this.#countByReading(
       from,
       to,
-      canBeBoundaries ? SHORT_RANGE_FRACTION * this.#segments.segmentKeys : readMax,
+      areBoundsShortEnoughToCache ? SHORT_RANGE_FRACTION * this.#segments.segmentKeys : keysToReadMax,
     );
-    if (!canBeBoundaries || (scannedSize.next === undefined && !this.#isOftenCounted(from)))
+    if (!areBoundsShortEnoughToCache || (scannedSize.next === undefined && !this.#recordCountAndCheckIfFrequent(from)))
       return scannedSize;
-    const rangeSize = this.#countSegments(Uint8Array.from(from), to && Uint8Array.from(to), readMax);
+    const rangeSize = this.#countSegments(Uint8Array.from(from), to && Uint8Array.from(to), keysToReadMax);
     this.#segments.enforceMemoryLimit();
     return rangeSize;
   }
 
-  /** See {@link CountedSegments.tail}. */
-  tail(from: Uint8Array, to: Uint8Array | undefined, keys: number): RangeTail | undefined {
-    return this.#segments.tail(from, to, keys);
+  /** Returns the last part of a range that has at least `keyCount` keys. See {@link CountedSegments.tail}. */
+  tail(from: Uint8Array, to: Uint8Array | undefined, keyCount: number): RangeTail | undefined {
+    return this.#segments.tail(from, to, keyCount);
   }
 
   /**
@@ -156,15 +157,12 @@ export class KeyCounts {
     return isBefore(emptyRange.to, to) ? emptyRange.to : to!;
   }
 
-  /**
-   * Returns the key at which the cumulative size of a range exceeds `bytes`, or `undefined` if finding it
-   * would take many reads. The range must have been measured.
-   */
+  /** Returns the key at which the cumulative size of a range exceeds `bytes`, or `undefined` if finding it would take many reads. `measure` must have been called for the range before. */
   keyAtByte(from: Uint8Array, to: Uint8Array | undefined, bytes: number): Uint8Array | undefined {
-    const positionAfterSkip = this.#segments.skip(from, bytes);
-    using keys = this.#openKeys(positionAfterSkip.from, to);
+    const afterWholeSegments = this.#segments.skip(from, bytes);
+    using keys = this.#openKeys(afterWholeSegments.from, to);
     for (
-      let keysRead = 0, bytesLeft = positionAfterSkip.bytes;
+      let keysRead = 0, bytesLeft = afterWholeSegments.bytes;
       keysRead <= SEGMENT_GROWTH_FACTOR_MAX * this.#segments.segmentKeys;
       keysRead += 1
     ) {
@@ -192,21 +190,21 @@ export class KeyCounts {
    * Updates the counts for the keys of a bulk deletion. Unlike a call of `change` for each key, this searches
    * only once for each affected segment (counted key range).
    */
-  remove({ names, liveBytes }: RemovedSpan): void {
+  remove({ names: keyStrings, liveBytes }: RemovedSpan): void {
     if (this.#total !== undefined) {
-      this.#total.count -= names.length;
-      for (let index = 0; index < names.length; index += 1) this.#total.bytes -= liveBytes[index]!;
+      this.#total.count -= keyStrings.length;
+      for (let index = 0; index < keyStrings.length; index += 1) this.#total.bytes -= liveBytes[index]!;
     }
-    for (let index = 0; index < names.length;) {
-      const key = binaryStringToBytes(names[index]!);
+    for (let index = 0; index < keyStrings.length;) {
+      const key = binaryStringToBytes(keyStrings[index]!);
       const segment = this.#segments.findSegment(key);
       const to = segment === undefined ? this.#segments.nextSegmentStart(key) : segment.to;
       const endKeyString = to && binaryString(to);
       const firstIndex = index;
-      let bytes = 0;
-      for (; index < names.length && (endKeyString === undefined || names[index]! < endKeyString); index += 1)
-        bytes += liveBytes[index]!;
-      this.#segments.change(key, firstIndex - index, -bytes);
+      let removedBytes = 0;
+      for (; index < keyStrings.length && (endKeyString === undefined || keyStrings[index]! < endKeyString); index += 1)
+        removedBytes += liveBytes[index]!;
+      this.#segments.change(key, firstIndex - index, -removedBytes);
     }
   }
 
@@ -222,9 +220,7 @@ export class KeyCounts {
   }
 
   /**
-   * Splits the segment (counted key range) that contains `boundary`, if that segment has grown large, and
-   * reads about `readMax` keys for this. Otherwise a later count that starts or ends at `boundary` would read
-   * the rest of the segment at once, which could be any number of keys.
+   * Splits the segment (counted key range) that contains `boundary`, if that segment has grown large. One call reads about `readMax` keys. Without the split, a later count that starts or ends at `boundary` would read the rest of the segment at once, which could be any number of keys.
    *
    * @returns False if there was nothing to do.
    */
@@ -243,7 +239,7 @@ export class KeyCounts {
     this.#segments.enforceMemoryLimit();
   }
 
-  #isOftenCounted(from: Uint8Array): boolean {
+  #recordCountAndCheckIfFrequent(from: Uint8Array): boolean {
     const startKeyString = binaryString(from);
     const requestCount = (this.#countRequestsByShortRange.get(startKeyString) ?? 0) + 1;
     if (requestCount >= SHORT_RANGE_COUNTS_BEFORE_CACHING)
@@ -269,26 +265,26 @@ export class KeyCounts {
   }
 
   #countSegments(from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeySize {
-    let read = this.#splitAt(from) + (to === undefined ? 0 : this.#splitAt(to));
+    let keysRead = this.#splitAt(from) + (to === undefined ? 0 : this.#splitAt(to));
     let count = 0;
     let bytes = 0;
-    for (let position = from; ;) {
-      const segment = this.#segments.findSegment(position);
+    for (let currentKey = from; ;) {
+      const segment = this.#segments.findSegment(currentKey);
       if (segment === undefined) {
-        const nextSegmentStart = this.#segments.nextSegmentStart(position);
+        const nextSegmentStart = this.#segments.nextSegmentStart(currentKey);
         const end = nextSegmentStart !== undefined && isBefore(nextSegmentStart, to) ? nextSegmentStart : to;
-        const segments = this.#readSegments(position, end, Math.min(readMax - read, KEYS_PER_READ_STEP_MAX));
+        const segments = this.#readSegments(currentKey, end, Math.min(readMax - keysRead, KEYS_PER_READ_STEP_MAX));
         this.#segments.add(segments);
-        for (const addedSegment of segments) read += addedSegment.count;
+        for (const addedSegment of segments) keysRead += addedSegment.count;
         continue;
       }
       count += segment.count;
       bytes += segment.bytes;
       if (segment.to === undefined || !isBefore(segment.to, to))
-        return { count, bytes, read, next: undefined };
-      position = segment.to;
-      if (read >= readMax && this.#segments.findSegment(position) === undefined)
-        return { count, bytes, read, next: position };
+        return { count, bytes, read: keysRead, next: undefined };
+      currentKey = segment.to;
+      if (keysRead >= readMax && this.#segments.findSegment(currentKey) === undefined)
+        return { count, bytes, read: keysRead, next: currentKey };
     }
   }
 
@@ -316,16 +312,16 @@ export class KeyCounts {
   #readSegments(from: Uint8Array, to: Uint8Array | undefined, readMax = Number.POSITIVE_INFINITY): Segment[] {
     using keys = this.#openKeys(from, to);
     const segments: Segment[] = [];
-    let start = from;
+    let segmentStart = from;
     let count = 0;
     let bytes = 0;
     let keysRead = 0;
     for (let row = keys.next(); row !== undefined; row = keys.next()) {
       if (count >= this.#segments.segmentKeys && row.key.length <= BOUNDARY_BYTES_MAX) {
         const boundary = Uint8Array.from(row.key);
-        segments.push({ from: start, to: boundary, count, bytes, readCount: count });
+        segments.push({ from: segmentStart, to: boundary, count, bytes, readCount: count });
         if (keysRead >= readMax) return segments;
-        start = boundary;
+        segmentStart = boundary;
         count = 0;
         bytes = 0;
       }
@@ -333,7 +329,7 @@ export class KeyCounts {
       bytes += row.bytes ?? 0;
       keysRead += 1;
     }
-    segments.push({ from: start, to, count, bytes, readCount: count });
+    segments.push({ from: segmentStart, to, count, bytes, readCount: count });
     return segments;
   }
 }

@@ -19,6 +19,7 @@ import type { KeyReader } from "./key-counts";
 
 /** A paginated list, identified by its revision and the end of its range. */
 interface PagedList {
+  /** The revision and the range end, joined into one string. */
   readonly id: string;
   /** The list's checkpoints, in key order. */
   readonly checkpoints: Checkpoint[];
@@ -33,6 +34,7 @@ interface Checkpoint {
   readonly rank: number;
 }
 
+/** How many keys were read (`read`), and the key at which reading stopped early, if it did (`next`). */
 type KeysRead = Omit<KeyCount, "count">;
 
 /**
@@ -42,19 +44,16 @@ type KeysRead = Omit<KeyCount, "count">;
  */
 export type OpenPastKeys = (revision: Revision, from: Uint8Array, to: Uint8Array | undefined) => KeyReader;
 
-/** The heap memory of a checkpoint and of its list, without their keys. */
+/** The heap memory of a checkpoint (a remembered position in a paginated list) and of its list, without their keys. */
 const CHECKPOINT_OVERHEAD_BYTES = 400;
-/**
- * The maximum number of keys that one count reads to get from the nearest checkpoint to the start of the
- * requested range.
- */
+/** The maximum number of keys that one count reads to get from the nearest checkpoint (a remembered position in a paginated list) to the start of the requested range. */
 const KEYS_FROM_CHECKPOINT_MAX = 10_000;
 
 export class PastCounts {
   readonly #lists = new Map<string, PagedList>();
   /** The checkpoints of all lists, oldest first. */
   readonly #checkpoints = new Deque<Checkpoint>();
-  #bytes = 0;
+  #memoryBytes = 0;
 
   constructor(
     private readonly open: OpenPastKeys,
@@ -64,10 +63,8 @@ export class PastCounts {
   /**
    * Counts the keys of a range at a past revision.
    *
-   * @param readMax The count stops after it has read this many keys, or twice as many if it begins far from a
-   *   checkpoint. At least 1.
-   * @returns The count. Its `next` equals `from` if reading hasn't reached `from` yet, and the next call then
-   *   continues.
+   * @param readMax The count stops after it has read this many keys. It may read twice as many if `from` is far from a checkpoint (a position in the list up to which the keys are counted). At least 1.
+   * @returns The count. If its `next` equals `from`, only keys before `from` were read so far. The caller must then call again.
    */
   count(revision: Revision, from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeyCount {
     if (!isBefore(from, to)) return { count: 0, read: 0, next: undefined };
@@ -89,12 +86,12 @@ export class PastCounts {
         next: next && from,
       };
     }
-    const { rank } =
+    const { rank: keysBeforeFrom } =
       readFromCheckpoint.read === 0
         ? checkpoint
         : this.#addCheckpoint(list, from, checkpoint.rank + readFromCheckpoint.read);
     if (list.endRank !== undefined)
-      return { count: list.endRank - rank, read: readFromCheckpoint.read, next: undefined };
+      return { count: list.endRank - keysBeforeFrom, read: readFromCheckpoint.read, next: undefined };
     const lastCheckpoint = list.checkpoints.at(-1)!;
     const remainder = this.#countFromCheckpoint(
       revision,
@@ -104,7 +101,7 @@ export class PastCounts {
     );
     if (remainder.next === undefined) list.endRank = lastCheckpoint.rank + remainder.read;
     return {
-      count: lastCheckpoint.rank + remainder.read - rank,
+      count: lastCheckpoint.rank + remainder.read - keysBeforeFrom,
       read: readFromCheckpoint.read + remainder.read,
       next: remainder.next,
     };
@@ -123,26 +120,23 @@ export class PastCounts {
     this.#enforceMemoryLimit();
     const { list, key, rank } = this.#checkpointBefore(revision, from, to);
     if (!equalBytes(key, from)) return;
-    const totalCount = list.endRank === undefined ? countRemainingKeys?.() : undefined;
-    if (totalCount !== undefined) list.endRank = rank + totalCount;
+    const remainingKeyCount = list.endRank === undefined ? countRemainingKeys?.() : undefined;
+    if (remainingKeyCount !== undefined) list.endRank = rank + remainingKeyCount;
     this.#addCheckpoint(list, next, rank + count);
   }
 
-  /** Returns the last checkpoint at or before `from`. If there is none, a new list begins at `from`. */
+  /** Returns the last checkpoint (a key, with the number of the list's keys before it) at or before `from`. If there is none, a new list begins at `from`. */
   #checkpointBefore(revision: Revision, from: Uint8Array, to: Uint8Array | undefined): Checkpoint {
-    const id = to === undefined ? `${revision}` : `${revision} ${binaryString(to)}`;
-    const checkpoints = this.#lists.get(id)?.checkpoints ?? [];
-    const existing = checkpoints[indexOfKey(checkpoints, successorOf(from)) - 1];
-    if (existing !== undefined) return existing;
-    const list: PagedList = { id, checkpoints: [], endRank: undefined };
-    this.#lists.set(id, list);
+    const listId = to === undefined ? `${revision}` : `${revision} ${binaryString(to)}`;
+    const checkpoints = this.#lists.get(listId)?.checkpoints ?? [];
+    const existingCheckpoint = checkpoints[indexOfKey(checkpoints, successorOf(from)) - 1];
+    if (existingCheckpoint !== undefined) return existingCheckpoint;
+    const list: PagedList = { id: listId, checkpoints: [], endRank: undefined };
+    this.#lists.set(listId, list);
     return this.#addCheckpoint(list, from, 0);
   }
 
-  /**
-   * Counts the keys from a checkpoint to `to`. If there are more than `readMax`, it sets a checkpoint where
-   * it stops.
-   */
+  /** Counts the keys from a checkpoint (a remembered position in a list) to `to`. If there are more than `readMax` keys, the count stops there and adds a new checkpoint. */
   #countFromCheckpoint(
     revision: Revision,
     { list, key, rank }: Checkpoint,
@@ -174,17 +168,17 @@ export class PastCounts {
     const checkpoint = { list, key: new Uint8Array(key), rank };
     list.checkpoints.splice(index, 0, checkpoint);
     this.#checkpoints.push(checkpoint);
-    this.#bytes += checkpointMemoryBytes(checkpoint);
+    this.#memoryBytes += checkpointMemoryBytes(checkpoint);
     return checkpoint;
   }
 
   #enforceMemoryLimit(): void {
-    while (this.#bytes > this.bytesMax) {
+    while (this.#memoryBytes > this.bytesMax) {
       const oldest = this.#checkpoints.shift()!;
       const { list } = oldest;
       list.checkpoints.splice(indexOfKey(list.checkpoints, oldest.key), 1);
       if (list.checkpoints.length === 0 && this.#lists.get(list.id) === list) this.#lists.delete(list.id);
-      this.#bytes -= checkpointMemoryBytes(oldest);
+      this.#memoryBytes -= checkpointMemoryBytes(oldest);
     }
   }
 }

@@ -4,13 +4,16 @@ import { liveKeyValueBytes } from "../rows/latest-row";
 
 /** A prefix or a single key, with the bytes of its keys and current values. */
 export interface PartSize {
+  /** The prefix or the key itself. */
   readonly name: Uint8Array;
   readonly isPrefix: boolean;
+  /** The number of keys. */
   readonly keys: number;
   readonly bytes: number;
 }
 
 export interface PrefixSizes {
+  /** The size of the whole prefix that was requested. */
   readonly total: PartSize;
   /** The sizes of the sub-prefixes and single keys directly below the prefix, in key order. */
   readonly parts: readonly PartSize[];
@@ -25,14 +28,13 @@ export interface PrefixSizes {
 export type Steps<Result> = Generator<number, Result, void>;
 
 const SLASH = 0x2f;
+/** The number of sub-prefixes and single keys at which a page of prefix sizes ends. */
 const PAGE_PARTS_MAX = 200;
 /** A page of prefix sizes ends early once its prefixes and keys have this total length. */
 const PAGE_NAME_BYTES_MAX = 128 * 1024;
-/**
- * How many keys are sampled to find the large sub-prefixes. The samples are evenly spaced by cumulative
- * bytes. So every sub-prefix with more than 1/32 of the bytes contains a sample, and none of these is missed.
- */
+/** How many keys are sampled to find the large sub-prefixes. The samples are evenly spaced by cumulative bytes. So every sub-prefix with more than 1/32 of the bytes contains a sample, and is found. */
 const SAMPLE_COUNT = 32;
+/** How many rows the measurement reads before it yields to other work. */
 const ROWS_PER_STEP = 250;
 /** Opening an iterator takes about as long as reading this many rows. */
 const SEEK_COST_IN_ROWS = 10;
@@ -49,7 +51,7 @@ export function* prefixSizes(view: CountedView, prefix: Uint8Array, from: Uint8A
   const prefixEnd = afterPrefix(prefix);
   const total = yield* measurePrefix(view, prefix);
   const parts: PartSize[] = [];
-  let nameBytes = 0;
+  let listedNameBytes = 0;
   /**
    * Measures the sub-prefix or single key that contains `key`, and adds it to the result if it has at least
    * `bytesMin`.
@@ -60,21 +62,21 @@ export function* prefixSizes(view: CountedView, prefix: Uint8Array, from: Uint8A
     const part = yield* measurePartContaining(view, key, prefix);
     if (part.bytes >= bytesMin) {
       parts.push(part);
-      nameBytes += part.name.length;
+      listedNameBytes += part.name.length;
     }
     return part.isPrefix ? afterPrefix(part.name) : successorOf(key);
   }
 
   let nextKey = firstKey(view, compareBytes(from, prefix) > 0 ? from : prefix, prefixEnd);
-  while (nextKey !== undefined && parts.length < PAGE_PARTS_MAX && nameBytes < PAGE_NAME_BYTES_MAX) {
-    const afterPart = yield* addPart(nextKey);
-    nextKey = afterPart && firstKey(view, afterPart, prefixEnd);
+  while (nextKey !== undefined && parts.length < PAGE_PARTS_MAX && listedNameBytes < PAGE_NAME_BYTES_MAX) {
+    const keyAfterPart = yield* addPart(nextKey);
+    nextKey = keyAfterPart && firstKey(view, keyAfterPart, prefixEnd);
   }
 
   let firstUnlistedKey = from.length === 0 ? nextKey : undefined;
   for (
     let samplePosition = 0.5;
-    samplePosition < SAMPLE_COUNT && firstUnlistedKey !== undefined && nameBytes < 2 * PAGE_NAME_BYTES_MAX;
+    samplePosition < SAMPLE_COUNT && firstUnlistedKey !== undefined && listedNameBytes < 2 * PAGE_NAME_BYTES_MAX;
     samplePosition += 1
   ) {
     const key = view.keyAtByte(prefix, prefixEnd, (total.bytes * samplePosition) / SAMPLE_COUNT);

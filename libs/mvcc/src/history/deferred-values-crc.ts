@@ -15,12 +15,15 @@ import { eventRowKey, mainOfEventRowKey, subOfEventRowKey } from "../rows/event-
 
 /** A part of the hashed byte stream that ends with a large value. */
 interface Chunk {
+  /** The main revision of the event whose row has the large value. */
   readonly main: Revision;
   readonly sub: number;
   readonly valueBytes: number;
+  /** The length of the whole chunk, including its large value. */
   readonly bytes: number;
   /** The chunk's CRC. The CRC covers the chunk's large value only after that value has been read. */
   crc: number;
+  /** The chunk's position in the heap of unread chunks. */
   heapIndex: number;
 }
 
@@ -37,7 +40,7 @@ const PENDING_CHUNKS_MAX = 65_536;
  */
 export class DeferredValuesCrc implements Disposable {
   readonly #eventRows: RowIterator;
-  /** The CRC of the stream up to the first chunk that isn't combined yet. */
+  /** The CRC of the start of the stream, up to the first chunk whose CRC hasn't been merged into this one yet. */
   #combinedCrc = 0;
   #chunks: Chunk[] = [];
   #combinedChunkCount = 0;
@@ -75,12 +78,13 @@ export class DeferredValuesCrc implements Disposable {
     this.#tailBytes += bytes.length;
   }
 
+  /** Appends a large value to the stream without reading it yet. `catchUp` reads it later. */
   addDeferred({ column, rowKey, length }: UnreadValue): void {
     invariant(column === "event", "only values in events are read late");
     const main = mainOfEventRowKey(rowKey);
     const sub = subOfEventRowKey(rowKey);
-    const bytes = this.#tailBytes + length;
-    const chunk = { main, sub, valueBytes: length, bytes, crc: this.#tailCrc | 0, heapIndex: -1 };
+    const chunkBytes = this.#tailBytes + length;
+    const chunk = { main, sub, valueBytes: length, bytes: chunkBytes, crc: this.#tailCrc | 0, heapIndex: -1 };
     this.#chunks.push(chunk);
     this.#unreadChunks.set(chunk);
     this.#tailCrc = 0;
@@ -88,7 +92,7 @@ export class DeferredValuesCrc implements Disposable {
   }
 
   /**
-   * Reads one deferred value, or combines one chunk once all values are read.
+   * Does one step of the deferred work. It reads and hashes one large value. Once all values are read, it merges the CRC of one chunk into the CRC of the stream.
    *
    * @returns The number of bytes that were read.
    */

@@ -12,7 +12,7 @@ import type { ReadView } from "../model/view";
  * error. Keys and values are views into rows that stay valid. An iterator stays open until the generator has
  * ended.
  *
- * @param lastRevision The last revision to read. Without it, the caller is expected to read many, so the scan
+ * @param lastRevision The last revision to read. If it is omitted, the caller is expected to read many revisions, so the scan
  *   reads far ahead.
  */
 export function* readEvents(
@@ -70,10 +70,9 @@ export function previousKeyValue(
 }
 
 /**
- * {@link previousKeyValue} for many events with a few lookups, in the same order.
+ * Like {@link previousKeyValue}, but for many events, with only a few lookups. The results are in the order of the events.
  *
- * @param supersededRows See `WriteSession.supersededRows`. These versions need no lookup in `history`, and
- *   their values aren't copied.
+ * @param supersededRows For each event, the key's previous row of `latest`, if the caller still has it. Such versions need no lookup in `history`, and their values aren't copied.
  */
 export function previousKeyValues(
   view: ReadView,
@@ -81,25 +80,25 @@ export function previousKeyValues(
   compactRevision: Revision,
   supersededRows: readonly (Uint8Array | undefined)[] = [],
 ): (KeyValue | undefined)[] {
-  const keys: Uint8Array[] = [];
+  const historyKeys: Uint8Array[] = [];
   for (const [index, event] of events.entries())
     if (hasPreviousKeyValue(event, compactRevision) && supersededRows[index] === undefined)
-      keys.push(historyKey(event.kv.key, event.supersededRevision));
-  const rows = keys.length === 0 ? [] : view.getMany("history", keys);
-  let cursor = 0;
+      historyKeys.push(historyKey(event.kv.key, event.supersededRevision));
+  const rows = historyKeys.length === 0 ? [] : view.getMany("history", historyKeys);
+  let nextResultIndex = 0;
   const versions = events.map((event, index): StoredVersion | undefined => {
     if (!hasPreviousKeyValue(event, compactRevision)) return undefined;
     const supersededRow = supersededRows[index];
     if (supersededRow !== undefined) return decodeLatestVersion(event.kv.key, supersededRow);
-    const row = rows[cursor++];
+    const row = rows[nextResultIndex++];
     return row && decodeHistoryVersion(event.kv.key, event.supersededRevision, copyBytes(row));
   });
   const previousKvs = withValues(
     view,
     versions.filter((version) => version !== undefined),
   );
-  cursor = 0;
-  return versions.map((version) => version && previousKvs[cursor++]);
+  nextResultIndex = 0;
+  return versions.map((version) => version && previousKvs[nextResultIndex++]);
 }
 
 function hasPreviousKeyValue(

@@ -11,6 +11,7 @@ import {
 import type { Event, Revision, ValueLocation } from "../model/types";
 import type { RepeatedChangeTracker } from "./repeated-change-tracker";
 
+/** The encoding buffer is reused for the next batch only if it is at most this large. */
 const RETAINED_BUFFER_BYTES_MAX = 4 << 20;
 /** Space that is reserved before the first event, for the header of its row. */
 const HEADER_PADDING = new Uint8Array(EVENT_ROW_HEADER_BYTES_MAX);
@@ -22,11 +23,13 @@ const HEADER_PADDING = new Uint8Array(EVENT_ROW_HEADER_BYTES_MAX);
 export const EVENT_ROW_BYTES = 64 * 1024;
 
 interface EventRowStart {
+  /** The position of the row's first event in the encoding buffer. */
   readonly offset: number;
   readonly main: Revision;
   readonly sub: number;
   /** True if the row has a single event, whose large value a row of `latest` or `history` refers to. */
   holdsValue: boolean;
+  /** Where the value that the row's first event superseded is stored, if the row's header is to record that. */
   readonly supersededValue: ValueLocation | undefined;
 }
 
@@ -35,14 +38,11 @@ export interface EventRecorderOptions {
   readonly rowBytesMax: number;
 }
 
-/** How a change affects the event rows that hold values. */
+/** How a change of a key affects the event rows that store large values. */
 export interface ValueChange {
   /** True if the event has a large value, to which the key's new row refers in place of a copy. */
   readonly holdsValue: boolean;
-  /**
-   * The sub-revision of an earlier put in the same main revision whose large value this change leaves
-   * unreferenced; `undefined` if there is no such put.
-   */
+  /** Set if this change replaces a large value that was put earlier in the same main revision: the sub-revision of that earlier put. Nothing refers to its value any more. */
   readonly droppedSub: number | undefined;
   /**
    * Where the value of the superseded version is stored. Set only if the new event's row should record this
@@ -77,18 +77,18 @@ export class EventRecorder {
   }
 
   append(event: Event, valueChange = NO_VALUE_CHANGE): void {
-    const start = this.#writer.length;
+    const eventOffset = this.#writer.length;
     encodeEvent(this.#writer, event);
-    this.#assignToRow(start, event, valueChange);
+    this.#assignToRow(eventOffset, event, valueChange);
     this.dropValue(event.main, valueChange.droppedSub);
     this.repeatedChanges?.record(event, event.kind === "put" ? event.kv : undefined);
   }
 
   /** Appends a delete event like `append`, but needs no objects for the event and its key-value. */
   appendDelete(key: Uint8Array, event: Omit<Event, "kind" | "kv">): void {
-    const start = this.#writer.length;
+    const eventOffset = this.#writer.length;
     encodeDelete(this.#writer, key, event);
-    this.#assignToRow(start, event, NO_VALUE_CHANGE);
+    this.#assignToRow(eventOffset, event, NO_VALUE_CHANGE);
     this.repeatedChanges?.record(event, undefined);
   }
 
@@ -105,16 +105,16 @@ export class EventRecorder {
   }
 
   #assignToRow(
-    start: number,
+    eventOffset: number,
     { main, sub }: Pick<Event, "main" | "sub">,
     { holdsValue, supersededValue }: ValueChange,
   ): void {
     const row = this.#rowStarts.at(-1);
     const isRowFull =
-      row !== undefined && this.#writer.length - row.offset > this.#rowBytesMax && start > row.offset;
+      row !== undefined && this.#writer.length - row.offset > this.#rowBytesMax && eventOffset > row.offset;
     const startsNewRow =
       row === undefined || isRowFull || holdsValue || row.holdsValue || !this.#followsLastEvent(main, sub);
-    if (startsNewRow) this.#rowStarts.push({ offset: start, main, sub, holdsValue, supersededValue });
+    if (startsNewRow) this.#rowStarts.push({ offset: eventOffset, main, sub, holdsValue, supersededValue });
     this.#lastMainRevision = main;
     this.#lastSubRevision = sub;
   }
@@ -143,7 +143,7 @@ export class EventRecorder {
    */
   flush(batch: { put(column: "event", key: Uint8Array, value: Uint8Array): void }): number {
     const rows = this.#rowStarts;
-    let bytes = 0;
+    let writtenBytes = 0;
     for (let index = 0; index < rows.length; index += 1) {
       const { offset, main, sub, holdsValue, supersededValue } = rows[index]!;
       const key = eventRowKey(main, sub, this.#rowKeyScratch);
@@ -156,10 +156,10 @@ export class EventRecorder {
       );
       writeEventRowHeader(value, holdsValue, supersededValueLocation);
       batch.put("event", key, value);
-      bytes += key.length + value.length;
+      writtenBytes += key.length + value.length;
     }
     this.#reset();
-    return bytes;
+    return writtenBytes;
   }
 
   #reset(): void {

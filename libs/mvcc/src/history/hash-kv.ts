@@ -19,7 +19,7 @@ import { hasSeparateValue } from "../migrations/separate-values";
  */
 export interface IncrementalHash extends Disposable {
   /**
-   * Continues for about the time that `work` rows of ordinary size take.
+   * Hashes the next rows. The step takes about as long as hashing `work` rows of ordinary size.
    *
    * @param work 1 or more.
    * @returns The hash once it is complete.
@@ -31,14 +31,15 @@ export interface IncrementalHash extends Disposable {
 const BYTES_PER_WORK_UNIT = 4096;
 /** How many bytes are buffered before they are hashed. */
 const HASH_BUFFER_BYTES = 16 * 1024;
+/** The hash buffer is reused after a flush only if it is at most this large. */
 const RETAINED_BUFFER_BYTES_MAX = 1 << 20;
 
-/** The cost of a row, in the unit of {@link IncrementalHash.step}. */
+/** Returns the work of hashing a row, measured in rows of ordinary size. */
 export function rowWork(row: Row): number {
-  return 1 + workToRead(row.value.length);
+  return 1 + workUnitsToRead(row.value.length);
 }
 
-function workToRead(bytes: number): number {
+function workUnitsToRead(bytes: number): number {
   return Math.floor(bytes / BYTES_PER_WORK_UNIT);
 }
 
@@ -64,10 +65,11 @@ export class KeyValueHash implements IncrementalHash {
   readonly #crc: DeferredValuesCrc;
   #latestRow: Row | undefined;
   #historyRow: VersionRow | undefined;
-  /** The events of the current row. */
+  /** The decoded events of the event row that is being hashed. */
   #events: readonly Event[] = [];
   #eventIndex = 0;
   readonly #writer = new ByteWriter();
+  /** A reusable buffer for the key under which etcd stores a change: main revision, "_", sub revision. */
   readonly #revisionKey = new Uint8Array(REVISION_KEY_BYTES);
 
   /** @param deferredValuesMax How many large values may be pending before they are read. */
@@ -114,34 +116,34 @@ export class KeyValueHash implements IncrementalHash {
    */
   #advance(): number {
     if ((this.#latestRow || this.#historyRow) && !this.#crc.isFull) return this.#hashRetainedVersion();
-    return this.#crc.hasPendingChunks ? 1 + workToRead(this.#crc.catchUp()) : this.#hashEvent();
+    return this.#crc.hasPendingChunks ? 1 + workUnitsToRead(this.#crc.catchUp()) : this.#hashEvent();
   }
 
   /**
-   * Reads the next row of `latestRow` or `history` in key order, and hashes its version if that was visible
+   * Reads the next row of `latest` or `history` in key order, and hashes its version if that was visible
    * at the compact revision. At most one version of each key was visible then.
    */
   #hashRetainedVersion(): number {
     const latestRow = this.#latestRow;
     const historyRow = this.#historyRow;
     const historyUserKey = historyRow && userKeyOfPrefix(prefixOfHistoryKey(historyRow.key));
-    const revision = Math.min(this.#compactRevision, this.#lastRevision);
+    const visibleAtRevision = Math.min(this.#compactRevision, this.#lastRevision);
     if (
       latestRow !== undefined &&
       (historyUserKey === undefined || compareBytes(latestRow.key, historyUserKey) < 0)
     ) {
       // In state format 2, a large value is stored only in `history`. Such a version is hashed when its
       // `history` row is read.
-      const isRetained =
-        !hasSeparateValue(latestRow.value) && modRevisionOfLatest(latestRow.value) <= revision;
-      if (isRetained) this.#hashVersion(decodeLatestVersion(latestRow.key, latestRow.value), 0);
+      const wasVisibleAtCompaction =
+        !hasSeparateValue(latestRow.value) && modRevisionOfLatest(latestRow.value) <= visibleAtRevision;
+      if (wasVisibleAtCompaction) this.#hashVersion(decodeLatestVersion(latestRow.key, latestRow.value), 0);
       this.#latestRow = this.#latestRows.next();
       return rowWork(latestRow);
     }
     const { key, value, superseding } = historyRow!;
     const modRevision = modRevisionOfHistoryKey(key);
-    const isRetained = modRevision <= revision && superseding > this.#compactRevision;
-    if (isRetained) this.#hashVersion(decodeHistoryVersion(historyUserKey!, modRevision, value), 0);
+    const wasVisibleAtCompaction = modRevision <= visibleAtRevision && superseding > this.#compactRevision;
+    if (wasVisibleAtCompaction) this.#hashVersion(decodeHistoryVersion(historyUserKey!, modRevision, value), 0);
     this.#historyRow = this.#historyRows.next();
     return rowWork(historyRow!);
   }
@@ -209,6 +211,6 @@ export class KeyValueHash implements IncrementalHash {
   }
 }
 
-/** The key of a change in etcd's bucket: main revision, "_", sub revision. A delete has one more byte. */
+/** The length of a change's key in etcd's bucket: main revision (8 bytes), "_", sub revision (8 bytes). The key of a delete has one more byte, `TOMBSTONE_SUFFIX`. */
 const REVISION_KEY_BYTES = 17;
 const TOMBSTONE_SUFFIX = 0x74; // "t"

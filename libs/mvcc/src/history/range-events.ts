@@ -3,7 +3,7 @@
  *
  * The column `event` is ordered by revision, so a watcher of one namespace would read the whole history of
  * the store. But `latest` and `history` are ordered by key, and have the same information: each version is a
- * put, and a version that no other one follows ends with a delete. So the events of a range with few rows are
+ * put, and a version without a direct successor was deleted. So the events of a range with few rows are
  * reconstructed from its versions, and only their own values are read.
  *
  * That reads all rows of the range, however few events the caller takes. So the events are scanned first, and
@@ -35,6 +35,7 @@ import type { RepeatedChangeTracker } from "./repeated-change-tracker";
 export interface EventStore {
   readonly view: ReadView;
   readonly compactRevision: Revision;
+  /** Knows from which revision on no revision changes a key twice. Only the events of those revisions can be reconstructed. */
   readonly repeatedChanges: RepeatedChangeTracker;
 }
 
@@ -54,6 +55,7 @@ export interface RangeEventsLimits {
 
 /** The default limits. Reading 4096 rows takes about 10 ms. */
 const DEFAULT_LIMITS: RangeEventsLimits = { skippedEventsMin: 64, rowsMax: 4096 };
+/** Each event in the requested ranges makes up for this many skipped events of other keys. */
 const SKIPPED_EVENTS_PER_MATCH = 4;
 /** Opening the two scans of a range takes as long as reading this many rows. */
 const RANGE_COST_IN_ROWS = 32;
@@ -62,21 +64,14 @@ const RANGE_COST_IN_ROWS = 32;
  * may decode a large event row for only a few events.
  */
 const REVISION_SCAN_COST_IN_ROWS = 200;
-/**
- * How many too-old versions a scan of `history` steps over before it seeks to the next key. The number is
- * high because each seek discards up to as many rows that the engine has read ahead, and those rows don't
- * count against the row limit.
- */
+/** How many too-old versions a scan of `history` steps over before it seeks to the next key. The number is high, because a seek is expensive: it discards the rows that the engine has read ahead, which may be just as many. The discarded rows don't count against the row limit. */
 const OLDER_ROWS_BEFORE_SEEK = 512;
 /** A large row counts against the row limit as one extra row for each this many bytes. */
 const BYTES_PER_EXTRA_ROW = 1024;
 /** Values are read ahead up to these limits. One lookup of many rows costs less than one for each. */
 const READ_AHEAD = { events: 128, bytes: 64 * 1024 };
 
-/**
- * An event that was read. Events of other keys are yielded too, because the caller must count the work for
- * them.
- */
+/** An event that was read, and whether its key is in the requested ranges. Events of other keys are yielded too, so that the caller can count the work of reading them. */
 export interface ScannedEvent {
   readonly event: Event;
   readonly isInRanges: boolean;
@@ -87,7 +82,7 @@ export interface ScannedEvent {
  * inside the ranges, its sub-revision may be reported as 0.
  *
  * @param ranges The ranges must not overlap. `undefined` means all keys.
- * @param onWork Is called with the work that yields no event, counted in rows.
+ * @param onWork Reports work that produces no event, measured in rows read.
  */
 export function* readRangeEvents(
   { view, compactRevision, repeatedChanges }: EventStore,
@@ -125,8 +120,7 @@ export function* readRangeEvents(
   let pendingBytes = 0;
   for (const [main, changes] of Map.groupBy(reconstructed.changes, (change) => change.main)) {
     const fromSub = main === reconstructed.at.main ? reconstructed.at.sub : 0;
-    // Sub revisions are stored only in the rows that refer to a large value. Without them, the order of
-    // several changes is unknown.
+    // Sub revisions are stored only in the rows that refer to a large value. Without sub revisions, the order of several changes within one revision is unknown.
     const isOrderKnown =
       changes.every(({ sub }) => sub !== undefined) || (changes.length === 1 && fromSub === 0);
     for (const change of isOrderKnown ? changes.sort((a, b) => a.sub! - b.sub!) : []) {
@@ -155,10 +149,11 @@ interface ReconstructedChange {
   readonly key: Uint8Array;
   /** The version that was put, or `undefined` for a delete. */
   readonly version: StoredVersion | undefined;
+  /** The version that this change replaced or deleted, if the key existed. */
   superseded: StoredVersion | undefined;
 }
 
-/** Finds the changes from a revision on in `latest` and `history`. */
+/** Reconstructs the changes of key ranges from the rows of the `latest` and `history` columns, starting at a given revision. */
 class RangeChangeCollector {
   readonly #changes: ReconstructedChange[] = [];
   /**
@@ -214,7 +209,7 @@ class RangeChangeCollector {
 
   #readHistory(from: Uint8Array, to: Uint8Array | undefined): boolean {
     using rows = this.view.scan("history", historyPrefix(from), to && historyPrefix(to));
-    let olderRows = 0;
+    let tooOldRowCount = 0;
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       const supersedingRevision = readSupersedingRevision(row.value);
       if (supersedingRevision === 0 || !this.#chargeRow(row)) return false;
@@ -225,10 +220,10 @@ class RangeChangeCollector {
         this.#addSuperseded(version, supersedingRevision);
         const sub = historyHasValueReference(row.value) ? readValueReference(row.value).sub : undefined;
         if (modRevision >= this.from) this.#addPut(version, sub);
-      } else olderRows += 1;
-      if (olderRows < OLDER_ROWS_BEFORE_SEEK) continue;
+      } else tooOldRowCount += 1;
+      if (tooOldRowCount < OLDER_ROWS_BEFORE_SEEK) continue;
       rows.seek(historyAfterPrefix(prefix));
-      olderRows = 0;
+      tooOldRowCount = 0;
     }
     return true;
   }
@@ -257,7 +252,7 @@ function* toEvents(
   view: ReadView,
   changes: readonly ReconstructedChange[],
 ): Generator<ScannedEvent, void, undefined> {
-  const puts = withValues(
+  const putKeyValues = withValues(
     view,
     changes.flatMap(({ version }) => version ?? []),
   ).values();
@@ -266,7 +261,7 @@ function* toEvents(
       kind: version === undefined ? "delete" : "put",
       main,
       sub,
-      kv: version === undefined ? tombstone(key, main) : puts.next().value!,
+      kv: version === undefined ? tombstone(key, main) : putKeyValues.next().value!,
       supersededRevision: superseded?.modRevision ?? (0 as Revision),
       historyBytes: superseded === undefined ? 0 : historyRowBytes(key, superseded.value.length),
     };
@@ -280,10 +275,10 @@ function exclusiveEnd(range: KeyRange): Uint8Array | undefined {
 }
 
 function toIntervals(ranges: readonly KeyRange[]): KeyIntervals {
-  const keys = new KeyIntervals();
+  const intervals = new KeyIntervals();
   for (const range of ranges) {
     const end = exclusiveEnd(range);
-    keys.add(binaryString(range.key), end === undefined ? NO_END : binaryString(end));
+    intervals.add(binaryString(range.key), end === undefined ? NO_END : binaryString(end));
   }
-  return keys;
+  return intervals;
 }

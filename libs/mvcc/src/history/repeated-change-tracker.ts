@@ -54,31 +54,27 @@ export class RepeatedChangeTracker {
     const previousRun = this.#scannedRun;
     const continuesPreviousRun =
       from >= previousRun.from && (from - previousRun.main || fromSub - previousRun.sub) <= 0;
-    const run = continuesPreviousRun
+    const currentRun = continuesPreviousRun
       ? previousRun
       : { from: fromSub > 0 ? from + 1 : from, main: from, sub: fromSub };
-    this.#scannedRun = run;
+    this.#scannedRun = currentRun;
     for (const event of events) {
       const { main, sub } = event;
       if (main >= this.#verifiedFromRevision)
-        this.#verifiedFromRevision = Math.min(this.#verifiedFromRevision, run.from);
-      if ((main - run.main || sub - run.sub) > 0) {
-        run.main = main;
-        run.sub = sub;
+        this.#verifiedFromRevision = Math.min(this.#verifiedFromRevision, currentRun.from);
+      if ((main - currentRun.main || sub - currentRun.sub) > 0) {
+        currentRun.main = main;
+        currentRun.sub = sub;
       }
       if (!isFirstChange(event, event.kind === "put" ? event.kv : undefined))
-        run.from = Math.max(run.from, main + 1);
+        currentRun.from = Math.max(currentRun.from, main + 1);
       yield event;
     }
-    this.#verifiedFromRevision = Math.min(this.#verifiedFromRevision, run.from);
+    this.#verifiedFromRevision = Math.min(this.#verifiedFromRevision, currentRun.from);
   }
 }
 
-/**
- * True if the event proves that it is the first change of its key in its revision. An event of an old format
- * may lack that proof. If a key is created, deleted and created again, only the delete reveals the
- * repetition.
- */
+/** True if the event proves that it is the first change of its key in its revision. An event of an old format may lack that proof, and then gives false. Suppose that one revision creates a key, deletes it and creates it again. Then both puts give true, and only the delete gives false. */
 function isFirstChange(event: Omit<Event, "kind" | "kv">, put: Event["kv"] | undefined): boolean {
   return event.supersededRevision === 0 ? put?.version === 1 : event.historyBytes !== 0;
 }

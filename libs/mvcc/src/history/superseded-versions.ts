@@ -19,7 +19,7 @@ import { endRowKey, END_ROW_BYTES } from "../migrations/separate-values";
 const LOOKUP_ROWS_MAX = 256;
 const LOOKUP_BYTES_MAX = 1 << 20;
 
-/** The rows of a superseded version. */
+/** The rows that compaction must delete for one superseded version of a key. */
 export interface SupersededRows {
   readonly rows: readonly (readonly [column: MvccColumn, key: Uint8Array])[];
   /** The total size of the rows' keys and values. */
@@ -63,7 +63,7 @@ export class SupersededVersions {
     this.#returnedHistoryKeys.add(keyString);
     if (valueLocation !== undefined || !this.#needsLookup(event))
       return rowsFromEvent(event, key, valueLocation);
-    if (!this.#prefetchedVersions.has(keyString)) this.#lookUp(events, index);
+    if (!this.#prefetchedVersions.has(keyString)) this.#prefetchVersions(events, index);
     const rows = this.#prefetchedVersions.get(keyString)!;
     this.#prefetchedVersions.delete(keyString);
     return rows;
@@ -79,18 +79,18 @@ export class SupersededVersions {
     return historyBytes === 0 || historyBytes > historyRowBytes(kv.key, this.inlineBytesMax);
   }
 
-  #lookUp(events: readonly Event[], startIndex: number): void {
+  #prefetchVersions(events: readonly Event[], startIndex: number): void {
     const keys: Uint8Array[] = [];
-    let bytes = 0;
+    let estimatedBytes = 0;
     for (
       let index = startIndex;
-      index < events.length && keys.length < LOOKUP_ROWS_MAX && bytes < LOOKUP_BYTES_MAX;
+      index < events.length && keys.length < LOOKUP_ROWS_MAX && estimatedBytes < LOOKUP_BYTES_MAX;
       index += 1
     ) {
       const event = events[index]!;
       if (!this.#needsLookup(event)) continue;
       keys.push(supersededHistoryKey(event));
-      bytes += event.historyBytes;
+      estimatedBytes += event.historyBytes;
     }
     const rows = this.view.getMany("history", keys);
     for (const [index, key] of keys.entries())
@@ -131,7 +131,7 @@ function rowsFromHistory(key: Uint8Array, row: Uint8Array | undefined): Supersed
     return { rows, bytes: bytes + rowBytes, readBytes };
   }
   if (readSupersedingRevision(row) !== 0) return { rows: [["history", key]], bytes, readBytes };
-  const end = endRowKey(key);
-  const rows = [["history", key] as const, ["history", end] as const];
-  return { rows, bytes: bytes + end.length + END_ROW_BYTES, readBytes };
+  const endKey = endRowKey(key);
+  const rows = [["history", key] as const, ["history", endKey] as const];
+  return { rows, bytes: bytes + endKey.length + END_ROW_BYTES, readBytes };
 }

@@ -1,9 +1,6 @@
 import type { Revision } from "./types";
 
-/**
- * Why a read or a command failed. These are values and not exceptions, because they are part of the
- * replicated outcome.
- */
+/** Why a read or a command failed. These errors are values and not exceptions, because a failed command is a regular result that all members compute alike. */
 export type MvccError =
   | { readonly code: "compacted"; readonly requested: Revision; readonly compacted: Revision }
   | { readonly code: "future-revision"; readonly requested: Revision; readonly current: Revision }

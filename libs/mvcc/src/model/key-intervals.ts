@@ -22,6 +22,7 @@ export class KeyIntervals {
     this.#isSortedAndDisjoint = false;
   }
 
+  /** Adds a single key. */
   addPoint(key: string): void {
     this.add(key, `${key}\0`);
   }
@@ -31,7 +32,7 @@ export class KeyIntervals {
   }
 
   has(key: string): boolean {
-    this.#normalize();
+    this.#sortAndMerge();
     let low = 0;
     let high = this.#intervals.length;
     while (low < high) {
@@ -43,7 +44,7 @@ export class KeyIntervals {
     return candidate !== undefined && key < candidate.end;
   }
 
-  #normalize(): void {
+  #sortAndMerge(): void {
     if (this.#isSortedAndDisjoint) return;
     const sorted = this.#intervals.sort((a, b) => {
       if (a.start < b.start) return -1;

@@ -24,11 +24,9 @@ export type RequestError = {
 };
 
 /**
- * The longest key that can be put. RocksDB keeps the first and the last key of each table file in memory, and
- * whole keys in its indexes, so longer ones would take a member above its memory limit.
+ * The longest key that can be put. RocksDB keeps the first and the last key of each table file in memory, and whole keys in its indexes. So longer keys would take a member above its memory limit.
  *
- * Only gateways check it. A log may have longer keys from earlier builds, and all members must apply those
- * alike. Reads, conditions and deletions take keys of any length, so that such keys stay usable.
+ * Only gateways check this limit. A Raft log may have longer keys from earlier builds, and all members must apply those alike. Reads, compares and deletions accept keys of any length, so that such keys stay usable.
  */
 export const KEY_BYTES_MAX = 8192;
 
@@ -105,12 +103,9 @@ interface ChangedKeys {
 }
 
 /**
- * Collects the keys that a list of operations can put and delete. `undefined` if a key could be put twice, or
- * both put and deleted.
+ * Collects the keys that a list of operations can put and delete. Returns `undefined` if a key could be put twice, or both put and deleted.
  *
- * The order of the checks is etcd's, with its one gap: the deletes of a nested transaction are checked
- * against later nested transactions and the list's own puts, but not against the puts of earlier nested
- * transactions.
+ * The checks run in the same order as in etcd, and so miss the same conflict: a nested transaction may delete a key that an earlier nested transaction puts. Its deletes are checked only against later nested transactions and against the list's own puts.
  */
 function collectChanges(ops: readonly RequestOp[]): ChangedKeys | undefined {
   const puts = new Set<string>();
@@ -128,13 +123,13 @@ function collectChanges(ops: readonly RequestOp[]): ChangedKeys | undefined {
  * them runs.
  */
 function addNestedTxn(puts: Set<string>, deletes: KeyIntervals, txn: TxnRequest): boolean {
-  const success = collectChanges(txn.success);
-  const failure = success === undefined ? undefined : collectChanges(txn.failure);
-  if (success === undefined || failure === undefined) return false;
-  for (const key of success.puts) if (!addPut(puts, deletes, key)) return false;
-  for (const key of failure.puts) if (!success.puts.has(key) && !addPut(puts, deletes, key)) return false;
-  deletes.addAll(success.deletes);
-  deletes.addAll(failure.deletes);
+  const successChanges = collectChanges(txn.success);
+  const failureChanges = successChanges === undefined ? undefined : collectChanges(txn.failure);
+  if (successChanges === undefined || failureChanges === undefined) return false;
+  for (const key of successChanges.puts) if (!addPut(puts, deletes, key)) return false;
+  for (const key of failureChanges.puts) if (!successChanges.puts.has(key) && !addPut(puts, deletes, key)) return false;
+  deletes.addAll(successChanges.deletes);
+  deletes.addAll(failureChanges.deletes);
   return true;
 }
 

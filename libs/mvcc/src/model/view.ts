@@ -1,13 +1,13 @@
 import type { KeyValue, Revision, StoredVersion } from "./types";
 import type { UnreadValue } from "./unread-value";
 
-/** The columns of MVCC. The README of this library describes them. */
+/** The columns of MVCC: `latest` has the current version of each key, `history` the superseded versions, and `event` all changes by revision. */
 export type MvccColumn = "latest" | "history" | "event";
 
 /**
- * The store as MVCC reads it: ordered maps from bytes to bytes. The caller decides whether it is a snapshot.
- * Returned bytes may be views into the engine's memory, which are valid until the next call. Where a method
- * says that its bytes stay valid, that doesn't hold within `CachedView.readZeroCopy`.
+ * The read interface to the store. Each column is an ordered map from bytes to bytes. A view may be a snapshot or the live store.
+ *
+ * Returned bytes may point into the engine's memory, and are then valid only until the next call. Some methods promise that their bytes stay valid. That promise doesn't hold within `CachedView.readZeroCopy`.
  */
 export interface ReadView<Column extends string = MvccColumn> {
   /**
@@ -40,6 +40,7 @@ export interface ReadView<Column extends string = MvccColumn> {
    * again.
    */
   recordPage?(page: ListPage): void;
+  /** The view's cache of large values, if it has one. */
   readonly values?: CachedValues | undefined;
 }
 
@@ -50,7 +51,7 @@ export type ReferringVersion = StoredVersion & { readonly value: UnreadValue };
 export interface CachedValues {
   /** Returns the cached value, whose bytes stay valid, or `undefined` on a cache miss. */
   find(version: ReferringVersion): Uint8Array | undefined;
-  /** Passes values that were read from the engine, one for each version. The cache may keep them. */
+  /** Offers the cache values that were read from the engine, one for each version. The cache may keep them. */
   admit(versions: readonly ReferringVersion[], values: readonly Uint8Array[]): void;
 }
 
@@ -96,10 +97,7 @@ export interface CountOptions {
   readonly revision?: Revision | undefined;
   /** The count stops after it has read about this many keys. */
   readonly readMax: number;
-  /**
-   * If set, the result's `tail` gives a sub-range at the end of the range that contains the last this many
-   * keys.
-   */
+  /** If set, the count also locates the end of the range that has this many keys, and returns it as `tail`. */
   readonly lastKeys?: number;
 }
 

@@ -21,6 +21,7 @@ import type { LatestEntry } from "./latest-entry";
 import { SupersededRow } from "./superseded-row";
 import { hasSeparateValue } from "../migrations/separate-values";
 
+/** The location that stands for a value that is stored inline, and so has no event row of its own. */
 const INLINE_LOCATION: ValueLocation = { sub: 0, rowBytes: 0 };
 
 /**
@@ -50,7 +51,7 @@ export class BatchChanges {
    */
   constructor(readonly cost: BatchCost) {}
 
-  /** The rows of `latest` that have changed, without those that `deleteDirectly` has written. */
+  /** The rows of `latest` that have changed. Keys that were deleted in bulk, by `deleteDirectly`, are not included. */
   get latestRows(): readonly ChangedLatestRow[] {
     return this.#latestChanges.all;
   }
@@ -64,7 +65,7 @@ export class BatchChanges {
    * Sets the next version of the key.
    *
    * @param sub The sub revision of the change.
-   * @returns The value that the batch keeps: a copy, unless it is large.
+   * @returns The value as the batch keeps it: a copy of a small value, or the large value itself.
    */
   put(entry: LatestEntry, kv: KeyValue, sub: number): Uint8Array {
     const { createRevision, modRevision: main, version, lease, value } = kv;
@@ -76,10 +77,10 @@ export class BatchChanges {
       return valueOfLatest(row);
     }
     const { supersededRevision, historyBytes, supersededValue } = entry;
-    const rowBytes = valueRowBytes(kv, { main, sub, supersededRevision, historyBytes }, supersededValue);
+    const eventRowBytes = valueRowBytes(kv, { main, sub, supersededRevision, historyBytes }, supersededValue);
     this.#setRow(
       entry,
-      encodeLatestWithReference(kv, { valueBytes: value.length, rowBytes, sub }, BATCH_ARENA),
+      encodeLatestWithReference(kv, { valueBytes: value.length, rowBytes: eventRowBytes, sub }, BATCH_ARENA),
       value,
     );
     this.#largeValues.getOrInsert(main, [])[sub] = value;
@@ -117,14 +118,14 @@ export class BatchChanges {
    * Marks the key's current version, if there is one, as superseded at revision `main`, and adds its
    * `history` row. The caller must call `#setRow` next.
    */
-  #supersede(entry: LatestEntry, main: Revision, isWritten = false): void {
+  #supersede(entry: LatestEntry, main: Revision, isAlreadyInEngineBatch = false): void {
     const { row } = entry;
     this.#firstChangedRevision ??= main;
     entry.historyBytes = 0;
     entry.droppedSub = undefined;
     entry.supersededValue = undefined;
     if (entry.changedAtRevision === main) {
-      // A version that begins and ends within `main` is never visible, so it gets no row.
+      // The key has already changed in revision `main`. The version that is replaced now was never visible, so it gets no `history` row.
       if (row !== undefined && hasValueReference(row)) entry.droppedSub = readValueReference(row).sub;
       return;
     }
@@ -139,7 +140,7 @@ export class BatchChanges {
     if (this.layout.linksValues && !hasSeparateValue(row))
       entry.supersededValue = hasValueReference(row) ? readValueReference(row) : INLINE_LOCATION;
     entry.historyBytes = historyRowBytes(entry.key, valueBytesOfLatest(row));
-    this.#historyChanges.add(new SupersededRow(entry.key, row, main, isWritten));
+    this.#historyChanges.add(new SupersededRow(entry.key, row, main, isAlreadyInEngineBatch));
   }
 
   #setRow(entry: LatestEntry, row: Uint8Array | undefined, largeValue?: Uint8Array): void {
@@ -170,7 +171,7 @@ export class BatchChanges {
     return growthBytes;
   }
 
-  /** Adds a row that was read or replaced to the cost of the batch. */
+  /** Counts a row that was read or replaced towards the work that the batch has done. */
   addCost(row: Uint8Array | undefined): void {
     this.cost.rows += 1;
     this.cost.bytes += row?.length ?? 0;
@@ -197,8 +198,8 @@ export class BatchChanges {
   }
 
   hasChangeIn(from: Uint8Array, to: Uint8Array | undefined): boolean {
-    const link = this.#latestChanges.from(from);
-    return link !== undefined && isBefore(link.key, to);
+    const firstChangeLink = this.#latestChanges.from(from);
+    return firstChangeLink !== undefined && isBefore(firstChangeLink.key, to);
   }
 
   /** Returns the net number of keys that the changes add to a range. It may be negative. */

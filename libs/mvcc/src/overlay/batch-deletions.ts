@@ -24,13 +24,13 @@ const INITIAL_SCAN_ROWS = 32;
 
 const SCRATCH_USER_KEY = new ScratchMemory();
 
-/** The revision of a delete command, and its callbacks for the deleted keys. */
+/** The revision of a delete command (`main`), and its callbacks for the deleted keys. */
 export interface Deletion {
   readonly main: Revision;
   /** Is called for each key that has an in-memory `LatestEntry`. The callback must delete the key. */
   readonly onEntry: (entry: LatestEntry) => void;
   /**
-   * Is called for each stored row that was deleted in bulk. Its changes are already in the batch. Key and row
+   * Is called for each stored row that was deleted in bulk. The deletion is already in the engine's write batch. Key and row
    * are valid until the next call.
    */
   readonly onBulkDeleted: (key: Uint8Array, row: Uint8Array) => void;
@@ -51,9 +51,10 @@ export interface BatchDeletionsDependencies {
   readonly base: ReadView;
   /** The store including the changes of the current apply batch. */
   readonly overlay: ReadView;
+  /** The in-memory entries of the keys that the apply batch has read or changed. */
   readonly entries: BatchEntries;
   readonly changes: BatchChanges;
-  /** Enables bulk deletions. If it is `undefined`, each deleted key gets an entry. */
+  /** Enables bulk deletions. If it is `undefined`, an in-memory `LatestEntry` is created for each deleted key. */
   readonly bulkDelete: BulkDeleteOptions | undefined;
 }
 
@@ -66,8 +67,8 @@ export class BatchDeletions {
   /** Deletes keys, given as sorted binary strings. Missing keys are ignored. */
   deleteKeys(keyStrings: readonly string[], deletion: Deletion): void {
     if (!this.#tryDeleteWithEntries(keyStrings, deletion))
-      for (let from = 0; from < keyStrings.length; from += LOOKUPS_MAX)
-        this.#deleteInBulk(keyStrings.slice(from, from + LOOKUPS_MAX), [], deletion);
+      for (let startIndex = 0; startIndex < keyStrings.length; startIndex += LOOKUPS_MAX)
+        this.#deleteInBulk(keyStrings.slice(startIndex, startIndex + LOOKUPS_MAX), [], deletion);
     this.dependencies.entries.removed.finish(deletion.main);
   }
 
@@ -110,14 +111,14 @@ export class BatchDeletions {
     while (nextKey !== undefined && !mustPause()) {
       const hasChangesInRange = entries.removed.overlaps(nextKey, to) || changes.hasChangeIn(nextKey, to);
       const scan = { from: nextKey, to, sharedBytes: 0, keysOnly: false, rowsMax: LOOKUPS_MAX };
-      const { names, values, isLast } = readNamed<MvccColumn>(
+      const { names: keyStrings, values, isLast: isEndOfRange } = readNamed<MvccColumn>(
         hasChangesInRange ? overlay : base,
         "latest",
         scan,
       );
-      if (!hasChangesInRange) changes.cost.rows += names.length;
-      if (!this.#tryDeleteWithEntries(names, deletion)) this.#deleteInBulk(names, values, deletion);
-      nextKey = isLast ? undefined : successorOf(keyFromBinaryString(names.at(-1)!, SCRATCH_USER_KEY));
+      if (!hasChangesInRange) changes.cost.rows += keyStrings.length;
+      if (!this.#tryDeleteWithEntries(keyStrings, deletion)) this.#deleteInBulk(keyStrings, values, deletion);
+      nextKey = isEndOfRange ? undefined : successorOf(keyFromBinaryString(keyStrings.at(-1)!, SCRATCH_USER_KEY));
     }
     entries.removed.finish(deletion.main);
     return nextKey;
@@ -149,23 +150,23 @@ export class BatchDeletions {
     const { base, entries } = this.dependencies;
     const firstKey = keyFromBinaryString(keyStrings[0]!, BATCH_ARENA);
     const lastKey = keyFromBinaryString(keyStrings.at(-1)!, BATCH_ARENA);
-    const mayBeBulkDeleted = entries.removed.overlaps(firstKey, successorOf(lastKey));
+    const mayOverlapEarlierBulkDeletion = entries.removed.overlaps(firstKey, successorOf(lastKey));
     const keysToLookUp: Uint8Array[] = [];
     const entriesOrRows: (LatestEntry | Uint8Array | undefined)[] = [];
     for (let index = 0; index < keyStrings.length; index += 1) {
       const keyString = keyStrings[index]!;
-      const entry = mayBeBulkDeleted
+      const entry = mayOverlapEarlierBulkDeletion
         ? entries.findTouched(keyString, keyFromBinaryString(keyString, BATCH_ARENA))
         : entries.peek(keyString);
-      const row = entry ?? scannedRows[index];
-      if (row === undefined) keysToLookUp.push(keyFromBinaryString(keyString, BATCH_ARENA));
-      entriesOrRows.push(row);
+      const entryOrRow = entry ?? scannedRows[index];
+      if (entryOrRow === undefined) keysToLookUp.push(keyFromBinaryString(keyString, BATCH_ARENA));
+      entriesOrRows.push(entryOrRow);
     }
-    const rows = keysToLookUp.length === 0 ? [] : base.getMany("latest", keysToLookUp);
-    for (let index = 0, missingIndex = 0; index < keyStrings.length; index += 1) {
-      const row = entriesOrRows[index] ?? rows[missingIndex++];
-      if (row instanceof LatestEntry) deletion.onEntry(row);
-      else if (row !== undefined) this.#deleteStoredRow(keyStrings[index]!, row, deletion);
+    const lookedUpRows = keysToLookUp.length === 0 ? [] : base.getMany("latest", keysToLookUp);
+    for (let index = 0, lookedUpIndex = 0; index < keyStrings.length; index += 1) {
+      const entryOrRow = entriesOrRows[index] ?? lookedUpRows[lookedUpIndex++];
+      if (entryOrRow instanceof LatestEntry) deletion.onEntry(entryOrRow);
+      else if (entryOrRow !== undefined) this.#deleteStoredRow(keyStrings[index]!, entryOrRow, deletion);
     }
     this.#deletedKeyCount += keyStrings.length;
   }

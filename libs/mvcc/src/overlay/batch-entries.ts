@@ -56,8 +56,8 @@ export class BatchEntries {
    * without a copy.
    */
   forEachEntry(keys: readonly Uint8Array[], visit: (entry: LatestEntry) => void): void {
-    for (let from = 0; from < keys.length; from += LOOKUPS_MAX)
-      for (const entry of this.load(keys.slice(from, from + LOOKUPS_MAX))) visit(entry);
+    for (let startIndex = 0; startIndex < keys.length; startIndex += LOOKUPS_MAX)
+      for (const entry of this.load(keys.slice(startIndex, startIndex + LOOKUPS_MAX))) visit(entry);
   }
 
   #loadAll(keys: readonly Uint8Array[]): readonly LatestEntry[] {
@@ -90,7 +90,7 @@ export class BatchEntries {
     return entries;
   }
 
-  /** The entry of `key`. Loads its row if needed. */
+  /** Returns the in-memory entry of `key`, and loads the key's row from the store if needed. */
   getOrLoad(key: Uint8Array): LatestEntry {
     const prefetched = this.#prefetched.find(key);
     if (prefetched !== undefined) return prefetched;
@@ -102,10 +102,7 @@ export class BatchEntries {
     return entry;
   }
 
-  /**
-   * Copies the entry of a key from an earlier write step of the same batch. If the key changes again within
-   * the same revision, the second change then supersedes the same version as the first change.
-   */
+  /** Copies the entry of a key from an earlier write step. (A log entry with many changes is written in several steps.) The key may change again within the same revision. The copy ensures that the second change then supersedes the same version as the first. */
   carryOver({ key, row, changedAtRevision, supersededRevision }: LatestEntry): void {
     const entry = new LatestEntry(key, row);
     entry.changedAtRevision = changedAtRevision;
@@ -139,18 +136,18 @@ export class BatchEntries {
     if (!this.#bulkDeletedKeys.overlaps(from, to)) return;
     const { spans } = this.#bulkDeletedKeys;
     this.#bulkDeletedKeys = new RemovedKeys();
-    for (const { names, main } of spans) {
-      for (let start = 0; start < names.length; start += LOOKUPS_MAX) {
-        const keys = names
+    for (const { names: keyStrings, main } of spans) {
+      for (let start = 0; start < keyStrings.length; start += LOOKUPS_MAX) {
+        const keys = keyStrings
           .slice(start, start + LOOKUPS_MAX)
-          .map((name) => keyFromBinaryString(name, BATCH_ARENA));
+          .map((keyString) => keyFromBinaryString(keyString, BATCH_ARENA));
         const rows = this.base.getMany("latest", keys);
         for (const [index, key] of keys.entries()) this.#materializeEntry(key, rows[index]!, main);
       }
     }
   }
 
-  /** The entry of a row that a scan has returned, which saves a second lookup. */
+  /** Returns the in-memory entry for a row that a scan has returned. A new entry is built from that row, which saves a second lookup. */
   getOrCreateFromRow({ key, value }: Row): LatestEntry {
     const keyString = binaryString(key);
     const existing = this.#entries.get(keyString);

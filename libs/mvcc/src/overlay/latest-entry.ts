@@ -7,11 +7,15 @@ import type { Revision, ValueLocation } from "../model/types";
  * never modifies its bytes.
  */
 export class LatestEntry implements ChangedLatestRow {
+  /** The key's current row of `latest`; `undefined` if the key doesn't exist. */
   row: Uint8Array | undefined;
+  /** The large value that this batch has put, if `row` refers to one. */
   largeValue: Uint8Array | undefined;
   /** Bytes of the row in the store, key included; 0 if the store has none. */
   storedBytes = 0;
+  /** The bytes of the key and its value before this batch; 0 if the key didn't exist. */
   liveBytesBefore = 0;
+  /** True once this batch has put or deleted the key. */
   changed = false;
   /** The last main revision that changed the key; 0 if this batch hasn't changed it. */
   changedAtRevision = 0 as Revision;
@@ -26,6 +30,7 @@ export class LatestEntry implements ChangedLatestRow {
    * sub-revision of that put. Nothing refers to its value any more. See `ValueChange`.
    */
   droppedSub: number | undefined;
+  /** Where the value that the key's last change replaced is stored, if the change's event row is to record that. */
   supersededValue: ValueLocation | undefined;
   /** The key's `latest` row from before the revision that last changed it. */
   supersededRow: Uint8Array | undefined;

@@ -15,7 +15,9 @@ const SCRATCH_ROW = new ScratchMemory();
 export class SupersededRow implements ChangedRow {
   constructor(
     readonly userKey: Uint8Array,
+    /** The version's row of the `latest` column. */
     readonly latest: Uint8Array,
+    /** The revision that superseded the version. */
     readonly superseding: Revision,
     /** True if the row is already in the engine's batch. */
     readonly isWritten: boolean,
@@ -41,14 +43,14 @@ export class SupersededRow implements ChangedRow {
     return key.length + row.length;
   }
 
-  #encodeKey(memory: Allocator): Uint8Array {
-    const key = historyKey(this.userKey, modRevisionOfLatest(this.latest), memory);
-    return hasSeparateValue(this.latest) ? endRowKey(key, memory) : key;
+  #encodeKey(allocator: Allocator): Uint8Array {
+    const key = historyKey(this.userKey, modRevisionOfLatest(this.latest), allocator);
+    return hasSeparateValue(this.latest) ? endRowKey(key, allocator) : key;
   }
 
-  #encodeRow(memory: Allocator): Uint8Array {
+  #encodeRow(allocator: Allocator): Uint8Array {
     return hasSeparateValue(this.latest)
-      ? encodeEndRow(this.superseding, memory)
-      : toHistoryRow(this.latest, this.superseding, memory);
+      ? encodeEndRow(this.superseding, allocator)
+      : toHistoryRow(this.latest, this.superseding, allocator);
   }
 }

@@ -55,14 +55,12 @@ export interface RangeSlice {
 }
 
 /**
- * Reads as much of a range as `budget` allows: at least one row, or nothing if the budget is already used up.
- * The parts at one revision add up to the whole range, and their counts to its count.
+ * Reads as much of a range as `budget` allows: at least one row, or nothing if the budget is already used up. All slices that are read at one revision add up to the whole range, and their counts add up to the range's count.
  *
- * Only a range in key order can be read in parts.
+ * Only a range in key order can be read in slices.
  *
- * @param currentRevision As for {@link range}.
- * @returns `undefined` if the range is not in key order and exceeds the budget. Use a {@link SortedRange}
- *   then.
+ * @param currentRevision The newest revision in the view, which is also the revision of the response.
+ * @returns `undefined` if the range is not in key order and exceeds the budget. Use a {@link SortedRange} then.
  */
 export function rangeSlice(
   view: ReadView,
@@ -75,12 +73,12 @@ export function rangeSlice(
   }
   if (limitsBeforeSorting(request) || isOrderIrrelevant(request)) {
     const slice = readRangeInKeyOrder(view, request, currentRevision, { counting: true, budget });
-    const isUnsortedPart =
+    const isIncompleteAndNeedsSorting =
       slice.next !== undefined && !request.countOnly && sortComparator(request) !== undefined;
-    return isUnsortedPart ? undefined : slice;
+    return isIncompleteAndNeedsSorting ? undefined : slice;
   }
-  const sorted = readSortedRange(view, request, currentRevision, budget);
-  return sorted === undefined || "error" in sorted ? sorted : { ...sorted, next: undefined };
+  const sortedResult = readSortedRange(view, request, currentRevision, budget);
+  return sortedResult === undefined || "error" in sortedResult ? sortedResult : { ...sortedResult, next: undefined };
 }
 
 /** True if the request is for one key or only for a count, so that the order doesn't matter. */
@@ -104,6 +102,7 @@ function readSortedRange(
 }
 
 interface ReadOptions {
+  /** If true, the response's `count` includes the keys beyond the limit. If false, `count` is 0. */
   readonly counting: boolean;
   /** The read budget. `undefined` means no limit. */
   readonly budget: RangeBudget | undefined;
@@ -134,7 +133,7 @@ function readRangeInKeyOrder(
       const { count, next } = countRemaining(versions, options.budget);
       return { response: { revision: currentRevision, kvs: [], more: false, count }, next };
     }
-    const { matches, read, page, next } = collectVersions(versions, request, options.budget);
+    const { matches, read: versionsRead, page, next } = collectVersions(versions, request, options.budget);
     const more = limit > 0 && matches.length > limit;
     const isPaginatedList = options.counting && limit > 0 && (more || next !== undefined);
     if (isPaginatedList && page !== undefined && (revision < currentRevision || limit >= PAGE_KEYS_MIN))
@@ -152,7 +151,7 @@ function readRangeInKeyOrder(
       revision: currentRevision,
       kvs,
       more,
-      count: options.counting ? read + remainder.count : 0,
+      count: options.counting ? versionsRead + remainder.count : 0,
     };
     return { response, next: isSingleKey(request) ? undefined : remainder.next };
   } finally {
@@ -168,7 +167,7 @@ interface CollectedVersions {
   readonly matches: StoredVersion[];
   /** The number of all versions that were read. */
   readonly read: number;
-  /** Where the next page or part begins, and the number of keys before that. */
+  /** Where the next page or slice of the range begins (`next`), and how many keys were read before that key (`count`). */
   readonly page: { readonly count: number; readonly next: Uint8Array } | undefined;
   /** The key at which the rest of the range begins, if the read budget was used up. */
   readonly next: Uint8Array | undefined;

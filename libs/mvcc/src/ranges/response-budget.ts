@@ -11,7 +11,7 @@ import type { ReadView } from "../model/view";
  * deferred just because earlier responses were large.
  */
 const COMMAND_FRACTION_MIN = 1 / 256;
-/** The limit for all responses that their clients haven't fetched yet, as a multiple of `bytesMax`. */
+/** The limit on the total size of all responses that their clients haven't fetched yet, as a multiple of the budget's `bytesMax`. */
 const UNSENT_BUDGET_FACTOR = 4;
 /**
  * Key-values that are scanned but not returned are charged to the budget with this fraction of their size.
@@ -44,12 +44,13 @@ export class ResponseBudget {
     this.#remainingBytes = Math.max(0, Math.min(bytesMax, UNSENT_BUDGET_FACTOR * bytesMax - unsentBytes));
   }
 
+  /** Starts the next command. If the budget is used up, this refills a small part of it, so that a small response still fits. */
   beginCommand(): void {
     this.#remainingBytes = Math.max(this.#remainingBytes, COMMAND_FRACTION_MIN * this.bytesMax);
   }
 
   /**
-   * Charges the budget for all that a range must read. Large values are not read for this.
+   * Charges the budget with the bytes that a range request would read. The bytes are measured without reading large values.
    *
    * @returns False if the budget is exceeded.
    */
@@ -65,11 +66,11 @@ export class ResponseBudget {
 
   #measureLastKeys(view: ReadView, request: RangeRequest, currentRevision: Revision): number | undefined {
     if (isSingleKey(request)) return undefined;
-    const last = lastVersions(view, request, currentRevision, {
+    const lastKeysResult = lastVersions(view, request, currentRevision, {
       bytes: Infinity,
       rows: LAST_KEYS_READ_ROWS_MAX,
     });
-    return last?.versions.reduce((bytes, version) => bytes + sizeInResponse(version, request.keysOnly), 0);
+    return lastKeysResult?.versions.reduce((bytes, version) => bytes + sizeInResponse(version, request.keysOnly), 0);
   }
 
   /** Measures a range by scanning it, and stops once the budget is exceeded. */
@@ -84,11 +85,11 @@ export class ResponseBudget {
       let largestMatchBytes = 0;
       let chargedBytes = 0;
       for (let version = versions.next(); version !== undefined; version = versions.next()) {
-        const size = sizeInResponse(version, needsNoValues(request));
-        scannedBytes += size;
+        const versionSizeBytes = sizeInResponse(version, needsNoValues(request));
+        scannedBytes += versionSizeBytes;
         if (matchesFilters(request, version)) {
-          matchedBytes += size;
-          largestMatchBytes = Math.max(largestMatchBytes, size);
+          matchedBytes += versionSizeBytes;
+          largestMatchBytes = Math.max(largestMatchBytes, versionSizeBytes);
           versionsLeft -= 1;
         }
         // A sorted range may return any of its key-values, so assume that each returned key-value is as large

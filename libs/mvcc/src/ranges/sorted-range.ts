@@ -24,7 +24,7 @@ export type SortedRangeResult =
 
 export interface SortedRangeSource {
   readonly view: ReadView;
-  /** Returns the revisions of the view, which may rise between two steps. */
+  /** Returns the view's current revision and compact revision. Both may rise between two steps. */
   readonly revisions: () => { readonly revision: Revision; readonly compactRevision: Revision };
   /** Maximum size of the response. Default {@link SORTED_BYTES_MAX}. */
   readonly bytesMax?: number;
@@ -85,10 +85,10 @@ export class SortedRange implements Disposable {
     const kvs: KeyValue[] = [];
     while (kvs.length < versions.length) {
       if (kvs.length > 0) while (this.#budget.bytes <= 0) yield;
-      let end = kvs.length;
-      do this.#budget.bytes -= sizeInResponse(versions[end++]!, request.keysOnly);
-      while (end < versions.length && this.#budget.bytes > 0);
-      for (const kv of toResponseKeyValues(view, request, versions.slice(kvs.length, end))) kvs.push(kv);
+      let endIndex = kvs.length;
+      do this.#budget.bytes -= sizeInResponse(versions[endIndex++]!, request.keysOnly);
+      while (endIndex < versions.length && this.#budget.bytes > 0);
+      for (const kv of toResponseKeyValues(view, request, versions.slice(kvs.length, endIndex))) kvs.push(kv);
     }
     return { response: { revision, kvs, more: selection.hasMore, count: selection.count } };
   }
@@ -109,11 +109,11 @@ export class SortedRange implements Disposable {
     const keyRange = { key, rangeEnd: this.request.rangeEnd };
     const readsValues = this.request.sortTarget === "value";
     const versions = openVersions(view, keyRange, revision, revisions().revision, readsValues, this.#budget);
-    let isFirst = true;
+    let isFirstVersion = true;
     try {
       for (let version = versions.next(); version !== undefined; version = versions.next()) {
-        if (!isFirst && (isSpent(this.#budget) || selection.exceeds(bytesMax))) return version.key;
-        isFirst = false;
+        if (!isFirstVersion && (isSpent(this.#budget) || selection.exceeds(bytesMax))) return version.key;
+        isFirstVersion = false;
         this.#budget.rows -= 1;
         this.#budget.bytes -= sizeInResponse(version, !readsValues);
         selection.add(version);
@@ -134,11 +134,12 @@ class TopVersions {
   count = 0;
   #matchCount = 0;
   readonly #compare: Comparator;
+  /** True if the request's limit is applied in key order, before sorting. */
   readonly #limitsBeforeSorting: boolean;
   readonly #candidates: StoredVersion[] = [];
   /** The bytes that the candidates will take with their values. */
   #candidateBytes = 0;
-  /** The last version within the limit, once the limit is reached. */
+  /** The last version that is still within the request's limit. It is set once there are enough candidates to reach the limit. Versions that sort after it are dropped. */
   #cutoff: StoredVersion | undefined;
 
   constructor(private readonly request: RangeRequest) {
@@ -160,8 +161,7 @@ class TopVersions {
     if (!matchesFilters(request, version)) return;
     this.#matchCount += 1;
     if (limit > 0 && this.#limitsBeforeSorting && this.#matchCount > limit + 1) return;
-    // A version that ties with the cutoff (the last version within the limit) comes later in key order, so it
-    // is beyond the limit.
+    // A version that sorts equal to `#cutoff` is dropped too. Ties are ordered by key, and this version's key is the later one.
     if (this.#cutoff !== undefined && this.#compare(version, this.#cutoff) >= 0) return;
     const candidate = needsNoValues(request) ? withoutValue(version) : version;
     this.#candidates.push(detachedCopy(candidate));

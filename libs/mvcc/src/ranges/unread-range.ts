@@ -110,7 +110,7 @@ export class UnreadRangeReader {
     );
   }
 
-  /** The versions that pass the filters, in the order of the response. */
+  /** Yields the versions that pass the request's filters, in the order of the response. */
   *#sortedVersions(range: UnreadRange): Chunks<StoredVersion> {
     const requestComparator = sortComparator(range.request);
     if (requestComparator === undefined) return yield* this.#matchingVersions(range);
@@ -142,7 +142,7 @@ export class UnreadRangeReader {
   ): Chunks<never, { readonly selected: readonly KeyValue[]; readonly isLastPass: boolean }> {
     const { request } = range;
     const selected: KeyValue[] = [];
-    let bytes = 0;
+    let selectedBytes = 0;
     let firstDropped: KeyValue | undefined;
     const { sortedBytes: bytesMax } = this.limits;
     const selectedMax = request.limit > 0 ? request.limit + 1 : Infinity;
@@ -154,13 +154,13 @@ export class UnreadRangeReader {
         if (after !== undefined && compare(kv, after) <= 0) continue;
         if (firstDropped !== undefined && compare(kv, firstDropped) > 0) continue;
         selected.push(detachedCopy(kv));
-        bytes += KEY_VALUE_OBJECT_BYTES + versionBytes(kv);
+        selectedBytes += KEY_VALUE_OBJECT_BYTES + versionBytes(kv);
       }
-      if (bytes > bytesMax() || selected.length > 2 * selectedMax) {
+      if (selectedBytes > bytesMax() || selected.length > 2 * selectedMax) {
         selected.sort(compare);
-        while (selected.length > 1 && (bytes > bytesMax() / 2 || selected.length > selectedMax)) {
+        while (selected.length > 1 && (selectedBytes > bytesMax() / 2 || selected.length > selectedMax)) {
           firstDropped = selected.pop()!;
-          bytes -= KEY_VALUE_OBJECT_BYTES + versionBytes(firstDropped);
+          selectedBytes -= KEY_VALUE_OBJECT_BYTES + versionBytes(firstDropped);
         }
       }
       yield [];
@@ -187,7 +187,7 @@ export class UnreadRangeReader {
     for (const storedChunk of this.#storedVersions(request)) {
       let chunk: StoredVersion[] = [];
       for (const version of storedChunk) {
-        // Each put gets a chunk of its own, because its value may be large.
+        // Each version that the transaction has put ends a chunk, because its value may be large.
         while (pendingPuts.length > 0 && compareBytes(pendingPuts[0]!.key, version.key) < 0) {
           yield [...chunk, pendingPuts.shift()!];
           chunk = [];
@@ -214,13 +214,14 @@ export class UnreadRangeReader {
     }
   }
 
-  #readChunk(next: () => StoredVersion | undefined): {
+  #readChunk(nextVersion: () => StoredVersion | undefined): {
     readonly chunk: StoredVersion[];
+    /** True if no versions are left after this chunk. */
     readonly isLast: boolean;
   } {
     const chunk: StoredVersion[] = [];
     for (let bytes = 0; bytes < (this.limits.chunkBytes ?? CHUNK_BYTES);) {
-      const version = next();
+      const version = nextVersion();
       if (version === undefined) return { chunk, isLast: true };
       chunk.push(version);
       bytes += versionBytes(version);
@@ -254,9 +255,9 @@ export class UnreadRangeReader {
 }
 
 /**
- * Converts the first `limit` versions, or all if the limit is not above 0.
+ * Yields the first `limit` versions of `chunks`, each chunk passed through `convert`. A limit of 0 or less means all versions.
  *
- * @returns True if there are more.
+ * @returns True if there are more versions than the limit.
  */
 function* takeUpTo<Version>(
   limit: number,

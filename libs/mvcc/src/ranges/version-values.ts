@@ -9,7 +9,7 @@ import type { ReadView } from "../model/view";
 const READ_AHEAD_VERSIONS = 128;
 const READ_AHEAD_BYTES = 256 * 1024;
 
-/** Adds large values to versions, and reads many of them with one lookup. */
+/** Wraps an iterator over versions, and fills in their large values. It reads many values with one lookup. */
 export class VersionsWithValues implements Omit<Versions, "countRemaining"> {
   #bufferedKeyValues: readonly KeyValue[] = [];
   /** Index of the next version in `#bufferedKeyValues`. */
@@ -51,14 +51,14 @@ export class VersionsWithValues implements Omit<Versions, "countRemaining"> {
   #readAhead(first: StoredVersion): readonly StoredVersion[] {
     const versions = [first];
     let bytes = 0;
-    for (let last = first; ;) {
-      if (!(last.value instanceof UnreadValue)) return versions;
-      bytes += last.value.length;
+    for (let lastVersion = first; ;) {
+      if (!(lastVersion.value instanceof UnreadValue)) return versions;
+      bytes += lastVersion.value.length;
       if (versions.length === READ_AHEAD_VERSIONS || bytes >= READ_AHEAD_BYTES) return versions;
       const next = this.versions.next();
       if (next === undefined) return versions;
       versions.push(next);
-      last = next;
+      lastVersion = next;
     }
   }
 }

@@ -17,7 +17,7 @@ import type { CountOptions, ReadView, Row, RowIterator, KeyCount, ScanOptions } 
 import type { RangeBudget } from "./range-budget";
 import { hasSeparateValue } from "../migrations/separate-values";
 
-/** The versions visible at one revision, in key order. Must be closed. */
+/** An iterator over the versions that are visible at one revision, in key order. It must be closed. */
 export interface Versions {
   next(): StoredVersion | undefined;
   /**
@@ -28,10 +28,7 @@ export interface Versions {
   countRemaining(readMax?: number): KeyCount;
   /** The key from which another reader can continue. */
   readonly nextKey: Uint8Array;
-  /**
-   * True if `next` has stopped before the end of the range, because the read budget was used up by skipping
-   * keys that have no visible version.
-   */
+  /** True if `next` has stopped before the end of the range. That happens if it uses up the read budget while it skips keys that have no visible version. */
   readonly isTruncated?: boolean;
   close(): void;
 }
@@ -71,7 +68,7 @@ export function versionAt(view: ReadView, key: Uint8Array, revision: Revision): 
   return decodeHistoryVersion(key, modRevisionOfHistoryKey(row.key), row.value);
 }
 
-/** The versions in `latestRow`, read in one scan. */
+/** An iterator over the current versions of a range. It reads them from the `latest` column in one scan. */
 export class CurrentVersions implements Versions {
   readonly #view: ReadView;
   readonly #start: Uint8Array;
@@ -114,10 +111,9 @@ export class CurrentVersions implements Versions {
   }
 
   /**
-   * Counts the remaining keys with the view's cached counts. A count from a new start key must read the keys
-   * near that key. In a queue, clients request the first keys again and again while those keys change, but
-   * the start of the range stays the same. So after a short read, this counts from the start of the range and
-   * subtracts the rows that were read.
+   * Counts the remaining keys with the key counts that the view caches for ranges.
+   *
+   * A count from a new start key must read the keys near that key. That is costly for a prefix that is used as a queue: clients request its first keys again and again, and those keys keep changing. The start of the range stays the same, however. So if only a few rows were read, this method counts from the start of the range, and subtracts those rows.
    */
   #countWithCachedCounts(options: CountOptions): KeyCount | undefined {
     if (this.#rowsRead > 0 && this.#rowsRead <= RECOUNTED_ROWS_MAX) {
@@ -155,11 +151,9 @@ export class CurrentVersions implements Versions {
 }
 
 /**
- * The versions visible at a past revision, merged from `latestRow` and `history`.
+ * An iterator over the versions that were visible at a past revision, merged from the columns `latest` and `history`.
  *
- * At any uncompacted revision a key has at most one visible version, in exactly one of the two columns.
- * `latestRow` is opened first: a version that is superseded in between then shows in the later view of
- * `history`. So the applier needn't be locked.
+ * At any uncompacted revision a key has at most one visible version, in exactly one of the two columns. The scan of `latest` is opened first. If a version is superseded between the two opens, the later scan of `history` has it. So the applier needn't be locked.
  */
 export class PastVersions implements Versions {
   readonly #view: ReadView;
@@ -172,7 +166,7 @@ export class PastVersions implements Versions {
   /** The user key of `#historyRow`. */
   #historyUserKey: Uint8Array | undefined;
   readonly #startKey: Uint8Array;
-  #lastVisited: Pick<Row, "key"> | undefined;
+  #lastVisitedRow: Pick<Row, "key"> | undefined;
   isTruncated = false;
 
   /**
@@ -222,11 +216,11 @@ export class PastVersions implements Versions {
             visibleHistoryRow.value,
           ));
       if (version !== undefined) {
-        this.#lastVisited = version;
+        this.#lastVisitedRow = version;
         return version;
       }
       if (this.budget === undefined) continue;
-      this.#lastVisited = comparison <= 0 ? latestRow : { key: historyUserKey! };
+      this.#lastVisitedRow = comparison <= 0 ? latestRow : { key: historyUserKey! };
       this.budget.rows -= 1;
       this.isTruncated = this.budget.rows <= 0;
     }
@@ -244,7 +238,7 @@ export class PastVersions implements Versions {
   }
 
   get nextKey(): Uint8Array {
-    return this.#lastVisited === undefined ? this.#startKey : successorOf(this.#lastVisited.key);
+    return this.#lastVisitedRow === undefined ? this.#startKey : successorOf(this.#lastVisitedRow.key);
   }
 
   close(): void {
@@ -253,7 +247,7 @@ export class PastVersions implements Versions {
   }
 
   /**
-   * Advances past a row of `latestRow`.
+   * Advances past a row of `latest`.
    *
    * @returns The row's version, if it was visible at the revision that is being read.
    */

@@ -18,7 +18,7 @@ export class ByteWriter {
     this.#bytes[this.#length++] = value;
   }
 
-  /** A non-negative safe integer in 1 to 8 bytes, least significant seven bits first. */
+  /** Writes a non-negative safe integer in 1 to 8 bytes, least significant seven bits first. */
   varint(value: number): void {
     this.#reserve(8);
     let remaining = value;
@@ -60,7 +60,7 @@ export class ByteWriter {
   }
 }
 
-/** The length of a varint. */
+/** Returns how many bytes `value` takes as a varint. */
 export function varintBytes(value: number): number {
   let bytes = 1;
   for (let remaining = value; remaining >= 0x80; remaining = Math.floor(remaining / 0x80)) bytes += 1;

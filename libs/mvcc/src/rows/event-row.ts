@@ -42,6 +42,7 @@ const READABLE_FORMATS: readonly (number | undefined)[] = [
   LARGE_VALUE_FORMAT,
   LINKED_LARGE_VALUE_FORMAT,
 ];
+/** The header size of an event row that also has the location of the superseded value: the format byte and two 4-byte numbers. */
 const LINKED_HEADER_BYTES = 9;
 export const EVENT_ROW_HEADER_BYTES_MAX = LINKED_HEADER_BYTES;
 
@@ -50,6 +51,7 @@ const FLAG_FIRST_OF_REVISION = 2;
 const FLAG_SUPERSEDES_VERSION = 4;
 const FLAG_CREATES_KEY = 8;
 const FLAG_HAS_LEASE = 16;
+/** The event has the size of the `history` row that it created for the superseded version. */
 const FLAG_HAS_HISTORY_BYTES = 32;
 
 const leaseScratch = new Uint8Array(8);
@@ -126,8 +128,8 @@ function eventRowKeyBytes(sub: number): number {
   return sub === 0 ? 8 : 12;
 }
 
-export function eventRowKey(main: Revision, sub: number, memory = UNPOOLED_ALLOCATOR): Uint8Array {
-  const key = memory.allocate(eventRowKeyBytes(sub));
+export function eventRowKey(main: Revision, sub: number, allocator = UNPOOLED_ALLOCATOR): Uint8Array {
+  const key = allocator.allocate(eventRowKeyBytes(sub));
   writeUint64(key, 0, main);
   if (sub !== 0) writeUint32(key, 8, sub);
   return key;
@@ -150,7 +152,7 @@ export function eventRowHeaderBytes(supersededValue: ValueLocation | undefined):
 /**
  * Writes the header of an event row.
  *
- * @param holdsValue True if a version refers to the value of the row's only event.
+ * @param holdsLargeValue True if a version refers to the value of the row's only event.
  * @param supersededValue The location of the superseded value. Only a row that holds a value may have it.
  */
 export function writeEventRowHeader(

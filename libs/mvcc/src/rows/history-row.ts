@@ -17,7 +17,7 @@ import type { KeyValue, Revision } from "../model/types";
  *    key    escaped user key, 00 01, 2^53-1 minus the mod revision (8 bytes, big endian)
  *    value  create revision, version, lease, superseding revision (8 bytes each), then the value
  *
- * If the value is in `event`, the row refers to it like the version's row of `latestRow` did.
+ * If the value is in `event`, the row refers to it like the version's row of `latest` did.
  *
  * For separate values and end rows, see `migrations/separate-values.ts`.
  *
@@ -27,6 +27,7 @@ import type { KeyValue, Revision } from "../model/types";
  * The revision is inverted, so the newest version of a key comes first. One seek finds the version at any revision.
  */
 const ESCAPE_BYTE = 0xff;
+/** An escaped user key ends with a zero byte and this byte. */
 const TERMINATOR = 0x01;
 const REVISION_BYTES = 8;
 const TERMINATOR_BYTES = 2;
@@ -34,7 +35,7 @@ const TERMINATOR_BYTES = 2;
 const VERSION_OFFSET = 8;
 const LEASE_OFFSET = 16;
 const SUPERSEDING_REVISION_OFFSET = 24;
-/** The same size as the header of a `latestRow` row, so that `toHistoryRow` can copy the whole row. */
+/** The same size as the header of a `latest` row, so that `toHistoryRow` can copy the whole row. */
 const HISTORY_HEADER_BYTES = LATEST_HEADER_BYTES;
 
 /**
@@ -49,8 +50,8 @@ export function historyPrefix(key: Uint8Array): Uint8Array {
  * Returns the `history` row key of the version with this mod revision. A seek to the result finds the newest
  * version at or before that revision.
  */
-export function historyKey(key: Uint8Array, modRevision: Revision, memory = UNPOOLED_ALLOCATOR): Uint8Array {
-  const rowKey = allocateEscapedKey(key, REVISION_BYTES, memory);
+export function historyKey(key: Uint8Array, modRevision: Revision, allocator = UNPOOLED_ALLOCATOR): Uint8Array {
+  const rowKey = allocateEscapedKey(key, REVISION_BYTES, allocator);
   writeUint64(rowKey, rowKey.length - REVISION_BYTES, Number.MAX_SAFE_INTEGER - modRevision);
   return rowKey;
 }
@@ -95,17 +96,17 @@ export function userKeyOfPrefix(prefix: Uint8Array): Uint8Array {
   return key.subarray(0, length);
 }
 
-/** Makes the `history` row of a version from its `latestRow` row. */
+/** Makes the `history` row of a version from its `latest` row. */
 export function toHistoryRow(
   latestRow: Uint8Array,
   supersedingRevision: Revision,
-  memory: Allocator,
+  allocator: Allocator,
 ): Uint8Array {
   invariant(latestRow.length >= LATEST_HEADER_BYTES, "a latest row has a header", {
     length: latestRow.length,
   });
-  const row = memory.allocate(latestRow.length);
-  // One copy of the whole row is faster than one for each part. Only version and lease move.
+  const row = allocator.allocate(latestRow.length);
+  // One copy of the whole row is faster than one for each field. Only the version and the lease have other offsets in a `history` row, so they are copied again.
   row.set(latestRow);
   for (let offset = 0; offset < SUPERSEDING_REVISION_OFFSET - VERSION_OFFSET; offset += 1)
     row[VERSION_OFFSET + offset] = latestRow[LATEST_VERSION_OFFSET + offset]!;
@@ -153,9 +154,9 @@ export function versionFieldsOfHistory(
 }
 
 /** The escaped key with its terminator, followed by `extraBytes` empty bytes. */
-function allocateEscapedKey(key: Uint8Array, extraBytes: number, memory: Allocator): Uint8Array {
+function allocateEscapedKey(key: Uint8Array, extraBytes: number, allocator: Allocator): Uint8Array {
   const escapedBytes = escapedLength(key);
-  const rowKey = memory.allocate(escapedBytes + TERMINATOR_BYTES + extraBytes);
+  const rowKey = allocator.allocate(escapedBytes + TERMINATOR_BYTES + extraBytes);
   rowKey[escapedBytes] = 0;
   rowKey[escapedBytes + 1] = TERMINATOR;
   if (escapedBytes === key.length) {

@@ -25,7 +25,9 @@ export const LATEST_HEADER_BYTES = 32;
 const MOD_REVISION_OFFSET = 8;
 export const LATEST_VERSION_OFFSET = 16;
 const LEASE_OFFSET = 24;
+/** In the first byte of the version field, this marks a row whose large value is in the `event` column. */
 export const VALUE_IN_EVENT_FLAG = 0x40;
+/** The size of the reference that a row stores in place of a large value. */
 export const REFERENCE_BYTES = 12;
 const EVENT_ROW_SIZE_OFFSET = LATEST_HEADER_BYTES + 4;
 const SUB_REVISION_OFFSET = LATEST_HEADER_BYTES + 8;
@@ -48,9 +50,9 @@ export function encodeLatest(
   version: number,
   lease: LeaseId,
   value: Uint8Array,
-  memory: Allocator,
+  allocator: Allocator,
 ): Uint8Array {
-  const row = memory.allocate(LATEST_HEADER_BYTES + value.length);
+  const row = allocator.allocate(LATEST_HEADER_BYTES + value.length);
   writeUint64(row, 0, createRevision);
   writeUint64(row, MOD_REVISION_OFFSET, modRevision);
   writeUint64(row, LATEST_VERSION_OFFSET, version);
@@ -63,10 +65,10 @@ export function encodeLatest(
 export function encodeLatestWithReference(
   { createRevision, modRevision, version, lease }: VersionFields,
   { valueBytes, rowBytes, sub }: EventReference,
-  memory: Allocator,
+  allocator: Allocator,
 ): Uint8Array {
   invariant(rowBytes < TWO_TO_32, "the size of a value fits into four bytes", { rowBytes });
-  const row = encodeLatest(createRevision, modRevision, version, lease, ZEROED_REFERENCE, memory);
+  const row = encodeLatest(createRevision, modRevision, version, lease, ZEROED_REFERENCE, allocator);
   row[LATEST_VERSION_OFFSET] = VALUE_IN_EVENT_FLAG;
   writeUint32(row, LATEST_HEADER_BYTES, valueBytes);
   writeUint32(row, EVENT_ROW_SIZE_OFFSET, rowBytes);
@@ -115,7 +117,7 @@ export function liveKeyValueBytes(key: Uint8Array, row: Uint8Array | undefined):
 /**
  * Reads the create revision of a row of `latest`.
  *
- * @param start The offset at which the row begins, here and in the following functions.
+ * @param start The offset in `row` at which the row's bytes begin.
  */
 export function createRevisionOfLatest(row: Uint8Array, start = 0): Revision {
   return readUint64(row, start) as Revision;

@@ -21,24 +21,24 @@ export function readNamed<Column extends string>(
   const fastResult = view.readNamed?.(column, scan);
   if (fastResult !== undefined) return fastResult;
   const { from, to, sharedBytes, keysOnly, rowsMax } = scan;
-  const names: string[] = [];
+  const keyStrings: string[] = [];
   const values: Uint8Array[] = [];
   using rows = view.scan(column, from, to, { keysOnly });
-  for (let bytes = 0; names.length < rowsMax && bytes < READ_BYTES_MAX;) {
+  for (let bytes = 0; keyStrings.length < rowsMax && bytes < READ_BYTES_MAX;) {
     const row = rows.next();
-    if (row === undefined) return { names, values, isLast: true };
-    names.push(binaryString(sharedBytes === 0 ? row.key : row.key.subarray(sharedBytes)));
+    if (row === undefined) return { names: keyStrings, values, isLast: true };
+    keyStrings.push(binaryString(sharedBytes === 0 ? row.key : row.key.subarray(sharedBytes)));
     if (!keysOnly) values.push(row.value);
     bytes += row.key.length + row.value.length;
   }
-  return { names, values, isLast: false };
+  return { names: keyStrings, values, isLast: false };
 }
 
 /** Converts a binary string to the bytes of a key, with `prefix` in front. */
-export function keyFromBinaryString(keyString: string, memory: Allocator, prefix = EMPTY_BYTES): Uint8Array {
-  const start = prefix.length;
-  const key = memory.allocate(start + keyString.length);
-  if (start > 0) key.set(prefix);
-  for (let index = 0; index < keyString.length; index += 1) key[start + index] = keyString.charCodeAt(index);
+export function keyFromBinaryString(keyString: string, allocator: Allocator, prefix = EMPTY_BYTES): Uint8Array {
+  const prefixLength = prefix.length;
+  const key = allocator.allocate(prefixLength + keyString.length);
+  if (prefixLength > 0) key.set(prefix);
+  for (let index = 0; index < keyString.length; index += 1) key[prefixLength + index] = keyString.charCodeAt(index);
   return key;
 }

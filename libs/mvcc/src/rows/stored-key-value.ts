@@ -1,7 +1,7 @@
 import { ByteWriter } from "./byte-writer";
 import { NO_LEASE, type Event, type KeyValue, type StoredVersion } from "../model/types";
 
-/** Field numbers and wire types of mvccpb.KeyValue. */
+/** The protobuf tags (field number and wire type) of the fields of etcd's `mvccpb.KeyValue`. */
 const KEY_TAG = 0x0a;
 const CREATE_REVISION_TAG = 0x10;
 const MOD_REVISION_TAG = 0x18;

@@ -23,6 +23,7 @@ import { hasSeparateValue } from "../migrations/separate-values";
  */
 const LOOKUP_BYTES_MAX = 512 * 1024;
 
+/** A reference to a large value that is stored in the row of its put event. */
 class ValueInEvent extends UnreadValue {
   constructor(
     private readonly main: Revision,
@@ -42,6 +43,7 @@ class ValueInEvent extends UnreadValue {
   }
 }
 
+/** A reference to a large value that is stored in the `history` column, as in state format 2. */
 class ValueInHistory extends UnreadValue {
   readonly column = "history";
   readonly sub = 0;
@@ -102,33 +104,33 @@ function hasLoadedValue(version: StoredVersion): version is KeyValue {
   return version instanceof PackedKeyValue || version.value instanceof Uint8Array;
 }
 
-/** The version with its value, which is read now if it is large. */
+/** Returns the version with its value. A large value that hasn't been read yet is read now. */
 export function withValue(view: ReadView, version: StoredVersion): KeyValue {
   return hasLoadedValue(version) ? version : withValues(view, [version])[0]!;
 }
 
-/** {@link withValue} for many versions with few lookups. All values are in memory at once. */
+/** Like {@link withValue}, but for many versions, with only a few lookups. All their values are in memory at once. */
 export function withValues(view: ReadView, versions: readonly StoredVersion[]): KeyValue[] {
-  const results = versions.slice();
+  const keyValues = versions.slice();
   let uncachedIndexes: number[] = [];
   let uncachedBytes = 0;
-  for (let index = 0; index < results.length; index += 1) {
-    const version = results[index]!;
+  for (let index = 0; index < keyValues.length; index += 1) {
+    const version = keyValues[index]!;
     if (!hasUnreadValue(version)) continue;
     const cachedValue = version.value.column === "event" ? view.values?.find(version) : undefined;
     if (cachedValue !== undefined) {
-      results[index] = toKeyValue(version, cachedValue);
+      keyValues[index] = toKeyValue(version, cachedValue);
       continue;
     }
     uncachedIndexes.push(index);
     uncachedBytes += version.value.length;
     if (uncachedBytes < LOOKUP_BYTES_MAX) continue;
-    loadValues(view, results, uncachedIndexes);
+    loadValues(view, keyValues, uncachedIndexes);
     uncachedIndexes = [];
     uncachedBytes = 0;
   }
-  if (uncachedIndexes.length > 0) loadValues(view, results, uncachedIndexes);
-  return results as KeyValue[];
+  if (uncachedIndexes.length > 0) loadValues(view, keyValues, uncachedIndexes);
+  return keyValues as KeyValue[];
 }
 
 /**

@@ -81,15 +81,15 @@ function undoEvents(
       batch.del("latest", kv.key);
       continue;
     }
-    const row = view.get("history", supersededRowKey);
-    if (row === undefined) throw new ReplayMismatchError(`the version before change ${main} is missing`);
-    const isValueOnlyInHistory = readSupersedingRevision(row) === 0;
-    batch.put("latest", kv.key, toLatestRow(supersededRevision, row, isValueOnlyInHistory));
+    const historyRow = view.get("history", supersededRowKey);
+    if (historyRow === undefined) throw new ReplayMismatchError(`the version before change ${main} is missing`);
+    const isValueOnlyInHistory = readSupersedingRevision(historyRow) === 0;
+    batch.put("latest", kv.key, toLatestRow(supersededRevision, historyRow, isValueOnlyInHistory));
     batch.del("history", isValueOnlyInHistory ? endRowKey(supersededRowKey) : supersededRowKey);
   }
 }
 
-/** Makes the `latestRow` row of a version from its `history` row. */
+/** Makes the `latest` row of a version from its `history` row. */
 function toLatestRow(modRevision: Revision, row: Uint8Array, isValueOnlyInHistory: boolean): Uint8Array {
   const fields = { modRevision, ...versionFieldsOfHistory(row) };
   if (historyHasValueReference(row))

@@ -58,7 +58,7 @@ export interface KeySizeListener {
    * Is called for each put and each deleted key. The key is valid only during the call.
    *
    * @param bytesBefore The bytes of the key and its value before the change; 0 if the key didn't exist.
-   * @param bytesAfter The same after the change.
+   * @param bytesAfter The bytes of the key and its value after the change; 0 if the key was deleted.
    * @param revisions The store's revisions before the command.
    */
   onResize(key: Uint8Array, bytesBefore: number, bytesAfter: number, revisions: StoreRevisions): void;
@@ -71,12 +71,11 @@ const PREV_KV_ARENA = new ByteArena();
 
 export interface WriteSessionDependencies {
   readonly view: ReadView;
+  /** Encodes the session's events into rows of the `event` column. */
   readonly recorder: EventRecorder;
+  /** Is told whenever the lease of a key changes. */
   readonly attachments?: LeaseAttachments;
-  /**
-   * Enables bulk deletions, which write their rows straight into the batch of `flush`. That is faster and
-   * needs less memory. By default nothing is written before `flush`.
-   */
+  /** Enables bulk deletions, which write their rows straight into the write batch that is later passed to `flush`. That is faster and needs less memory. By default nothing is written before `flush`. */
   readonly bulkDelete?: BulkDeleteOptions;
   /** Enables writing in steps. By default all changes stay in memory until `flush`. */
   readonly steps?: WriteSteps | undefined;
@@ -95,7 +94,7 @@ export interface WriteSteps {
   write(): void;
 }
 
-/** A value that a put with `ignore_value` has written again. */
+/** A value that a put with `ignore_value` has stored again in the key's new version. `bytes` is the value's length. */
 export interface RewrittenValue {
   readonly key: Uint8Array;
   readonly bytes: number;
@@ -115,7 +114,7 @@ export interface ChangeCounts {
  * `endCommand`. A command that changes something takes the next main revision, and numbers its changes with
  * sub revisions from 0.
  *
- * Keys and large values of requests are kept, other values are copied. Nothing is written before `flush`,
+ * The session keeps references to the keys and large values of requests, and copies small values. Nothing is written before `flush`,
  * except by large deletions and by {@link WriteSteps}.
  */
 export class WriteSession implements TxnStore, StoreRevisions {
@@ -133,7 +132,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
   readonly #eventRows: Row[] = [];
   #revision: Revision;
   #compactRevision: Revision;
-  #nextSub = 0;
+  #nextSubRevision = 0;
   /**
    * The listener that is notified of the size change of each key that is put or deleted after this field is
    * set.
@@ -150,17 +149,17 @@ export class WriteSession implements TxnStore, StoreRevisions {
    * The change counts and key prefixes of the parts of a large batch that were already written to the store.
    */
   #writtenSteps: { readonly counts: ChangeCounts; readonly prefixes: readonly string[] } | undefined;
-  #txn: RunningTxn | undefined;
+  #runningTxn: RunningTxn | undefined;
 
   constructor(
-    start: StoreRevisions,
+    startRevisions: StoreRevisions,
     private readonly dependencies: WriteSessionDependencies,
   ) {
     this.#overlay = new OverlayView(dependencies.view, dependencies.bulkDelete);
     this.#recorder = dependencies.recorder;
     this.#leaseAttachments = dependencies.attachments ?? NO_ATTACHMENTS;
-    this.#revision = start.revision;
-    this.#compactRevision = start.compactRevision;
+    this.#revision = startRevisions.revision;
+    this.#compactRevision = startRevisions.compactRevision;
   }
 
   /** The store with the changes of earlier commands. */
@@ -177,12 +176,14 @@ export class WriteSession implements TxnStore, StoreRevisions {
     return this.#compactRevision;
   }
 
+  /** The revision that a read sees now. It rises by one after the first change of the running command. */
   get visibleRevision(): Revision {
-    return this.#nextSub > 0 ? this.#nextRevision : this.#revision;
+    return this.#nextSubRevision > 0 ? this.#nextRevision : this.#revision;
   }
 
+  /** True in the middle of a transaction that changes some key twice. */
   get changesKeyTwice(): boolean {
-    return this.#txn !== undefined && this.#nextSub > 0 && this.#txn.keysChangedTwice.length > 0;
+    return this.#runningTxn !== undefined && this.#nextSubRevision > 0 && this.#runningTxn.keysChangedTwice.length > 0;
   }
 
   /**
@@ -198,10 +199,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     return this.#unwrittenChangeBytes + this.#recorder.length;
   }
 
-  /**
-   * All events, ordered by (main, sub). After a bulk deletion they are available only after `flush`, and are
-   * decoded at each call.
-   */
+  /** All events of the batch, ordered by main and sub revision. After a bulk deletion, the events are available only after `flush`, and each access decodes them again. */
   get events(): readonly Event[] {
     invariant(!this.hasSteps, "the events of a batch in steps are read from the store");
     if (this.#bulkDeleteCount === 0) return this.#events;
@@ -235,12 +233,12 @@ export class WriteSession implements TxnStore, StoreRevisions {
     return this.#overlay.changes.latestRows;
   }
 
-  /** The changes of `latest` that `changedRows` lacks: the keys that were deleted in bulk. */
+  /** The keys that were deleted in bulk. `changedRows` doesn't include them. */
   get removedSpans(): readonly RemovedSpan[] {
     return this.#overlay.entries.removed.spans;
   }
 
-  /** A few prefixes, as binary strings, so that each changed key starts with one of them. */
+  /** A short summary of the changed keys: a few prefixes, as binary strings. Each changed key starts with one of them. */
   get changedPrefixes(): readonly string[] {
     const keyStrings = this.changedRows.map(({ key }) => binaryString(key));
     for (const span of this.removedSpans) pushAll(keyStrings, span.names);
@@ -262,18 +260,18 @@ export class WriteSession implements TxnStore, StoreRevisions {
   }
 
   beginCommand(): void {
-    this.#txn = undefined;
-    this.#nextSub = 0;
+    this.#runningTxn = undefined;
+    this.#nextSubRevision = 0;
   }
 
   endCommand(): void {
     this.#revision = this.visibleRevision;
-    this.#nextSub = 0;
+    this.#nextSubRevision = 0;
   }
 
   /** Must be called before the first change of a transaction. */
   beginTxn(request: TxnRequest, path: TxnPath): void {
-    this.#txn = new RunningTxn(request, path);
+    this.#runningTxn = new RunningTxn(request, path);
   }
 
   /** Puts a key. The request must have passed `checkPut`. */
@@ -295,7 +293,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     }
 
     const kv = { key: entry.key, createRevision, modRevision: main, version, value, lease };
-    kv.value = this.#overlay.changes.put(entry, kv, this.#nextSub);
+    kv.value = this.#overlay.changes.put(entry, kv, this.#nextSubRevision);
     if (lease !== oldLease) this.#leaseAttachments.onLeaseChange(entry.key, oldLease, lease);
     this.sizeListener?.onResize(
       entry.key,
@@ -304,7 +302,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
       this,
     );
     this.#recordEvent("put", entry, kv);
-    if (this.#txn !== undefined) this.#txn.puts += 1;
+    if (this.#runningTxn !== undefined) this.#runningTxn.puts += 1;
     const prevKv = request.prevKv ? oldKv : undefined;
     return { revision: main, prevKv };
   }
@@ -369,10 +367,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     this.#compactRevision = revision;
   }
 
-  /**
-   * Advances to a later revision, between two commands. All earlier revisions count as compacted, so no
-   * watcher can cross the gap.
-   */
+  /** Advances to a later revision, between two commands. All earlier revisions count as compacted, so that no watcher can continue across the skipped revisions. */
   jumpTo(revision: Revision): void {
     this.#compactRevision = revision;
     this.#revision = revision;
@@ -420,12 +415,12 @@ export class WriteSession implements TxnStore, StoreRevisions {
   }
 
   /**
-   * Returns the entries of the keys that the running transaction has changed and may change again. If such a
-   * key has a large value that the transaction will replace, its event row is marked as unreferenced now,
-   * because the row can't be changed once it is written.
+   * Returns the in-memory entries of the keys that the running transaction has changed and may change again.
+   *
+   * Such a key may have a large value that the transaction will replace. The value's event row is then marked as unreferenced now, because the row can't be changed once it is written.
    */
   #entriesThatMayChangeAgain(): readonly LatestEntry[] {
-    const txn = this.#txn;
+    const txn = this.#runningTxn;
     if (txn === undefined) return [];
     const main = this.#nextRevision;
     return txn.keysChangedTwice.flatMap(({ key, putsBeforeLast }) => {
@@ -458,20 +453,20 @@ export class WriteSession implements TxnStore, StoreRevisions {
   #recordBulkDelete(key: Uint8Array, row: Uint8Array): void {
     const supersededRevision = modRevisionOfLatest(row);
     const historyBytes = historyRowBytes(key, valueBytesOfLatest(row));
-    const metadata = { main: this.#nextRevision, sub: this.#nextSub, supersededRevision, historyBytes };
+    const metadata = { main: this.#nextRevision, sub: this.#nextSubRevision, supersededRevision, historyBytes };
     if (isLeased(row)) this.#leaseAttachments.onLeaseChange(key, leaseOfLatest(row), NO_LEASE);
     this.sizeListener?.onResize(key, liveKeyValueBytes(key, row), 0, this);
     this.#recorder.appendDelete(key, metadata);
     this.#unwrittenChangeBytes += CHANGE_OVERHEAD_BYTES + key.length + row.length;
     this.#bulkDeleteCount += 1;
-    this.#nextSub += 1;
+    this.#nextSubRevision += 1;
   }
 
   #recordEvent(kind: Event["kind"], entry: LatestEntry, kv: KeyValue): void {
     const event: Event = {
       kind,
       main: this.#nextRevision,
-      sub: this.#nextSub,
+      sub: this.#nextSubRevision,
       kv,
       supersededRevision: entry.supersededRevision,
       historyBytes: entry.historyBytes,
@@ -481,6 +476,6 @@ export class WriteSession implements TxnStore, StoreRevisions {
     this.#recorder.append(event, entry);
     this.#unwrittenChangeBytes +=
       CHANGE_OVERHEAD_BYTES + entry.key.length + (entry.supersededRow?.length ?? 0);
-    this.#nextSub += 1;
+    this.#nextSubRevision += 1;
   }
 }

@@ -5,8 +5,8 @@ import type { ReadView } from "../model/view";
 
 /** True if the compare holds for every key of its range. A range without keys counts as one missing key. */
 export function evaluateCompare(view: ReadView, compare: Compare, currentRevision: Revision): boolean {
-  const wantsValues = compare.target.kind === "value";
-  const versions = openVersions(view, compare, currentRevision, currentRevision, wantsValues);
+  const comparesValues = compare.target.kind === "value";
+  const versions = openVersions(view, compare, currentRevision, currentRevision, comparesValues);
   try {
     let version = versions.next();
     if (version === undefined) return evaluateOnMissingKey(compare);

@@ -42,6 +42,7 @@ const UNSET_REVISION = 0 as Revision;
 export class OperationRunner {
   readonly #startRevision: Revision;
   readonly #changedRanges: KeyRange[] = [];
+  /** Copies of the versions that this command has put, by the key range of their put. They are made only if a transaction changes a key twice, because no revision shows such versions. */
   #interimVersionCopies: Map<KeyRange, StoredVersion> | undefined;
 
   constructor(
@@ -61,22 +62,22 @@ export class OperationRunner {
   }
 
   put(request: PutRequest): PutResponse {
-    const unread = this.#recordUpcomingChange({ key: request.key, rangeEnd: undefined }, request.prevKv);
-    return unread === undefined
+    const unreadPrevKvs = this.#recordUpcomingChange({ key: request.key, rangeEnd: undefined }, request.prevKv);
+    return unreadPrevKvs === undefined
       ? this.store.put(request)
-      : { ...this.store.put(withoutPrevKv(request)), unread };
+      : { ...this.store.put(withoutPrevKv(request)), unread: unreadPrevKvs };
   }
 
   deleteRange(request: DeleteRangeRequest): DeleteRangeResponse {
-    const unread = this.#recordUpcomingChange(request, request.prevKv);
-    if (unread === undefined) return this.store.deleteRange(request);
-    return { ...this.store.deleteRange(withoutPrevKv(request)), unread };
+    const unreadPrevKvs = this.#recordUpcomingChange(request, request.prevKv);
+    if (unreadPrevKvs === undefined) return this.store.deleteRange(request);
+    return { ...this.store.deleteRange(withoutPrevKv(request)), unread: unreadPrevKvs };
   }
 
   /**
    * Records the keys that a put or delete is about to change.
    *
-   * @returns The previous key-values as an unread range, if they are requested and exceed the budget.
+   * @returns If the previous key-values are requested and exceed the memory budget: the range from which to read them later.
    */
   #recordUpcomingChange(keyRange: KeyRange, wantsPrevKv: boolean): UnreadRange | undefined {
     const unread = wantsPrevKv ? this.#deferIfOverBudget(toUnlimitedRangeRequest(keyRange)) : undefined;
@@ -88,8 +89,8 @@ export class OperationRunner {
     const { store } = this;
     if (this.budget.tryCharge(store.view, request, store.visibleRevision)) return undefined;
     if (request.revision > 0) return { request, changed: [] };
-    const changed = store.visibleRevision === this.#startRevision ? [] : [...this.#changedRanges];
-    const unread = { request: { ...request, revision: this.#startRevision }, changed };
+    const changedRanges = store.visibleRevision === this.#startRevision ? [] : [...this.#changedRanges];
+    const unread = { request: { ...request, revision: this.#startRevision }, changed: changedRanges };
     return store.changesKeyTwice === true ? { ...unread, interim: this.#interimVersions(request) } : unread;
   }
 
@@ -101,17 +102,17 @@ export class OperationRunner {
     const { view } = this.store;
     const copies = (this.#interimVersionCopies ??= new Map<KeyRange, StoredVersion>());
     const versionsByKey = new Map<string, StoredVersion>();
-    for (const change of this.#changedRanges) {
+    for (const changedRange of this.#changedRanges) {
       const version =
-        isSingleKey(change) && rangeContains(keyRange, change.key)
-          ? currentVersion(view, change.key)
+        isSingleKey(changedRange) && rangeContains(keyRange, changedRange.key)
+          ? currentVersion(view, changedRange.key)
           : undefined;
       if (version === undefined) continue;
       // A large value in an event row can be read later, because compaction keeps the row until this response
       // is sent. A large value in `history` must be read now, because the key's second change removes it.
       const isValueInEventRow = version.value instanceof UnreadValue && version.value.column === "event";
-      if (!copies.has(change)) copies.set(change, isValueInEventRow ? version : withValue(view, version));
-      versionsByKey.set(binaryString(change.key), copies.get(change)!);
+      if (!copies.has(changedRange)) copies.set(changedRange, isValueInEventRow ? version : withValue(view, version));
+      versionsByKey.set(binaryString(changedRange.key), copies.get(changedRange)!);
     }
     return [...versionsByKey.values()];
   }

@@ -24,7 +24,7 @@ import type { ReadView } from "../model/view";
 
 export interface ReadTxnSource {
   readonly view: ReadView;
-  /** Returns the revisions of the view, which may rise between two steps. */
+  /** Returns the view's current revision and compact revision. Both may rise between two steps. */
   readonly revisions: () => StoreRevisions;
   /**
    * The size limit of the response. Once the limit is reached, the remaining ranges are deferred, to be read
@@ -113,22 +113,22 @@ export class ReadTxn implements Disposable {
   }
 
   *#evaluateCompare(compare: Compare, revision: Revision): PausableWork<boolean> {
-    const wantsValues = compare.target.kind === "value";
-    let isSatisfied: boolean | undefined;
+    const comparesValues = compare.target.kind === "value";
+    let holdsForKeysSoFar: boolean | undefined;
     // No scan stays open between two steps.
     for (let { key } = compare; ;) {
       if (isSpent(this.#budget)) yield;
       const { view, revisions } = this.source;
-      const versions = openVersions(view, { ...compare, key }, revision, revisions().revision, wantsValues);
+      const versions = openVersions(view, { ...compare, key }, revision, revisions().revision, comparesValues);
       this.#budget.rows -= SEEK_COST_IN_ROWS;
       try {
         do {
           const kv = versions.next();
           this.#budget.rows -= 1;
-          if (kv === undefined) return isSatisfied ?? evaluateOnMissingKey(compare);
-          if (wantsValues) this.#budget.bytes -= kv.value.length;
-          isSatisfied = evaluateOnVersion(compare, kv);
-          if (!isSatisfied || isSingleKey(compare)) return isSatisfied;
+          if (kv === undefined) return holdsForKeysSoFar ?? evaluateOnMissingKey(compare);
+          if (comparesValues) this.#budget.bytes -= kv.value.length;
+          holdsForKeysSoFar = evaluateOnVersion(compare, kv);
+          if (!holdsForKeysSoFar || isSingleKey(compare)) return holdsForKeysSoFar;
         } while (!isSpent(this.#budget));
         key = versions.nextKey;
       } finally {

@@ -21,7 +21,7 @@ export interface ResponseSizeLimits {
   readonly responseBytesMax: number;
 }
 
-/** True if a response with all key-values in `keys` would be too large. */
+/** True if a response with all key-values in the range `keys` would be too large, as for a deletion with `prev_kv`. */
 export function isDeletionTooLarge(limits: ResponseSizeLimits, keys: KeyRange): boolean {
   return isTooLarge(limits, [{ keys }], 0);
 }
@@ -47,6 +47,7 @@ export function isTxnTooLarge(limits: ResponseSizeLimits, txn: TxnRequest, path:
 /** The key-values that one operation returns. */
 interface ReturnedRange {
   readonly keys: KeyRange;
+  /** The request with its limit, sort order and filters, if the operation is a range request. */
   readonly range?: RangeRequest;
 }
 
@@ -82,20 +83,20 @@ function measureReturnedBytes(
   const stopsAtLimit = range === undefined || (range.sortOrder === "none" && !isFiltered(range));
   const versions = openStoredVersions(view, keys, readRevision, revision, stopsAtLimit ? limit : undefined);
   try {
-    let bytes = 0;
+    let matchedBytes = 0;
     let largestKeyValueBytes = 0;
-    let count = 0;
+    let matchedCount = 0;
     // A sorted range may return any of the key-values, so assume that each returned key-value is as large as
     // the largest.
-    const returnedBytes = (): number => Math.min(bytes, limit * largestKeyValueBytes);
-    while (returnedBytes() <= bytesMax && !(stopsAtLimit && count === limit)) {
+    const returnedBytes = (): number => Math.min(matchedBytes, limit * largestKeyValueBytes);
+    while (returnedBytes() <= bytesMax && !(stopsAtLimit && matchedCount === limit)) {
       const version = versions.next();
       if (version === undefined) break;
       if (range !== undefined && !matchesFilters(range, version)) continue;
-      const size = sizeInResponse(version, range?.keysOnly === true);
-      bytes += size;
-      largestKeyValueBytes = Math.max(largestKeyValueBytes, size);
-      count += 1;
+      const keyValueBytes = sizeInResponse(version, range?.keysOnly === true);
+      matchedBytes += keyValueBytes;
+      largestKeyValueBytes = Math.max(largestKeyValueBytes, keyValueBytes);
+      matchedCount += 1;
     }
     return returnedBytes();
   } finally {

@@ -6,14 +6,11 @@ import type { KeyRange, TxnRequest } from "../model/types";
 /** A key that a transaction puts, and also deletes or puts again. */
 export interface KeyChangedTwice {
   readonly key: Uint8Array;
-  /** The number of puts that run before the last change of the key. */
+  /** How many of the transaction's puts (of any key) run before the last change of this key. */
   readonly putsBeforeLast: number;
 }
 
-/**
- * Finds the keys that a transaction changes twice. As in etcd, validation accepts a put together with a
- * deletion of its key if the deletion has no upper end, or is in a later nested transaction.
- */
+/** Finds the keys that a transaction changes twice. Validation refuses most such transactions. But like etcd, it accepts a put and a deletion of the same key in two cases: the deletion has no upper end, or it is in a later nested transaction. */
 export class RunningTxn {
   /** The number of puts that have run. */
   puts = 0;

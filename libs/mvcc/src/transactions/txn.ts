@@ -7,12 +7,10 @@ import { OperationRunner, withoutPrevKv, type TxnStore } from "./operation-runne
 import type { KeyRange, RequestOp, ResponseOp, Revision, TxnRequest, TxnResponse } from "../model/types";
 import type { ReadView } from "../model/view";
 
-/**
- * The branches that a transaction takes: one flag for itself, then the flags of nested transactions in the
- * taken branch, depth first. All compares see the state before the transaction.
- */
+/** The branches that a transaction takes, as flags: true for `success` and false for `failure`. The first flag is for the transaction itself. The flags of the nested transactions in the taken branch follow, depth first. All compares see the state before the transaction. */
 export type TxnPath = readonly boolean[];
 
+/** Evaluates all compares of a transaction, and returns which branches it and its nested transactions take. */
 export function choosePath(view: ReadView, txn: TxnRequest, currentRevision: Revision): TxnPath {
   const path: boolean[] = [];
   appendBranchChoices(view, txn, currentRevision, path);
@@ -50,15 +48,15 @@ export function checkTxn(
 
 class TxnChecker {
   readonly #view: ReadView;
-  readonly #path: TxnPath;
+  readonly #branchChoices: TxnPath;
   readonly #revisions: StoreRevisions;
   readonly #leases: LeaseTable;
   readonly #deletedRanges: KeyRange[] = [];
-  #pathIndex = 0;
+  #nextBranchChoiceIndex = 0;
 
   constructor(view: ReadView, path: TxnPath, revisions: StoreRevisions, leases: LeaseTable) {
     this.#view = view;
-    this.#path = path;
+    this.#branchChoices = path;
     this.#revisions = revisions;
     this.#leases = leases;
   }
@@ -74,12 +72,12 @@ class TxnChecker {
   }
 
   #firstError(txn: TxnRequest, check: (op: RequestOp) => MvccError | undefined): MvccError | undefined {
-    this.#pathIndex = 0;
+    this.#nextBranchChoiceIndex = 0;
     return this.#firstErrorOnPath(txn, check);
   }
 
   #firstErrorOnPath(txn: TxnRequest, check: (op: RequestOp) => MvccError | undefined): MvccError | undefined {
-    for (const op of takenBranch(txn, this.#path, this.#pathIndex++)) {
+    for (const op of takenBranch(txn, this.#branchChoices, this.#nextBranchChoiceIndex++)) {
       const error = op.kind === "txn" ? this.#firstErrorOnPath(op.request, check) : check(op);
       if (error !== undefined) return error;
     }
@@ -102,10 +100,9 @@ class TxnChecker {
 }
 
 /**
- * Runs a checked transaction along `path`. Each operation sees the changes of earlier ones.
+ * Runs a transaction that has passed `checkTxn`, taking the branches that `path` lists. Each operation sees the changes of earlier ones.
  *
- * @param budget The response budget, or `undefined` if no client waits for the response. Nothing is then read
- *   for the response, and it has no results of operations.
+ * @param budget The memory budget for the response, or `undefined` if no client waits for the response. In that case nothing is read for the response, and its list of results is empty.
  */
 export function runTxn(
   store: TxnStore,
@@ -130,19 +127,19 @@ function applyWritesOnly(store: TxnStore, operations: readonly RequestOp[]): voi
 
 class TxnRunner {
   readonly #operationRunner: OperationRunner;
-  readonly #path: TxnPath;
-  #pathIndex = 0;
+  readonly #branchChoices: TxnPath;
+  #nextBranchChoiceIndex = 0;
 
-  constructor(operations: OperationRunner, path: TxnPath) {
-    this.#operationRunner = operations;
-    this.#path = path;
+  constructor(operationRunner: OperationRunner, path: TxnPath) {
+    this.#operationRunner = operationRunner;
+    this.#branchChoices = path;
   }
 
   run(txn: TxnRequest): TxnResponse {
-    const pathIndex = this.#pathIndex++;
+    const pathIndex = this.#nextBranchChoiceIndex++;
     const responses: ResponseOp[] = [];
-    for (const op of takenBranch(txn, this.#path, pathIndex)) responses.push(this.#runOp(op));
-    return { revision: 0 as Revision, succeeded: this.#path[pathIndex] === true, responses };
+    for (const op of takenBranch(txn, this.#branchChoices, pathIndex)) responses.push(this.#runOp(op));
+    return { revision: 0 as Revision, succeeded: this.#branchChoices[pathIndex] === true, responses };
   }
 
   #runOp(op: RequestOp): ResponseOp {
@@ -172,12 +169,12 @@ export function executedOperations(txn: TxnRequest, path: TxnPath): readonly Req
 }
 
 /**
- * Appends the operations that run in `txn`, recursively. This is not a generator inside
- * {@link executedOperations}, because V8 creates a hidden class for each such generator, which keeps the
- * whole request in memory until the next full garbage collection.
+ * Appends the operations that run in `txn`, recursively.
  *
- * @param pathIndex The index of `txn` in `path`.
- * @returns The index after its last nested transaction.
+ * A generator inside {@link executedOperations} is avoided on purpose. V8 would create a hidden class for it on each call, and that class would keep the whole request in memory until the next full garbage collection.
+ *
+ * @param pathIndex The index in `path` of the flag that says which branch `txn` takes.
+ * @returns The index in `path` after the flags of `txn` and all its nested transactions.
  */
 function addOperations(operations: RequestOp[], txn: TxnRequest, path: TxnPath, pathIndex: number): number {
   let nextPathIndex = pathIndex + 1;
@@ -188,10 +185,10 @@ function addOperations(operations: RequestOp[], txn: TxnRequest, path: TxnPath, 
   return nextPathIndex;
 }
 
-function takenBranch(txn: TxnRequest, path: TxnPath, step: number): readonly RequestOp[] {
-  const succeeded = path[step];
+function takenBranch(txn: TxnRequest, path: TxnPath, pathIndex: number): readonly RequestOp[] {
+  const succeeded = path[pathIndex];
   invariant(succeeded !== undefined, "a path has a flag for every transaction on it", {
-    step,
+    step: pathIndex,
     steps: path.length,
   });
   return succeeded ? txn.success : txn.failure;

@@ -6,10 +6,15 @@ import { isLongRange } from "./range-pages";
 
 const { OfferMark } = quorate.api.v1;
 
+/** A queue worker's request that the leader offer it jobs that no other worker is about to take. */
 export interface OfferRequest {
+  /** Identifies the worker. Each of its requests ends its earlier offers. */
   readonly worker: string;
+  /** If true, the leader looks at the oldest jobs, even if it has just done so. */
   readonly fromFront: boolean;
+  /** The leader leaves out the keys that have this value, unless it is empty. */
   readonly withoutValue: string;
+  /** If true, the request only ends the worker's earlier offers. */
   readonly isLeaving: boolean;
 }
 
@@ -27,10 +32,7 @@ export function hasOfferRequest(encodedRange: Uint8Array): boolean {
   return encodedRange[0] === OFFER_FIELD_TAG[0] && encodedRange[1] === OFFER_FIELD_TAG[1];
 }
 
-/**
- * Returns whether a range request is a queue worker's request for job offers, and is small enough to be
- * served as such. These requests share batches, so a long range would delay the requests of other workers.
- */
+/** Returns whether a range request is a queue worker's request for job offers, and reads only a few keys. The limit is needed because these requests are served in shared batches, where a long range would delay the requests of other workers. */
 export function isShortOfferRequest(bytes: Uint8Array, range: RangeRequest): boolean {
   const hasFewJobs = range.limit > 0 && range.limit <= OFFERED_JOBS_MAX;
   return hasOfferRequest(bytes) && hasFewJobs && !isLongRange({ ...range, limit: 1 });

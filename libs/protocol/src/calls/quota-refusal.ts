@@ -10,13 +10,16 @@ type QuotaLimitName = keyof typeof QUOTA_UNITS;
 
 /** The details of an exceeded quota. They are sent with the failure "quota-exceeded". */
 export interface QuotaRefusal extends QuotaSubject {
+  /** Which limit of the quota was exceeded. */
   readonly name: QuotaLimitName;
   readonly limit: number;
+  /** The current usage, in the unit of the limit. */
   readonly use: number;
   /** For a rate limit: the milliseconds after which the request may be retried. */
   readonly retryMs?: number | undefined;
 }
 
+/** The unit of each quota limit, as error texts spell it. */
 export const QUOTA_UNITS = {
   bytes: "bytes",
   keys: "keys",
@@ -27,15 +30,12 @@ export const QUOTA_UNITS = {
   watchers: "watchers",
 };
 
-/**
- * Formats the error for an exceeded rate limit or watcher limit. `quotaErrorText` formats those for the
- * limits that members enforce.
- */
+/** Formats the error text for an exceeded rate limit or watcher limit. The other limits, such as bytes and keys, are enforced by the members, and `quotaErrorText` formats their errors. */
 export function quotaRefusalText(refusal: QuotaRefusal, requestedAmount = 1): string {
-  const { use, retryMs } = refusal;
+  const { use: currentUsage, retryMs } = refusal;
   const additionText = requestedAmount > 1 ? `; the request would add ${requestedAmount}` : "";
   const advice = retryMs === undefined ? "Close watches, or raise the quota" : `Try again in ${retryMs} ms`;
-  return `quorate: quota exceeded: ${quotaLimitText(refusal)} and uses ${use}${additionText}. ${advice}`;
+  return `quorate: quota exceeded: ${quotaLimitText(refusal)} and uses ${currentUsage}${additionText}. ${advice}`;
 }
 
 /**
@@ -46,6 +46,7 @@ export function quotaLimitText(refusal: QuotaRefusal): string {
   return `${quotaSubjectText(refusal)} has a limit of ${refusal.limit} ${QUOTA_UNITS[refusal.name]}`;
 }
 
+/** The JSON form of a {@link QuotaRefusal}. */
 interface QuotaDetails {
   /** The prefix, in base64. */
   readonly prefix?: string;

@@ -11,6 +11,7 @@ import { etcdserverpb, BYTES, tag, VARINT } from "../encoding/messages";
 export interface RangePage {
   /** The encoded `kvs` fields, as a view into the response. */
   readonly kvs: Uint8Array;
+  /** The number of key-values in `kvs`. */
   readonly keys: number;
   readonly more: boolean;
   readonly count: number;
@@ -26,7 +27,7 @@ const MORE_TAG = tag(3, VARINT);
 const COUNT_TAG = tag(4, VARINT);
 
 /**
- * Splits a `RangeResponse`. Works only for responses of our own nodes, which write the fields in the order
+ * Splits a `RangeResponse`. Works only for responses of Quorate's raft-nodes, which write the fields in the order
  * header, `kvs`, `more`, `count`.
  *
  * @throws {DecodeError} It isn't such a response.
@@ -82,8 +83,8 @@ export interface RangeEnd {
  * Encodes the start of a `RangeStreamResponse`. The caller must append `kvsBytes` bytes of encoded `kvs`
  * fields.
  */
-export function encodeChunkHead(kvsBytes: number, end?: RangeEnd): Uint8Array {
-  const fields = end === undefined ? [] : [encodeRangeHead(end.header), encodeRangeTail(end)];
+export function encodeChunkHead(kvsBytes: number, rangeEnd?: RangeEnd): Uint8Array {
+  const fields = rangeEnd === undefined ? [] : [encodeRangeHead(rangeEnd.header), encodeRangeTail(rangeEnd)];
   const writer = Writer.create().uint32(tag(1, BYTES));
   writer.uint32(fields.reduce((bytes, { length }) => bytes + length, kvsBytes));
   for (const field of fields) writer.raw(field);
@@ -100,10 +101,7 @@ export function encodeRangeTail({ more, count }: RangeEnd): Uint8Array {
   return etcdserverpb.RangeResponse.encode({ more, count }).finish();
 }
 
-/**
- * Reads the revision from the header of an encoded etcdserverpb response. Works only for responses of our own
- * nodes, which write the header first. Returns 0 if there is none, as in responses that aren't about keys.
- */
+/** Reads the revision from the header of an encoded etcdserverpb response. Works only for responses of Quorate's raft-nodes, which write the header first. Returns 0 if there is no header, as in responses that aren't about keys. */
 export function decodeHeaderRevision(response: Uint8Array): number {
   if (response[0] !== HEADER_TAG) return 0;
   const reader = Reader.create(response);
@@ -118,6 +116,7 @@ export function decodeHeaderRevision(response: Uint8Array): number {
 const SHORT_RANGE_KEYS_MAX = 100;
 
 type RevisionFilterField = "minModRevision" | "maxModRevision" | "minCreateRevision" | "maxCreateRevision";
+/** The fields of a range request that decide how many keys it may have to read. */
 type RangeCostFields = Pick<RangeRequest, "rangeEnd" | "limit" | "countOnly"> &
   Partial<Pick<RangeRequest, "sortOrder" | "sortTarget" | RevisionFilterField>>;
 

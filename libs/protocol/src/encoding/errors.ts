@@ -1,8 +1,5 @@
 import { messageOf } from "@quorate/base";
-/**
- * The bytes are not a valid encoding of the expected message. The sender made the mistake, so the receiver
- * must not stop.
- */
+/** The bytes are not a valid encoding of the expected message. This is the sender's mistake, so the receiver must not crash because of it. */
 export class DecodeError extends Error {
   override readonly name = "DecodeError";
   readonly code = "malformed";

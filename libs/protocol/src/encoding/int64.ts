@@ -14,10 +14,7 @@ const int32Halves = new Int32Array(2);
 const signed64View = new BigInt64Array(int32Halves.buffer);
 const unsigned64View = new BigUint64Array(int32Halves.buffer);
 
-/**
- * Converts a signed 64-bit field to a number, clamped to the range of safe integers. Clients may send any
- * int64, and clamping keeps such a value's order relative to all values that the store can have.
- */
+/** Converts a signed 64-bit field to a number, clamped to the range of safe integers. Clients may send any int64. The store's own numbers are all safe integers, so a clamped value still compares with them in the same way. */
 export function saturatingNumber(value: WireInt64): number {
   if (typeof value === "number") return clampToSafeInteger(value);
   const { high, low } = value;
@@ -31,12 +28,12 @@ export function saturatingNumber(value: WireInt64): number {
  * @throws {DecodeError} It is above 2^53-1, which no correct sender
  * reaches.
  */
-export function toSafeCounter(value: WireInt64 | null | undefined, field: string): number {
+export function toSafeCounter(value: WireInt64 | null | undefined, fieldName: string): number {
   if (value == null) return 0;
   if (typeof value === "number") return value;
-  const number = (value.high >>> 0) * TWO_TO_32 + (value.low >>> 0);
-  if (number > Number.MAX_SAFE_INTEGER) throw new DecodeError(field, `${value.toString()} is above 2^53-1`);
-  return number;
+  const counter = (value.high >>> 0) * TWO_TO_32 + (value.low >>> 0);
+  if (counter > Number.MAX_SAFE_INTEGER) throw new DecodeError(fieldName, `${value.toString()} is above 2^53-1`);
+  return counter;
 }
 
 export function revisionOf(value: WireInt64 | null | undefined): Revision {

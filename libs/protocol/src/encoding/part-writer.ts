@@ -8,13 +8,10 @@ const FIXED_64 = 1;
 const LENGTH_DELIMITED = 2;
 const EMPTY = new Uint8Array(0);
 
-/**
- * Encodes a message into parts of equal size. Parts never grow and are never copied, so a message of any size
- * costs one copy of its content. The length of a field must be known before its content is written.
- */
+/** Encodes a protobuf message into a sequence of buffers of equal size, the "parts". A part is never enlarged or copied, so the content of a message of any size is copied only once. The length of a field must be known before its content is written. */
 export class PartWriter {
   #currentPart: Uint8Array = EMPTY;
-  #usedBytes = 0;
+  #usedBytesInCurrentPart = 0;
   #fullParts: Uint8Array[] = [];
 
   /**
@@ -26,7 +23,7 @@ export class PartWriter {
     private readonly allocate: (bytes: number) => Uint8Array = Buffer.allocUnsafeSlow,
   ) {}
 
-  /** Takes the parts that are complete. Each has its own memory. */
+  /** Removes and returns the parts that are full. Each has its own memory. */
   takeFull(): readonly Uint8Array[] {
     if (this.#fullParts.length === 0) return [];
     const fullParts = this.#fullParts;
@@ -34,10 +31,10 @@ export class PartWriter {
     return fullParts;
   }
 
-  /** Takes the only part of a message that fills it exactly. Nothing may be written after that. */
+  /** Removes and returns the message's only part. The message must fill that part exactly. Nothing may be written afterwards. */
   takeOnlyPart(): Uint8Array {
     invariant(
-      this.#usedBytes === this.partBytes && this.#fullParts.length === 0,
+      this.#usedBytesInCurrentPart === this.partBytes && this.#fullParts.length === 0,
       "the size of a message is known",
     );
     const part = this.#currentPart;
@@ -45,9 +42,9 @@ export class PartWriter {
     return part;
   }
 
-  /** Takes the last part, which may be empty. Nothing may be written after that. */
+  /** Removes and returns the last, partly filled part, which may be empty. Nothing may be written afterwards. */
   takeLast(): Uint8Array {
-    const lastPart = copyBytes(this.#currentPart.subarray(0, this.#usedBytes));
+    const lastPart = copyBytes(this.#currentPart.subarray(0, this.#usedBytesInCurrentPart));
     this.#currentPart = EMPTY;
     return lastPart;
   }
@@ -89,26 +86,26 @@ export class PartWriter {
   bytesSlice(field: number, source: Buffer, start: number, length: number): void {
     if (length === 0) return;
     this.begin(field, length);
-    if (length > this.#currentPart.length - this.#usedBytes)
+    if (length > this.#currentPart.length - this.#usedBytesInCurrentPart)
       return this.raw(source.subarray(start, start + length));
-    this.#usedBytes += source.copy(this.#currentPart, this.#usedBytes, start, start + length);
+    this.#usedBytesInCurrentPart += source.copy(this.#currentPart, this.#usedBytesInCurrentPart, start, start + length);
   }
 
   /** Writes bytes that are already encoded. */
   raw(value: Uint8Array): void {
-    if (value.length <= this.#currentPart.length - this.#usedBytes) {
-      this.#currentPart.set(value, this.#usedBytes);
-      this.#usedBytes += value.length;
+    if (value.length <= this.#currentPart.length - this.#usedBytesInCurrentPart) {
+      this.#currentPart.set(value, this.#usedBytesInCurrentPart);
+      this.#usedBytesInCurrentPart += value.length;
       return;
     }
     for (let offset = 0; offset < value.length;) {
       this.#ensureSpace();
-      const length = Math.min(value.length - offset, this.partBytes - this.#usedBytes);
+      const length = Math.min(value.length - offset, this.partBytes - this.#usedBytesInCurrentPart);
       this.#currentPart.set(
         offset === 0 && length === value.length ? value : value.subarray(offset, offset + length),
-        this.#usedBytes,
+        this.#usedBytesInCurrentPart,
       );
-      this.#usedBytes += length;
+      this.#usedBytesInCurrentPart += length;
       offset += length;
     }
   }
@@ -132,15 +129,15 @@ export class PartWriter {
   }
 
   #byte(value: number): void {
-    if (this.#usedBytes === this.#currentPart.length) this.#ensureSpace();
-    this.#currentPart[this.#usedBytes++] = value;
+    if (this.#usedBytesInCurrentPart === this.#currentPart.length) this.#ensureSpace();
+    this.#currentPart[this.#usedBytesInCurrentPart++] = value;
   }
 
   #ensureSpace(): void {
-    if (this.#usedBytes < this.#currentPart.length) return;
-    if (this.#usedBytes > 0) this.#fullParts.push(this.#currentPart);
+    if (this.#usedBytesInCurrentPart < this.#currentPart.length) return;
+    if (this.#usedBytesInCurrentPart > 0) this.#fullParts.push(this.#currentPart);
     this.#currentPart = this.allocate(this.partBytes);
-    this.#usedBytes = 0;
+    this.#usedBytesInCurrentPart = 0;
   }
 }
 
@@ -161,6 +158,7 @@ export function fieldSize(contentBytes: number): number {
   return 1 + varintSize(contentBytes, 0) + contentBytes;
 }
 
+/** The encoded size of a `fixed64` field: one byte for the tag and eight for the value. */
 export const FIXED_ID_SIZE = 9;
 
 /** The size of a field that {@link PartWriter.packed} writes. */

@@ -4,6 +4,7 @@ import { BufferWriter, Writer } from "protobufjs/minimal";
 const REUSED_BYTES_MAX = 16 * 1024 * 1024;
 const EMPTY = new Uint8Array(0);
 
+/** The buffer that an earlier writer has left for the next one. */
 let spareBuffer: Uint8Array | undefined;
 
 /**
@@ -16,7 +17,7 @@ export class RecycledWriter extends BufferWriter {
     super();
     if (spareBuffer === undefined) return;
     this.buf = spareBuffer;
-    spareBuffer = undefined; // another writer may start before this one finishes
+    spareBuffer = undefined; // takes the buffer exclusively, because another writer may start before this one finishes
   }
 
   /**
@@ -55,7 +56,7 @@ export class RecycledWriter extends BufferWriter {
   }
 }
 
-/** Makes the generated code use recycled writers. It asks protobufjs for a new writer for each message. */
+/** Makes the generated protobuf code use {@link RecycledWriter}. That code calls `Writer.create` for each message, so this replaces that function. */
 export function recycleWriters(): void {
   Writer.create = () => new RecycledWriter();
 }

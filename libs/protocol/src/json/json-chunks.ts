@@ -17,7 +17,7 @@ const LENGTH_DELIMITED = 2;
  * step. Joined together, the chunks are the JSON of `messageToJson`.
  *
  * @param type Full name: `etcdserverpb.RangeResponse`.
- * @param bytes Encoded by our own nodes: all occurrences of a field are adjacent.
+ * @param bytes A message that Quorate has encoded, so that all occurrences of a field are adjacent.
  * @throws {DecodeError} While iterating, if `bytes` is malformed.
  */
 export function* jsonChunks(
@@ -34,6 +34,7 @@ export function* jsonChunks(
 
 /** A run of adjacent occurrences of one field in an encoded protobuf message. */
 interface FieldRun {
+  /** The field's definition; `undefined` for an unknown field. */
   readonly field: Field | undefined;
   readonly start: number;
   readonly end: number;
@@ -54,7 +55,7 @@ function* messageChunks(
     yield Buffer.from(JSON.stringify(decodeToJson(type, bytes, options)));
     return;
   }
-  let separator = "{";
+  let textBeforeNextField = "{";
   let openListField: Field | undefined;
   for (const run of fieldRuns(type, bytes)) {
     const { field } = run;
@@ -63,12 +64,12 @@ function* messageChunks(
       yield Buffer.from("]");
       openListField = undefined;
     }
-    const isLarge = run.end - run.contentStart > CHUNK_BYTES && run.isSingleOccurrence;
-    if (isLarge && field.resolvedType !== null) {
+    const isLargeSingleOccurrence = run.end - run.contentStart > CHUNK_BYTES && run.isSingleOccurrence;
+    if (isLargeSingleOccurrence && field.resolvedType !== null) {
       const openingText =
         openListField === field
           ? ","
-          : `${separator}${JSON.stringify(field.name)}:${field.repeated ? "[" : ""}`;
+          : `${textBeforeNextField}${JSON.stringify(field.name)}:${field.repeated ? "[" : ""}`;
       yield Buffer.from(openingText);
       yield* messageChunks(field.resolvedType as Type, bytes.subarray(run.contentStart, run.end), options);
     } else {
@@ -80,13 +81,13 @@ function* messageChunks(
       yield Buffer.from(
         openListField === field
           ? `,${fieldJson.slice(JSON.stringify(field.name).length + 2)}`
-          : separator + fieldJson,
+          : textBeforeNextField + fieldJson,
       );
     }
     if (field.repeated) openListField = field;
-    separator = ",";
+    textBeforeNextField = ",";
   }
-  yield Buffer.from(`${openListField === undefined ? "" : "]"}${separator === "{" ? "{" : ""}}`);
+  yield Buffer.from(`${openListField === undefined ? "" : "]"}${textBeforeNextField === "{" ? "{" : ""}}`);
 }
 
 function decodeToJson(

@@ -18,10 +18,11 @@ export interface JsonInputOptions {
    * doesn't belong to its target. Also, a compare without a target gets the target that matches its operand.
    */
   readonly strict?: boolean;
-  /** True: bytes are given as text, or as `{"base64":"AAE="}`. */
+  /** If true, bytes fields are given as plain text, or as an object such as `{"base64":"AAE="}`. */
   readonly text?: boolean;
 }
 
+/** Where in the JSON input a value is, together with the options for reading the input. */
 interface JsonLocation {
   readonly options: JsonInputOptions;
   /** The field, such as `compare[0].range_end`. */
@@ -63,7 +64,7 @@ function readMessage(type: Type, json: JsonValue, location: JsonLocation): Messa
     const fieldValue = field.repeated
       ? readList(field, value, fieldLocation)
       : readValue(field, value, fieldLocation);
-    // In protobuf an empty `range_end` differs from a missing one. In JSON both mean missing, as in etcd.
+    // In protobuf, an optional bytes field such as `range_end` may be empty or missing, and the two differ. In JSON both mean missing, as in etcd.
     if (field.partOf?.isProto3Optional && fieldValue instanceof Uint8Array && fieldValue.length === 0)
       continue;
     message[field.name] = fieldValue;
@@ -141,10 +142,10 @@ function readValue(field: Field, json: JsonValue, location: JsonLocation): unkno
 
 function readEnum(type: Enum, json: JsonValue, path: string): number {
   if (typeof json === "string") {
-    const number = Object.hasOwn(type.values, json) ? type.values[json] : undefined;
-    if (number === undefined)
+    const enumNumber = Object.hasOwn(type.values, json) ? type.values[json] : undefined;
+    if (enumNumber === undefined)
       throw typeMismatchError(path, `one of ${Object.keys(type.values).join(", ")}`, json);
-    return number;
+    return enumNumber;
   }
   // Unknown enum numbers are passed on. The service refuses them, as it does for gRPC clients.
   if (typeof json !== "number")

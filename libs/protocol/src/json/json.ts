@@ -18,12 +18,10 @@ export const JSON_NESTING_MAX = 1024;
 export class TooManyEntriesError extends SyntaxError {}
 
 /**
- * `JSON.parse`, but integers beyond 2^53 become exact bigints, because clients send lease ids without quotes.
+ * Like `JSON.parse`, but integers beyond 2^53 become exact bigints, because clients send lease ids without quotes.
  *
- * @param entriesMax The most entries in all lists. All objects may have {@link FIELDS_PER_ENTRY} times as
- *   many fields.
- * @throws {SyntaxError} `text` is not JSON, is nested deeper than {@link JSON_NESTING_MAX}, or has too many
- *   entries or layouts.
+ * @param entriesMax The maximum total number of entries in all lists. The total number of fields in all objects may be {@link FIELDS_PER_ENTRY} times as high.
+ * @throws {SyntaxError} `text` is not JSON, is nested deeper than {@link JSON_NESTING_MAX}, or has too many entries, fields or distinct sequences of field names.
  */
 export function parseJson(text: string, entriesMax = LIST_ENTRIES_MAX): JsonValue {
   const { hasLongNumber } = checkJsonLimits(text, entriesMax);
@@ -71,10 +69,7 @@ export function messageToJson(
   return decodedMessageToJson(schema, decodeMessage(type, schema, bytes), options);
 }
 
-/**
- * How many object fields are allowed for each list entry. An operation of a transaction usually has three or
- * four.
- */
+/** The limit on object fields in a JSON text is this multiple of the limit on list entries. An operation of a transaction is one list entry, and usually has three or four fields. */
 const FIELDS_PER_ENTRY = 5;
 /**
  * The maximum number of distinct object layouts (sequences of field names) in one JSON text. V8 creates a
@@ -82,7 +77,7 @@ const FIELDS_PER_ENTRY = 5;
  * with many fields, or many objects with different fields, cost far more memory than a large transaction,
  * whose objects repeat a few layouts.
  */
-const LAYOUTS_MAX = 16_384;
+const OBJECT_LAYOUTS_MAX = 16_384;
 /**
  * The seed for hashing sequences of field names. The seed is random, so that no client can choose field names
  * whose hashes collide.
@@ -104,9 +99,9 @@ function checkJsonLimits(text: string, entriesMax: number): { readonly hasLongNu
   const openBrackets: number[] = [];
   /** For each nesting depth, a hash of the field names that the open object has had so far. */
   const layoutHashesByDepth = [HASH_SEED];
-  // A field takes at least 4 characters, so a shorter text can't exceed `LAYOUTS_MAX`, and its layouts aren't
+  // A field takes at least 4 characters, so a shorter text can't exceed `OBJECT_LAYOUTS_MAX`, and its layouts aren't
   // tracked.
-  const seenLayoutHashes = text.length > 4 * LAYOUTS_MAX ? new Set<number>() : undefined;
+  const seenLayoutHashes = text.length > 4 * OBJECT_LAYOUTS_MAX ? new Set<number>() : undefined;
   let listEntryCount = 0;
   let fieldCount = 0;
   let consecutiveDigits = 0;
@@ -120,8 +115,8 @@ function checkJsonLimits(text: string, entriesMax: number): { readonly hasLongNu
       const layoutHash = continueFnvHash(layoutHashesByDepth[openBrackets.length]!, text, fieldStart, index);
       layoutHashesByDepth[openBrackets.length] = layoutHash;
       fieldStart = index;
-      if (seenLayoutHashes.add(layoutHash).size > LAYOUTS_MAX)
-        throw new SyntaxError(`more than ${LAYOUTS_MAX} different sequences of field names`);
+      if (seenLayoutHashes.add(layoutHash).size > OBJECT_LAYOUTS_MAX)
+        throw new SyntaxError(`more than ${OBJECT_LAYOUTS_MAX} different sequences of field names`);
     } else if (charCode === OPEN_OBJECT || charCode === OPEN_LIST || charCode === COMMA) {
       if (charCode !== COMMA && openBrackets.push(charCode) > JSON_NESTING_MAX)
         throw new SyntaxError(`nested more than ${JSON_NESTING_MAX} deep`);
@@ -134,7 +129,7 @@ function checkJsonLimits(text: string, entriesMax: number): { readonly hasLongNu
           `more than ${entriesMax} entries in lists, or ${fieldsMax} fields in objects`,
         );
     }
-    consecutiveDigits = charCode >= ZERO && charCode <= NINE ? consecutiveDigits + 1 : 0;
+    consecutiveDigits = charCode >= DIGIT_ZERO && charCode <= DIGIT_NINE ? consecutiveDigits + 1 : 0;
     hasLongNumber ||= consecutiveDigits === LONG_NUMBER_DIGITS;
   }
   return { hasLongNumber };
@@ -163,8 +158,8 @@ function continueFnvHash(hash: number, text: string, from: number, to: number): 
 
 const COMMA = 0x2c;
 const COLON = 0x3a;
-const ZERO = 0x30;
-const NINE = 0x39;
+const DIGIT_ZERO = 0x30;
+const DIGIT_NINE = 0x39;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const OPEN_OBJECT = 0x7b;

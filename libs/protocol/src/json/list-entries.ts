@@ -9,10 +9,7 @@ import { BYTES, NESTING_MAX } from "../encoding/messages";
  * of `--max-txn-ops` has far fewer.
  */
 export const LIST_ENTRIES_MAX = 65_536;
-/**
- * A message that carries many requests may have this many times the list entries of a single request. Such
- * messages are a batch of calls, and the commands of a watch stream.
- */
+/** Some messages carry many requests: a batch of calls, or the commands of a watch stream. The limit on list entries in such a message is this multiple of the limit for a single request. */
 export const BATCH_ENTRIES_FACTOR = 4;
 
 /**
@@ -31,19 +28,21 @@ export interface ListFields {
      * "packed" means a packed repeated field, where each number counts as one entry.
      */
     readonly entries: number | "packed";
+    /** The list fields of the nested message, if this field is a message that contains lists. */
     readonly inner?: ListFields;
   };
 }
 
 const REPEATED_FIELD = { entries: 1 };
 const PACKED_FIELD = { entries: "packed" } as const;
+/** The list fields of a `TxnRequest`: 1 is `compare`, 2 is `success` and 3 is `failure`. Field 4 of an operation is a nested transaction. */
 const TXN_LIST_FIELDS: ListFields = { 1: REPEATED_FIELD };
 TXN_LIST_FIELDS[2] = TXN_LIST_FIELDS[3] = {
   entries: 1,
   inner: { 4: { entries: 0, inner: TXN_LIST_FIELDS } },
 };
 
-/** The requests that have lists, by their full names. A spec compares this table with the proto files. */
+/** The requests that have lists, by their full names. A test compares this table with the proto files. */
 export const REQUEST_LISTS: Readonly<Record<string, ListFields>> = {
   "etcdserverpb.TxnRequest": TXN_LIST_FIELDS,
   "etcdserverpb.WatchRequest": { 1: { entries: 0, inner: { 5: PACKED_FIELD } } },
@@ -66,17 +65,17 @@ export const WATCH_COMMAND_LISTS: ListFields = {
 };
 
 /**
- * True if the lists of an encoded message have more than `max` entries. A malformed message is counted as far
+ * True if the lists of an encoded message have more than `entriesMax` entries. A malformed message is counted as far
  * as it can be read.
  */
-export function hasMoreEntries(message: Uint8Array, lists: ListFields, max: number): boolean {
+export function hasMoreEntries(message: Uint8Array, listFields: ListFields, entriesMax: number): boolean {
   // The densest case is a call in a batch, which counts as 12 entries and takes 2 bytes. So a message has at
   // most 6 entries per byte, and a short message needs no scan.
-  if (message.length * 6 <= max) return false;
+  if (message.length * 6 <= entriesMax) return false;
   const reader = Reader.create(message);
   let entryCount = 0;
   const countEntries = (fields: ListFields, end: number, depth: number): void => {
-    while (reader.pos < end && entryCount <= max) {
+    while (reader.pos < end && entryCount <= entriesMax) {
       const tag = reader.uint32();
       const field = fields[tag >>> 3];
       if (field === undefined || (tag & 7) !== BYTES) {
@@ -93,9 +92,9 @@ export function hasMoreEntries(message: Uint8Array, lists: ListFields, max: numb
     }
   };
   try {
-    countEntries(lists, message.length, 0);
+    countEntries(listFields, message.length, 0);
   } catch {
     // The message is malformed. The decoder stops at the same byte, and reports why.
   }
-  return entryCount > max;
+  return entryCount > entriesMax;
 }

@@ -1,11 +1,11 @@
-/** Returns the name of which `input` is probably a misspelling; `undefined` if no name is similar enough. */
+/** Returns the name that `input` is probably a misspelling of, or `undefined` if no name is similar enough. */
 export function nearestName(input: string, names: Iterable<string>): string | undefined {
-  const normalized = normalize(input);
-  if (normalized.length > NAME_CHARACTERS_MAX) return undefined;
+  const normalizedInput = normalize(input);
+  if (normalizedInput.length > NAME_CHARACTERS_MAX) return undefined;
   let nearest: string | undefined;
-  let bestDistance = Math.max(1, Math.floor(normalized.length / 3)) + 1;
+  let bestDistance = Math.max(1, Math.floor(normalizedInput.length / 3)) + 1;
   for (const name of names) {
-    const distance = editDistance(normalized, normalize(name));
+    const distance = editDistance(normalizedInput, normalize(name));
     if (distance < bestDistance) {
       nearest = name;
       bestDistance = distance;
@@ -24,7 +24,7 @@ function normalize(name: string): string {
   return name.toLowerCase().replace(/[_-]/g, "");
 }
 
-/** The number of letters to insert, remove or replace (Levenshtein). */
+/** Returns the Levenshtein distance: how many letters must be inserted, removed or replaced to turn `from` into `to`. */
 function editDistance(from: string, to: string): number {
   let previousRow = Array.from({ length: to.length + 1 }, (_, index) => index);
   for (let i = 1; i <= from.length; i += 1) {

@@ -12,7 +12,7 @@ const QUOTA_ERROR_PATTERN =
  * @returns `undefined` for the text of another error.
  */
 export function parseLegacyQuotaError(text: string): QuotaRefusal | undefined {
-  const [, kind, escapedName = "", limit, unit, use, retryMs] = QUOTA_ERROR_PATTERN.exec(text) ?? [];
+  const [, subjectKind, escapedName = "", limit, unit, currentUsage, retryMs] = QUOTA_ERROR_PATTERN.exec(text) ?? [];
   const limitName = (Object.keys(QUOTA_UNITS) as QuotaRefusal["name"][]).find(
     (candidate) => QUOTA_UNITS[candidate] === unit,
   );
@@ -23,11 +23,11 @@ export function parseLegacyQuotaError(text: string): QuotaRefusal | undefined {
     ),
   );
   return {
-    prefix: kind === "prefix" ? subjectBytes : EMPTY_BYTES,
-    user: kind === "user" ? decodeUtf8(subjectBytes) : "",
+    prefix: subjectKind === "prefix" ? subjectBytes : EMPTY_BYTES,
+    user: subjectKind === "user" ? decodeUtf8(subjectBytes) : "",
     name: limitName,
     limit: Number(limit),
-    use: Number(use),
+    use: Number(currentUsage),
     retryMs: retryMs === undefined ? undefined : Number(retryMs),
   };
 }
