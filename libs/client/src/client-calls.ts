@@ -20,7 +20,7 @@ import {
 import { TXN_PART_ADVICE } from "./kv/transaction";
 import { RECIPE_OPTIONS } from "./recipes/recipe-dependencies";
 
-const WRITE_OPTIONS = { ...GUARD_OPTIONS, ...CALL_OPTIONS };
+const COMMON_WRITE_OPTIONS = { ...GUARD_OPTIONS, ...CALL_OPTIONS };
 
 export const checkTxnOptions = rejectOptions("txn", { guard: "Give the guard to txn().if." });
 export const checkPrefixOptions = rejectOptions("a namespace or a bucket", {
@@ -31,16 +31,16 @@ export const CALLS = {
   get: new CallDeclaration("get", { ...READ_OPTIONS, keysOnly: BOOLEAN, ...CALL_OPTIONS }, READ_ADVICE),
   range: new CallDeclaration("range", { ...RANGE_OPTIONS, ...CALL_OPTIONS }, READ_ADVICE),
   list: new CallDeclaration("list", { ...LIST_OPTIONS, ...CALL_OPTIONS }, LIST_ADVICE),
-  put: new CallDeclaration("put", { ...PUT_OPTIONS, ...TTL_OPTIONS, ...WRITE_OPTIONS }, WRITE_ADVICE),
-  create: new CallDeclaration("create", { ...CREATE_OPTIONS, ...WRITE_OPTIONS }),
-  update: new CallDeclaration("update", { ...CREATE_OPTIONS, ...WRITE_OPTIONS }),
-  touch: new CallDeclaration("touch", WRITE_OPTIONS),
+  put: new CallDeclaration("put", { ...PUT_OPTIONS, ...TTL_OPTIONS, ...COMMON_WRITE_OPTIONS }, WRITE_ADVICE),
+  create: new CallDeclaration("create", { ...CREATE_OPTIONS, ...COMMON_WRITE_OPTIONS }),
+  update: new CallDeclaration("update", { ...CREATE_OPTIONS, ...COMMON_WRITE_OPTIONS }),
+  touch: new CallDeclaration("touch", COMMON_WRITE_OPTIONS),
   delete: new CallDeclaration(
     "delete",
-    { ...DELETE_OPTIONS, ...IF_REVISION_OPTIONS, modRevision: EXPECTED_REVISION, ...WRITE_OPTIONS },
+    { ...DELETE_OPTIONS, ...IF_REVISION_OPTIONS, modRevision: EXPECTED_REVISION, ...COMMON_WRITE_OPTIONS },
     WRITE_ADVICE,
   ),
-  deleteRange: new CallDeclaration("deleteRange", { ...DELETE_OPTIONS, ...WRITE_OPTIONS }, WRITE_ADVICE),
+  deleteRange: new CallDeclaration("deleteRange", { ...DELETE_OPTIONS, ...COMMON_WRITE_OPTIONS }, WRITE_ADVICE),
   commit: new CallDeclaration("commit", CALL_OPTIONS, TXN_PART_ADVICE),
   compact: new CallDeclaration("compact", { physical: BOOLEAN, ...CALL_OPTIONS }),
   members: new CallDeclaration("members", { serializable: BOOLEAN, ...CALL_OPTIONS }),

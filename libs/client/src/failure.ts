@@ -1,9 +1,6 @@
 import { failureNameForText, type FailureName } from "@quorate/protocol";
 
-/**
- * Maps some of the cluster's failure names to the names that the library reports instead. Most of these
- * failures share their message with another failure, so a client of etcd could not tell them apart.
- */
+/** Maps some of the cluster's failure names to the names that the library reports instead. Most of these failures have the same message as the failure that they are mapped to. etcd sends only messages, so with etcd the library could not tell the two apart. */
 const RENAMED_FAILURES = {
   "authentication-failed": "invalid-password",
   "empty-operation": "key-not-found",
@@ -41,17 +38,14 @@ export function identifyFailure(name: string | undefined, text: string): Failure
     : (serverName as Failure | undefined);
 }
 
-/**
- * Returns the failure that has this text in etcd, or `undefined`. For a {@link QuorateError}, use its
- * `failure`, which also names the failures that etcd doesn't have.
- */
+/** Returns the name of the failure for an error message of etcd, or `undefined` if the message is unknown. If you have a {@link QuorateError}, read its `failure` field instead, which also covers failures that etcd doesn't have. */
 export function failureOf(message: string): Failure | undefined {
   // The library may add context before or after etcd's text, so try each part of the message.
-  const parts = [...message.matchAll(/: | \(/g)].flatMap(({ index }) => [
+  const messageParts = [...message.matchAll(/: | \(/g)].flatMap(({ index }) => [
     message.slice(index + 2),
     message.slice(0, index),
   ]);
-  return [message, ...parts]
+  return [message, ...messageParts]
     .map((text) => identifyFailure(undefined, text))
     .find((failure) => failure !== undefined);
 }

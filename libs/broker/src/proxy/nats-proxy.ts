@@ -30,12 +30,13 @@ export interface NatsProxyOptions extends InboxGuardOptions {
   readonly tls: TlsOptions | undefined;
   /** True if the broker accepts only clients with credentials. */
   readonly needsSecret?: boolean;
-  /** The applications with a secret whose requests may bypass the broker. Default: none. */
+  /** Finds the inbox prefix of an application that logs in with a secret. Such an application's requests may bypass the broker only if its prefix is known. Default: no prefix is known. */
   readonly inboxes?: ApplicationInboxes;
 }
 
 /** A client that hasn't logged in yet. */
 interface PendingLogin {
+  /** The connection to the broker that the proxy has opened for this client. */
   readonly broker: Socket;
   /** Called when the client's login is passed on to the broker. */
   readonly onLoginSent: () => void;
@@ -56,6 +57,7 @@ const LINE_BYTES_MAX = 64 * 1024;
  * own connections would be encrypted too.
  */
 export class NatsProxy {
+  /** NATS's lame duck mode: asks the connected clients to move to the brokers of other members. */
   readonly lameDuck = new LameDuck(systemClock);
   /**
    * The password with which the proxy logs in anonymous clients. Other programs on this machine don't know
@@ -66,7 +68,9 @@ export class NatsProxy {
   readonly #tlsTermination: TlsTermination | undefined;
   /** The clients that have not finished their handshake, keyed by their address and port. */
   readonly #pendingLogins = new Map<string, PendingLogin>();
+  /** Delays new logins while the broker reloads its configuration. */
   readonly #loginGate = new LoginGate(systemClock);
+  /** The dependencies that are the same for all application connections. */
   readonly #sharedDependencies: Omit<ApplicationConnectionDependencies, "client" | "broker" | "gateway">;
   #gateway: GatewayLink | undefined;
   /** The fields of the broker's last INFO line, as rewritten for clients. */
@@ -75,7 +79,7 @@ export class NatsProxy {
   /** @throws {TlsFilesError} */
   constructor(
     private readonly options: NatsProxyOptions,
-    { logger, revoked }: { readonly logger: Logger; readonly revoked?: () => void },
+    { logger, revoked: onCertificateRevoked }: { readonly logger: Logger; readonly revoked?: () => void },
   ) {
     const memory = processMemory();
     const { largeRequestBytes, brokerPendingBytes } = memory?.budget ?? memoryBudget(undefined);
@@ -95,7 +99,7 @@ export class NatsProxy {
     this.#tlsTermination =
       options.tls &&
       new TlsTermination(options.tls, {
-        revoked,
+        revoked: onCertificateRevoked,
         now: () => performance.now(),
         opened: (client) => this.#closeOnError(client, this.#forwardLogin(client)),
         logger: logger.child({ natsUrl: options.url }),
@@ -122,10 +126,7 @@ export class NatsProxy {
     await listenOn(this.#server, this.options.url);
   }
 
-  /**
-   * Returns the link provider for the gateway in this process. With it, the gateway gets the requests of
-   * applications directly from the proxy.
-   */
+  /** Returns a provider of a direct link between this proxy and the gateway in the same process. Over that link, the requests of applications reach the gateway without passing the broker. */
   gatewayDirectLink(cluster: ClusterName): DirectLinkProvider {
     return {
       wrap: (link) =>
@@ -168,9 +169,7 @@ export class NatsProxy {
           client,
           this.#sendServerInfo(client, { onLoginSent, onLoginAccepted: leaveLoginGate }),
         ),
-      // A reload can't wait any longer. A client that hasn't sent its login is disconnected: it retries after
-      // a closed connection, but not after a refused login. A client that has sent its login stays, because
-      // it may just have omitted the usual ping.
+      // Called when a broker reload can't wait any longer for this login. A client that hasn't sent its login is disconnected: it retries after a closed connection, but would not retry after a refused login. A client that has sent its login stays connected. It may be logged in already, and only have omitted the PING that usually follows a login.
       onTimeout: () => {
         if (!isLoginSent) client.destroy();
       },
@@ -186,19 +185,19 @@ export class NatsProxy {
    */
   async #sendServerInfo(client: Socket, loginCallbacks: Omit<PendingLogin, "broker">): Promise<void> {
     const broker = connect({ ...parseListenUrl(this.options.brokerUrl), noDelay: true });
-    const address = remoteEndpoint(client);
+    const clientEndpoint = remoteEndpoint(client);
     client.once("close", () => {
-      this.#pendingLogins.delete(address);
+      this.#pendingLogins.delete(clientEndpoint);
       broker.destroySoon();
     });
     broker
       .on("error", () => broker.destroy())
       .once("close", () => {
-        if (this.#pendingLogins.delete(address)) client.destroy();
+        if (this.#pendingLogins.delete(clientEndpoint)) client.destroy();
       });
     const brokerInfoLine = await readLine(broker, LINE_BYTES_MAX);
     if (brokerInfoLine === undefined || client.destroyed) return void client.destroy();
-    this.#pendingLogins.set(address, { broker, ...loginCallbacks });
+    this.#pendingLogins.set(clientEndpoint, { broker, ...loginCallbacks });
     const clientInfoLine = this.#rewriteServerInfo(brokerInfoLine);
     this.#lastServerInfo = parseFields(clientInfoLine, "INFO") ?? {};
     this.lameDuck.updateBrokerUrls(this.#lastServerInfo["connect_urls"]);
@@ -231,7 +230,7 @@ export class NatsProxy {
     // headers for clients without header support, and copies responses to shared inboxes.
     const { verbose, headers } = connectFields;
     const needsBroker = verbose !== false || headers !== true || this.options.sharesInboxes;
-    const gateway = (): GatewayLink | undefined => (needsBroker ? undefined : this.#gateway);
+    const getGatewayLink = (): GatewayLink | undefined => (needsBroker ? undefined : this.#gateway);
     const onInfo = (line: string): void =>
       this.lameDuck.updateBrokerUrls(parseFields(line, "INFO")?.["connect_urls"]);
     const connection = new ApplicationConnection(
@@ -242,7 +241,7 @@ export class NatsProxy {
         address: remoteEndpoint(client),
         payloadBytesMax: Number(this.#lastServerInfo["max_payload"] ?? 0),
       },
-      { ...this.#sharedDependencies, client, broker, gateway, onInfo, onLoginAccepted },
+      { ...this.#sharedDependencies, client, broker, gateway: getGatewayLink, onInfo, onLoginAccepted },
     );
     if (connectFields[CHOOSES_BROKER] !== true && !client.destroyed)
       this.#registerForLameDuck(client, connection);
@@ -255,8 +254,7 @@ export class NatsProxy {
         return connection.usesQuorum;
       },
       notify: (fields) => {
-        // A new INFO replaces everything that a client knows about its broker, so the last INFO is repeated.
-        // Its per-connection fields belong to another connection, and are left out.
+        // The notice is an INFO line, and a client replaces all that it knows about its broker with each INFO. So the notice repeats the fields of the broker's last INFO. The nonce, client id and client IP are left out, because they belong to another client's connection.
         const { nonce: _, client_id: _id, client_ip: _ip, ...info } = this.#lastServerInfo;
         return connection.sendLine(`INFO ${JSON.stringify({ ...info, ...fields })}\r\n`);
       },
@@ -298,9 +296,9 @@ type JsonFields = Readonly<Record<string, unknown>>;
  * Rewrites the JSON fields of an INFO or CONNECT line. Any other line is returned unchanged, and is left for
  * the broker to refuse.
  */
-function rewriteFields(line: string, verb: string, change: (fields: JsonFields) => JsonFields): string {
+function rewriteFields(line: string, verb: string, transformFields: (fields: JsonFields) => JsonFields): string {
   const fields = parseFields(line, verb);
-  return fields === undefined ? line : `${verb} ${JSON.stringify(change(fields))}\r\n`;
+  return fields === undefined ? line : `${verb} ${JSON.stringify(transformFields(fields))}\r\n`;
 }
 
 function parseFields(line: string, verb: string): JsonFields | undefined {

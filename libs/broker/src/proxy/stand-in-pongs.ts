@@ -3,10 +3,7 @@ import type { Clock, Instant } from "@quorate/base";
 
 /** How long a client may send nothing, and still count as alive. */
 const IDLE_TIMEOUT_MS = 60_000;
-/**
- * The idle timeout for a client that has unread messages. It is longer than the normal timeout, because the
- * broker's pings are queued behind those messages.
- */
+/** The idle timeout for a client that has unread messages. It is longer than the normal timeout, because the client can't answer a ping before it has read the messages in front of that ping. */
 const BACKLOG_IDLE_TIMEOUT_MS = 10 * 60_000;
 
 /**
@@ -18,6 +15,7 @@ const BACKLOG_IDLE_TIMEOUT_MS = 10 * 60_000;
  */
 export class StandInPongs {
   #lastReceivedAt: Instant;
+  /** The last time at which the client was seen to have unread messages. */
   #lastBacklogAt = -Infinity;
 
   constructor(

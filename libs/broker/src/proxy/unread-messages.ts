@@ -4,6 +4,7 @@ import type { MemoryPressure } from "@quorate/memory";
 
 type ClientSocket = Pick<Writable, "writableLength" | "destroyed" | "destroy">;
 
+/** The messages that were written to a client's socket, but that the client hasn't read yet. */
 interface Backlog {
   readonly bytes: number;
   /** When the backlog began, or was last seen to shrink. */
@@ -21,6 +22,7 @@ const UNCOUNTED_BYTES_MAX = 64 * 1024;
 export class UnreadMessages {
   /** The unread bytes of each slow client, as of the last write to that client. */
   readonly #backlogs = new Map<ClientSocket, Backlog>();
+  /** For each client, a function that tells whether the client receives its responses on a given subject. */
   readonly #inboxMatchersByClient = new WeakMap<ClientSocket, (subject: string) => boolean>();
   #totalBacklogBytes = 0;
 
@@ -32,6 +34,7 @@ export class UnreadMessages {
     private readonly bytesMax: number,
     private readonly memory: MemoryPressure,
     private readonly clock: Pick<Clock, "now">,
+    /** Called whenever a client is disconnected for exceeding a limit. */
     private readonly limitReached: () => void,
   ) {}
 
@@ -79,8 +82,8 @@ export class UnreadMessages {
   #findMostStalledClient(): ClientSocket {
     const now = this.clock.now();
     const stallScore = ({ bytes, since }: Backlog): number => bytes * (now - since + 1);
-    return [...this.#backlogs].reduce((most, other) =>
-      stallScore(other[1]) > stallScore(most[1]) ? other : most,
+    return [...this.#backlogs].reduce((mostStalled, other) =>
+      stallScore(other[1]) > stallScore(mostStalled[1]) ? other : mostStalled,
     )[0];
   }
 
@@ -91,8 +94,8 @@ export class UnreadMessages {
   }
 
   /** Records a client's backlog, and returns the number of bytes by which the backlog has grown. */
-  #updateBacklog(client: ClientSocket, backlog: number): number {
-    const countedBytes = backlog <= UNCOUNTED_BYTES_MAX || client.destroyed ? 0 : backlog;
+  #updateBacklog(client: ClientSocket, backlogBytes: number): number {
+    const countedBytes = backlogBytes <= UNCOUNTED_BYTES_MAX || client.destroyed ? 0 : backlogBytes;
     const previous = this.#backlogs.get(client);
     const addedBytes = countedBytes - (previous?.bytes ?? 0);
     if (countedBytes === 0) this.#backlogs.delete(client);

@@ -3,11 +3,7 @@ import type { IncompleteRequest, IncompleteRequests, LargeRequest, LargeRequests
 import { hostOf, flowOfSender } from "@quorate/protocol";
 import type { NatsPipe } from "./nats-pipe";
 
-/**
- * Messages up to this size are read at once, without waiting for one of the limited slots for large requests.
- * Waiting blocks the whole connection, including its pings. The client library drops a connection whose pings
- * go unanswered for a second, so the library's messages, which have up to 512 KiB, must never wait.
- */
+/** Messages up to this size are read at once. A larger message must wait for a slot, because only a few are read at a time. The wait blocks the whole connection, including its pings. Our client library drops a connection whose pings go unanswered for a second. So this limit is above the size of the library's messages, which is at most 512 KiB. */
 const UNTHROTTLED_BYTES_MAX = 1024 * 1024;
 
 export interface UploadLimits {
@@ -21,6 +17,7 @@ export interface UploadLimits {
 }
 
 export interface UploadDependencies extends UploadLimits {
+  /** The stream of the client's input. `hold` pauses it, and `release` resumes it. */
   readonly pipe: Pick<NatsPipe, "hold" | "release">;
   /** Called if a message is rejected. The rest of that message is discarded. */
   readonly onRefused: (why: "too-late" | "too-many") => void;
@@ -31,13 +28,14 @@ export interface UploadDependencies extends UploadLimits {
  * passed to the broker, because the broker has no memory limit for all clients together.
  */
 export class Upload implements IncompleteRequest, LargeRequest {
+  /** The client's host: its address without the port. */
   readonly host: string;
-  /** Always true, because a message occupies a slot for large requests only while it is incomplete. */
+  /** Tells the limiter of large requests that this message is still arriving. Always true, because an upload releases its slot as soon as the message is complete. */
   readonly isIncomplete = true;
   #chunks: Buffer[] = [];
   #bufferedBytes = 0;
   #usesLargeRequestSlot = false;
-  #isWaiting = false;
+  #isWaitingForSlot = false;
   #isRefused = false;
 
   constructor(
@@ -49,14 +47,14 @@ export class Upload implements IncompleteRequest, LargeRequest {
 
   /** True while the client's input is paused, because its large message waits for a slot. */
   get isWaiting(): boolean {
-    return this.#isWaiting;
+    return this.#isWaitingForSlot;
   }
 
   begin(payloadBytes: number): void {
     const { largeRequests, pipe } = this.dependencies;
     this.#isRefused = false;
     if (largeRequests === undefined || payloadBytes <= UNTHROTTLED_BYTES_MAX) return;
-    this.#isWaiting = true;
+    this.#isWaitingForSlot = true;
     this.#usesLargeRequestSlot = true;
     pipe.hold();
     largeRequests.enqueue(this, payloadBytes, flowOfSender({ address: this.address }));
@@ -66,9 +64,9 @@ export class Upload implements IncompleteRequest, LargeRequest {
    * Adds a chunk of the payload. Returns the complete payload after its last chunk, unless the message was
    * refused.
    */
-  add(chunk: Buffer, isLast: boolean): Buffer | undefined {
+  add(chunk: Buffer, isLastChunk: boolean): Buffer | undefined {
     if (this.#isRefused) return undefined;
-    if (isLast) {
+    if (isLastChunk) {
       const payload = this.#bufferedBytes === 0 ? chunk : Buffer.concat([...this.#chunks, chunk]);
       this.close();
       return payload;
@@ -80,12 +78,14 @@ export class Upload implements IncompleteRequest, LargeRequest {
     return undefined;
   }
 
+  /** Resumes reading the client's input, if it was paused to wait for a slot for large requests. */
   admit(): void {
-    if (!this.#isWaiting) return;
-    this.#isWaiting = false;
+    if (!this.#isWaitingForSlot) return;
+    this.#isWaitingForSlot = false;
     this.dependencies.pipe.release();
   }
 
+  /** Rejects the current message, because it arrives too slowly or too many messages are incomplete. */
   giveUp(why: "too-late" | "too-many"): void {
     this.#isRefused = true;
     this.close();

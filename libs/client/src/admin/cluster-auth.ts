@@ -34,7 +34,7 @@ export type SendAuth = <T>(
   decode: (payload: Uint8Array) => T,
 ) => Promise<T>;
 
-interface MessageType<Request> {
+interface ProtobufEncoder<Request> {
   encode(request: Request): { finish(): Uint8Array };
 }
 
@@ -52,11 +52,14 @@ const UNBOUNDED_RANGE_END = new Uint8Array([0]);
  */
 export class ClusterAuth {
   readonly #send: SendAuth;
+  /** Returns an error if others could read what is sent over this connection, so that passwords must not be sent. */
   readonly #findPrivacyError: PrivacyCheck;
+  /** The client's namespace, which adds its prefix to keys and removes it again. */
   readonly #keySpace: KeySpace;
 
   constructor(dependencies: {
     readonly send: SendAuth;
+    /** Returns an error if the connection isn't private enough to send passwords. */
     readonly secrecy: PrivacyCheck;
     readonly keys?: KeySpace;
   }) {
@@ -86,6 +89,7 @@ export class ClusterAuth {
     return this.#sendChange("replacetokenkey", quorate.api.v1.ReplaceKeyRequest, {}, options);
   }
 
+  /** Returns whether authentication is enabled, and the revision of the RBAC data. */
   async status(options: CallOptions = {}): Promise<AuthStatus> {
     const request = etcdserverpb.AuthStatusRequest.encode({}).finish();
     return this.#send("authstatus", request, options, false, (payload) => {
@@ -214,11 +218,11 @@ export class ClusterAuth {
       throw invalidArgument(
         `The access must be one of ${ACCESS_KINDS.join(", ")}, not ${describeValue(access)}`,
       );
-    const perm = {
+    const permission = {
       permType: PERMISSION_TYPES[access],
       ...toWireRange(this.#keySpace.range(toExplicitRange(range, "grant"))),
     };
-    const request = { name: checkName("role", role), perm };
+    const request = { name: checkName("role", role), perm: permission };
     return this.#sendChange(
       "rolegrantpermission",
       etcdserverpb.AuthRoleGrantPermissionRequest,
@@ -252,7 +256,7 @@ export class ClusterAuth {
 
   #sendChange<Request>(
     method: string,
-    requestType: MessageType<Request>,
+    requestType: ProtobufEncoder<Request>,
     request: Request,
     options: CallOptions,
   ): Promise<void> {
@@ -264,9 +268,9 @@ export class ClusterAuth {
  * Validates the name of a user or role. An empty name is rejected in the client, because the cluster's error
  * for an empty name is the same as for a missing login.
  */
-function checkName(kind: "user" | "role", name: string): string {
+function checkName(nameKind: "user" | "role", name: string): string {
   if (typeof name === "string" && name !== "") return name;
-  throw invalidArgument(`The name of a ${kind} must be a text of at least one character`);
+  throw invalidArgument(`The name of a ${nameKind} must be a text of at least one character`);
 }
 
 function toPasswordFields(

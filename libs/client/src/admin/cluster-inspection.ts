@@ -22,12 +22,14 @@ export const USAGE_OPTIONS = {
 export type UsageOptions = OptionsOf<typeof USAGE_OPTIONS>;
 
 export const EVENTS_OPTIONS = {
-  /** The earliest time of interest, in milliseconds since 1970. Events that ended earlier are left out. */
+  /** Leaves out the cluster events that ended before this time, in milliseconds since 1970. */
   since: option<number>("a time in milliseconds since 1970", Number.isFinite),
 };
 export type EventsOptions = OptionsOf<typeof EVENTS_OPTIONS>;
 
+/** The options that `usage` accepts, for validation. */
 const USAGE_CALL = new CallDeclaration("usage", { ...USAGE_OPTIONS, ...CALL_OPTIONS });
+/** The options that `events` accepts, for validation. */
 const EVENTS_CALL = new CallDeclaration("events", { ...EVENTS_OPTIONS, ...CALL_OPTIONS });
 
 /**
@@ -79,7 +81,7 @@ export class ClusterInspection {
         revisions: revisions.slice(offset, offset + TIMED_REVISIONS_MAX),
       });
       const { times } = await this.#fetchReport<RevisionTimes>("revisiontimes", request.finish(), options);
-      for (const time of times) timesByRevision.set(time.revision, time);
+      for (const revisionTime of times) timesByRevision.set(revisionTime.revision, revisionTime);
     }
     return withJson(timesByRevision);
   }

@@ -13,6 +13,7 @@ export interface MembershipChange {
 }
 
 export interface MemberAddition extends MembershipChange {
+  /** The member that was added. */
   readonly member: Member;
 }
 
@@ -27,25 +28,17 @@ export const NEW_MEMBER_FIELDS = {
    * in member lists: nothing connects to them.
    */
   peerUrls: required(URL_LIST_OPTION),
-  /**
-   * Adds a learner, which has no vote until it is promoted. So the quorum doesn't grow before the member has
-   * caught up.
-   */
+  /** Adds the member as a learner, which has no vote until it is promoted. This keeps the quorum from growing before the member has caught up. */
   isLearner: BOOLEAN,
 };
 export type NewMember = OptionsOf<typeof NEW_MEMBER_FIELDS>;
 
 export const SITE_FIELDS = {
-  /**
-   * The name of the target site. Separate several sites by commas. A failover needs it only if the standbys
-   * of several sites respond.
-   */
+  /** The name of the site that takes over. Separate several sites by commas. A failover needs the name only if the standbys of more than one site respond. */
   site: STRING,
   /** Changes nothing, and only reports what would be done. */
   dryRun: BOOLEAN,
-  /**
-   * The source member that a dry run reported. The failover is refused if it would use another member's data.
-   */
+  /** For a failover: the member whose data the cluster is expected to continue with, as reported by a dry run. The failover is refused if it would use another member's data. */
   source: STRING,
 };
 /** The site whose standbys become the voters. */
@@ -65,6 +58,7 @@ const SITE_CHOICE_DECLARATION = new CallDeclaration("a site", SITE_FIELDS);
 
 /** A site switchover or failover that has started. It finishes by itself. */
 export interface SiteMove {
+  /** The name of the site that takes over. */
   readonly site: string;
   /** The names of the running members that will vote. */
   readonly voters: readonly string[];
@@ -81,7 +75,7 @@ export interface SiteMove {
 
 /** Sends one request to a method of the API, without retries. */
 export type SendOnce = <T>(
-  to: { readonly service: ApiService; readonly method: string },
+  endpoint: { readonly service: ApiService; readonly method: string },
   request: Uint8Array,
   options: CallOptions,
   decode: (payload: Uint8Array) => T,

@@ -47,11 +47,13 @@ export interface Quota {
   readonly prefix: Uint8Array | undefined;
   readonly user: string | undefined;
   readonly limits: QuotaLimits;
+  /** The current usage, to compare with `limits`. */
   readonly use: QuotaUse;
   /** True while the cluster counts the keys of a large prefix. Until then `use` is too low. */
   readonly isCounting: boolean;
 }
 
+/** The limits that each kind of quota can have. */
 const LIMIT_NAMES = {
   prefix: ["bytes", "keys", "historyBytes", "writeRate"],
   user: ["writeRate", "requestRate", "leases", "watchers"],
@@ -64,6 +66,7 @@ const QUOTA_LIMIT_MAX = 2 ** 50;
  */
 export class ClusterQuotas {
   readonly #send: SendAuth;
+  /** The client's namespace, which adds its prefix to keys and removes it again. */
   readonly #keySpace: KeySpace;
 
   constructor(dependencies: { readonly send: SendAuth; readonly keys?: KeySpace }) {
@@ -98,11 +101,11 @@ export class ClusterQuotas {
    * Returns quotas with their usage: first the quotas of prefixes in key order, then those of users. A user
    * other than root gets only their own quota, and the quotas of prefixes that they may read.
    *
-   * @param of Limits the result to the quota of this user, or to the quotas of this prefix and of the
+   * @param owner Limits the result to the quota of this user, or to the quotas of this prefix and of the
    *   prefixes inside it.
    */
-  async list(of?: QuotaOwner, options: CallOptions = {}): Promise<Quota[]> {
-    const ownerFields = of === undefined ? {} : toOwnerFields(of, this.#keySpace);
+  async list(owner?: QuotaOwner, options: CallOptions = {}): Promise<Quota[]> {
+    const ownerFields = owner === undefined ? {} : toOwnerFields(owner, this.#keySpace);
     const quotas: Quota[] = [];
     let nextPageKey: Uint8Array = EMPTY_BYTES;
     do {
@@ -140,14 +143,14 @@ function toOwnerFields(
  * Validates the names and values of quota limits. Without this check, a misspelled name would silently omit a
  * limit, and a fraction would be sent as a different number.
  */
-function checkLimits(kind: keyof typeof LIMIT_NAMES, limits: QuotaLimits): void {
-  const allowedNames: readonly string[] = LIMIT_NAMES[kind];
+function checkLimits(ownerKind: keyof typeof LIMIT_NAMES, limits: QuotaLimits): void {
+  const allowedNames: readonly string[] = LIMIT_NAMES[ownerKind];
   const definedLimits = Object.entries<unknown>({ ...limits }).filter(([, limit]) => limit !== undefined);
   if (definedLimits.length === 0)
-    throw invalidArgument(`A quota needs a limit. A ${kind} has: ${allowedNames.join(", ")}`);
+    throw invalidArgument(`A quota needs a limit. A ${ownerKind} has: ${allowedNames.join(", ")}`);
   for (const [name, limit] of definedLimits) {
     if (!allowedNames.includes(name))
-      throw invalidArgument(`A ${kind} has no limit "${name}". It has: ${allowedNames.join(", ")}`);
+      throw invalidArgument(`A ${ownerKind} has no limit "${name}". It has: ${allowedNames.join(", ")}`);
     if (typeof limit !== "number" || !Number.isInteger(limit) || limit < 1 || limit > QUOTA_LIMIT_MAX)
       throw invalidArgument(
         `The limit ${name} must be a whole number from 1 to 2^50, not ${describeValue(limit)}`,

@@ -36,7 +36,7 @@ export class InvalidValueError extends QuorateError {
     /** The revision of the stored value, or 0 if the value was being written. */
     readonly revision: number,
     cause: unknown,
-    /** The start of the message, which names the invalid value. Default: the value of the key. */
+    /** The words with which the error message names the invalid value. By default, the message names it by its key. */
     subject?: string,
   ) {
     const reason = cause instanceof Error ? cause.message : String(cause);
@@ -50,7 +50,7 @@ export class InvalidValueError extends QuorateError {
 }
 
 /**
- * Returns the JSON to store. The result is a promise only if the schema is asynchronous.
+ * Validates a value that was captured earlier, and returns the JSON to store for it. The result is a promise only if the schema is asynchronous.
  *
  * @param replacedJson For an update: the stored JSON that the new value replaces.
  */
@@ -81,13 +81,13 @@ export function createEncoder(schema: Schema, value: unknown, toError: (cause: u
 /** Converts the values of a bucket to JSON and back. The schema validates them in both directions. */
 export class ValueCodec<S extends Schema> {
   constructor(
-    /** The bucket's prefix, for errors. */
+    /** The bucket's key prefix. It is only used in error messages. */
     private readonly prefix: string,
     private readonly schema: S,
   ) {}
 
   /**
-   * Snapshots the value, and returns a function that produces the JSON to store: see `toStoredJson`.
+   * Serializes the value now, so that later changes to it have no effect. Returns a function that validates the value against the schema, and produces the JSON to store.
    *
    * @throws {InvalidValueError} The value is invalid. The returned function can throw this error too.
    */

@@ -35,6 +35,7 @@ export class BucketWatch<S extends Schema>
   constructor(
     private readonly watch: Watch,
     private readonly codec: ValueCodec<S>,
+    /** Called for each value that doesn't fit the schema. Without this callback, such a value ends the watch. */
     private readonly invalid: ((error: InvalidValueError) => void) | undefined,
   ) {
     this.started = watch.started;
@@ -56,10 +57,10 @@ export class BucketWatch<S extends Schema>
       if (done === true) return { done, value: undefined };
       try {
         const { traceparent } = event;
-        const value = await this.#toBucketEvent(event);
+        const bucketEvent = await this.#toBucketEvent(event);
         return {
           done: false,
-          value: traceparent === undefined ? value : Object.assign(value, { traceparent }),
+          value: traceparent === undefined ? bucketEvent : Object.assign(bucketEvent, { traceparent }),
         };
       } catch (error) {
         if (error instanceof InvalidValueError && this.invalid !== undefined) {
@@ -77,8 +78,8 @@ export class BucketWatch<S extends Schema>
    * that caused the event. Resolves when the watch ends. If the handler throws, the watch ends.
    */
   forEach(handler: (event: BucketEvent<OutputOf<S>>) => unknown): Promise<void>;
-  forEach(handler: (event: BucketEvent<OutputOf<S>>) => unknown, extra?: unknown): Promise<void> {
-    return forEachInTrace(this, handler, extra);
+  forEach(handler: (event: BucketEvent<OutputOf<S>>) => unknown, unexpectedArgument?: unknown): Promise<void> {
+    return forEachInTrace(this, handler, unexpectedArgument);
   }
 
   /** Ends the watch. `for await` calls it when the loop exits. */

@@ -42,6 +42,7 @@ export interface BucketClient {
   delete(key: string, options?: BucketDeleteOptions): Promise<DeleteResult>;
   list(range: string | KeyRange, options?: ListOptions & CallOptions): AsyncGenerator<KeyValue, undefined>;
   watch(range: string | KeyRange, options?: WatchOptions): Watch;
+  /** Runs `write` in call order with the other writes of this key. Later writes of the key wait for it. */
   inOrder<T>(
     key: string,
     options: BucketPutOptions,
@@ -61,6 +62,7 @@ export const INVALID_VALUE_OPTIONS = {
 };
 export type InvalidValueOptions = OptionsOf<typeof INVALID_VALUE_OPTIONS>;
 
+/** Each of these declarations lists the options that one method accepts, for validation. */
 const GET_CALL = new CallDeclaration("bucket.get", { ...READ_OPTIONS, ...CALL_OPTIONS });
 const PUT_CALL = new CallDeclaration(
   "a write to a bucket",
@@ -109,15 +111,15 @@ export class Bucket<S extends Schema> {
 
   /**
    * @param client A client whose keys are relative to the bucket's prefix.
-   * @param outer The namespace of the client that has made the bucket.
+   * @param parentNamespace The namespace of the client that has made the bucket.
    */
-  constructor(prefix: Bytes, schema: S, client: BucketClient, outer: KeyHome) {
-    this.#parentNamespace = outer;
+  constructor(prefix: Bytes, schema: S, client: BucketClient, parentNamespace: KeyHome) {
+    this.#parentNamespace = parentNamespace;
     this.#client = client;
     this.#prefix = toBytes(copyIfBytes(prefix), "prefix");
     checkSchema(schema);
     const prefixText = decodeUtf8(this.#prefix);
-    registerKeyPrefixes(outer, "bucket", prefixText, [prefixText]);
+    registerKeyPrefixes(parentNamespace, "bucket", prefixText, [prefixText]);
     this.#codec = new ValueCodec(prefixText, schema);
   }
 
@@ -239,7 +241,7 @@ export class Bucket<S extends Schema> {
           const json = this.#codec.encoder(key, value)(peekText(tx, key));
           if (typeof json !== "string") return tx.put(key, await json, options);
           tx.put(key, json, options);
-          // Stay pending for one microtask, so that a transaction that forgets to await this call fails with
+          // A transaction fails if it ends while this call is pending. Staying pending for one microtask makes a forgotten `await` fail with
           // every schema, not only with an asynchronous one.
           await Promise.resolve();
         }),
@@ -261,14 +263,11 @@ export class Bucket<S extends Schema> {
     write: (json: string, options: BucketPutOptions) => Promise<PutResult>,
   ): Promise<PutResult> {
     if (typeof json === "string") return write(json, options);
-    json.catch(() => undefined); // avoids an unhandled rejection if the key is invalid
+    json.catch(() => undefined); // Avoids an unhandled rejection: if the key is invalid, nobody awaits `json`.
     return this.#client.inOrder(key, options, async (orderedOptions) => write(await json, orderedOptions));
   }
 
-  /**
-   * Makes the key of the `guard` option absolute. That key is relative to the parent namespace, not to the
-   * bucket's prefix.
-   */
+  /** Adds the namespace's prefix to the key of the `guard` option, on which the write is conditional. The caller gives that key relative to the namespace that contains the bucket, not relative to the bucket's prefix. */
   #withAbsoluteGuard<Options extends GuardOptions>(options: Options): Options {
     const guard = absoluteGuard(options.guard, this.#parentNamespace.keys);
     return guard === undefined ? options : { ...options, guard };

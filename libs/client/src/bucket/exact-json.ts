@@ -31,35 +31,35 @@ export function exactJson(value: unknown): string {
     const parentPath = pathOf(...parent);
     return Array.isArray(container) ? `${parentPath}[${name}]` : `${parentPath}${parentPath && "."}${name}`;
   };
-  return JSON.stringify(value, function (this: Fields, name: string, converted: unknown): unknown {
-    const isField = parentsByObject.has(this) && !Array.isArray(this);
+  return JSON.stringify(value, function (this: Fields, name: string, valueAfterToJson: unknown): unknown {
+    const isObjectField = parentsByObject.has(this) && !Array.isArray(this);
     const lossDescription =
-      converted === undefined && isField ? undefined : describeLoss(this[name], converted);
+      valueAfterToJson === undefined && isObjectField ? undefined : describeLoss(this[name], valueAfterToJson);
     if (lossDescription !== undefined)
       throw new TypeError(`${pathOf(this, name) || "it"} is ${lossDescription}`);
-    if (typeof converted === "object") parentsByObject.set(converted, [this, name]);
-    return converted;
+    if (typeof valueAfterToJson === "object") parentsByObject.set(valueAfterToJson, [this, name]);
+    return valueAfterToJson;
   });
 }
 
 /**
  * Describes why JSON can't represent a value. Returns `undefined` if JSON can represent it.
  *
- * @param converted The result of the value's `toJSON`, if it has one.
+ * @param valueAfterToJson The result of the value's `toJSON`, if it has one.
  */
-function describeLoss(original: unknown, converted: unknown): string | undefined {
-  const describe = (what: string, advice: string): string => `${what}, which JSON can't hold: ${advice}`;
+function describeLoss(original: unknown, valueAfterToJson: unknown): string | undefined {
+  const describe = (valueDescription: string, advice: string): string => `${valueDescription}, which JSON can't hold: ${advice}`;
   if (typeof original === "object" && original !== null) {
-    if (types.isDate(original) && converted === null) return describe("an invalid Date", "give a valid one");
+    if (types.isDate(original) && valueAfterToJson === null) return describe("an invalid Date", "give a valid one");
     if (ArrayBuffer.isView(original)) return describe("bytes", "give them as text, such as base64");
     if (typeof (original as Fields)["then"] === "function") return describe("a promise", "await it first");
   }
-  if (converted === null || typeof converted === "string" || typeof converted === "boolean") return undefined;
-  if (Number.isFinite(converted) || Array.isArray(converted) || isRecord(converted)) return undefined;
-  if (typeof converted === "bigint") return describe("a bigint", "give it as text");
+  if (valueAfterToJson === null || typeof valueAfterToJson === "string" || typeof valueAfterToJson === "boolean") return undefined;
+  if (Number.isFinite(valueAfterToJson) || Array.isArray(valueAfterToJson) || isRecord(valueAfterToJson)) return undefined;
+  if (typeof valueAfterToJson === "bigint") return describe("a bigint", "give it as text");
   return describe(
-    describeValue(converted),
-    typeof converted === "object" ? "give an array or a plain object" : "give null, or leave it out",
+    describeValue(valueAfterToJson),
+    typeof valueAfterToJson === "object" ? "give an array or a plain object" : "give null, or leave it out",
   );
 }
 
@@ -76,11 +76,11 @@ export function mayHaveLongIntegers(json: string): boolean {
 }
 
 /**
- * Like `JSON.parse`, but an integer that is too long for a JavaScript number is not rounded. `replace` gets
+ * Like `JSON.parse`, but an integer that is too long for a JavaScript number is not rounded. `convertLongInteger` gets
  * its digits, and returns the value to use.
  */
-export function parseExactly(json: string, replace: (digits: string, name: string) => unknown): unknown {
+export function parseExactly(json: string, convertLongInteger: (digits: string, name: string) => unknown): unknown {
   return JSON.parse(json, (name: string, value: unknown, { source = "" }: { source?: string } = {}) =>
-    /^-?\d{16,}$/.test(source) && String(value) !== source ? replace(source, name) : value,
+    /^-?\d{16,}$/.test(source) && String(value) !== source ? convertLongInteger(source, name) : value,
   );
 }

@@ -1,15 +1,11 @@
 /**
  * Decides which JSON is stored for a value that has a schema. Buckets and typed queues both use this module.
  *
- * Readers pass the stored JSON through the schema. So the stored JSON must always parse to the same result as
- * the writer got, and should hold nothing that the schema drops. Normally the schema's result can be stored
- * as it is. But if the schema transforms values, its result is not a valid input, or would be transformed
- * twice. Such a value is stored in its input form, with the defaults and without the fields that the schema
- * ignores. A field that the schema requires and then drops, such as a password, is blanked.
+ * A reader passes the stored JSON through the schema, and must get the same result as the writer got. The stored JSON should also hold nothing that the schema drops.
  *
- * A schema can't be inspected, so all of this is found out by trial parsing. The steps are generators that
- * yield each text to parse. So they run without an `await` if the schema is synchronous, and a write keeps
- * its order relative to other calls.
+ * Normally the schema's result is stored as it is. That fails if the schema transforms values: its result is then not a valid input, or would be transformed twice. In that case the caller's input is stored, with three changes. The schema's defaults are added. Fields that the schema ignores are removed. Fields that the schema requires and then drops, such as a password, are blanked.
+ *
+ * A schema can't be inspected, so this module learns its behaviour by parsing trial values. The functions are generators that yield each JSON text to parse. With a synchronous schema they need no `await`, so a write keeps its order relative to other calls.
  */
 import { isDeepStrictEqual, types } from "node:util";
 import {
@@ -29,13 +25,10 @@ import { isRecord } from "../values/record";
  */
 type ParseSteps<T> = Generator<string, T, unknown>;
 
-/** All fields that share one path, such as `items[].note`. */
+/** All fields of a JSON value that share one path, such as `items[].note`. Each field is given as the object that holds it, and its name. */
 type FieldGroup = (readonly [holder: Fields, name: string])[];
 
-/**
- * The maximum number of field paths that are tested one by one to see whether the schema ignores them. Any
- * further fields are stored unchanged.
- */
+/** The maximum number of field paths that are tested one by one, to see whether the schema ignores the fields at that path. Fields beyond this limit are stored unchanged. */
 const PROBED_PATHS_MAX = 256;
 /**
  * A sentinel for testing whether the schema ignores a field. If the field is ignored, setting it to this
@@ -64,6 +57,7 @@ export async function readJson<S extends Schema>(schema: S, json: string): Promi
   return (await runSteps(schema, decode(json))) as OutputOf<S>;
 }
 
+/** Runs a generator to its end. Each JSON text that it yields is parsed with the schema, and the result or the error is passed back to it. */
 function runSteps<T>(schema: Schema, steps: ParseSteps<T>, step = steps.next()): T | Promise<T> {
   while (step.done !== true) {
     let result: unknown;
@@ -85,32 +79,33 @@ function runSteps<T>(schema: Schema, steps: ParseSteps<T>, step = steps.next()):
 }
 
 function* decode(json: string): ParseSteps<unknown> {
-  const result = yield json;
-  if (!mayHaveLongIntegers(json)) return result;
+  const schemaResult = yield json;
+  if (!mayHaveLongIntegers(json)) return schemaResult;
   let roundedField: string | undefined;
   const valueWithProbes = parseExactly(json, (_digits, name) => ((roundedField ??= name), PROBE_VALUE));
-  if (roundedField === undefined || (yield* parsesTo(valueWithProbes, result))) return result;
+  if (roundedField === undefined || (yield* parsesTo(valueWithProbes, schemaResult))) return schemaResult;
   throw new RangeError(
     `${roundedField || "it"} is an integer above 2^53, which would be rounded: store it as text`,
   );
 }
 
 function* encode(json: string, replacedJson: string | undefined): ParseSteps<string> {
-  const result = yield json;
-  const input: unknown = JSON.parse(json);
-  const stored = isSameResult(input, result) ? input : yield* chooseStoredForm(input, result);
-  if (replacedJson !== undefined) yield* keepIgnoredFields(replacedJson, stored, result);
-  return JSON.stringify(stored);
+  const schemaResult = yield json;
+  const givenValue: unknown = JSON.parse(json);
+  const storedForm = isSameResult(givenValue, schemaResult) ? givenValue : yield* chooseStoredForm(givenValue, schemaResult);
+  if (replacedJson !== undefined) yield* keepIgnoredFields(replacedJson, storedForm, schemaResult);
+  return JSON.stringify(storedForm);
 }
 
-function* chooseStoredForm(input: unknown, result: unknown): ParseSteps<unknown> {
-  const resultAsJson = jsonCopy(result);
-  if (resultAsJson !== undefined && (yield* parsesTo(resultAsJson, result))) return resultAsJson;
-  for (const candidateForm of [withDefaults(input, result), input]) {
-    if (!(yield* parsesTo(candidateForm, result))) continue;
-    for (const [holder, name] of (yield* ignoredFields(candidateForm, result, input)).flat())
+/** Returns the value to store if the schema changes the caller's value. The schema must parse the returned value to `schemaResult` again. */
+function* chooseStoredForm(givenValue: unknown, schemaResult: unknown): ParseSteps<unknown> {
+  const resultAsJson = jsonCopy(schemaResult);
+  if (resultAsJson !== undefined && (yield* parsesTo(resultAsJson, schemaResult))) return resultAsJson;
+  for (const candidateForm of [withDefaults(givenValue, schemaResult), givenValue]) {
+    if (!(yield* parsesTo(candidateForm, schemaResult))) continue;
+    for (const [holder, name] of (yield* ignoredFields(candidateForm, schemaResult, givenValue)).flat())
       delete holder[name];
-    yield* blankDroppedFields(candidateForm, result, input);
+    yield* blankDroppedFields(candidateForm, schemaResult, givenValue);
     return candidateForm;
   }
   throw new TypeError(
@@ -128,54 +123,53 @@ function* parsesTo(value: unknown, result: unknown): ParseSteps<boolean> {
 }
 
 /**
- * Returns the fields of a candidate for storing (`storedForm`) that the schema's result lacks. Returns an
- * empty list if the result may hold such fields invisibly, inside a class instance.
+ * Returns the fields that `storedForm` has, but the schema's result lacks. `storedForm` is the value that is about to be stored. Returns an empty list if the result contains a class instance that may hide such fields.
  *
  * @param givenValue The value before defaults were added to it.
  */
-function missingFields(storedForm: unknown, result: unknown, givenValue: unknown): FieldGroup[] {
+function missingFields(storedForm: unknown, schemaResult: unknown, givenValue: unknown): FieldGroup[] {
   const fieldsByPath = new Map<string, FieldGroup>();
   const collectMissingFields = (
-    formPart: unknown,
+    storedPart: unknown,
     resultPart: unknown,
     givenPart: unknown,
     path: string,
   ): boolean => {
-    if (!isContainer(formPart)) return true;
+    if (!isContainer(storedPart)) return true;
     // A class instance may keep its whole input in a private field, which no comparison can see.
-    if (!isContainer(resultPart) && !isComparable(resultPart)) return true;
-    for (const name of Object.keys(formPart)) {
-      const fieldPath = Array.isArray(formPart) ? `${path}[]` : `${path}.${name}`;
+    if (!isContainer(resultPart) && !isFullyComparable(resultPart)) return true;
+    for (const name of Object.keys(storedPart)) {
+      const fieldPath = Array.isArray(storedPart) ? `${path}[]` : `${path}.${name}`;
       const isKeptBySchema = hasField(resultPart, name) && hasField(givenPart, name);
-      if (!isKeptBySchema && !Array.isArray(formPart))
-        fieldsByPath.getOrInsertComputed(fieldPath, () => []).push([formPart, name]);
+      if (!isKeptBySchema && !Array.isArray(storedPart))
+        fieldsByPath.getOrInsertComputed(fieldPath, () => []).push([storedPart, name]);
       if (
-        !collectMissingFields(formPart[name], fieldOf(resultPart, name), fieldOf(givenPart, name), fieldPath)
+        !collectMissingFields(storedPart[name], fieldOf(resultPart, name), fieldOf(givenPart, name), fieldPath)
       )
         return false;
     }
     return Object.keys(isContainer(resultPart) ? resultPart : {}).every(
-      (name) => hasField(givenPart, name) || isComparable(fieldOf(resultPart, name)),
+      (name) => hasField(givenPart, name) || isFullyComparable(fieldOf(resultPart, name)),
     );
   };
-  return collectMissingFields(storedForm, result, givenValue, "") ? [...fieldsByPath.values()] : [];
+  return collectMissingFields(storedForm, schemaResult, givenValue, "") ? [...fieldsByPath.values()] : [];
 }
 
 /**
  * Blanks the strings and numbers in `storedForm` that the schema requires but leaves out of its result, such
  * as passwords.
  */
-function* blankDroppedFields(storedForm: unknown, result: unknown, givenValue: unknown): ParseSteps<void> {
+function* blankDroppedFields(storedForm: unknown, schemaResult: unknown, givenValue: unknown): ParseSteps<void> {
   // Fields with equal values are blanked together, because a schema may compare a password with its
   // confirmation.
   const fieldsByValue = Map.groupBy(
-    missingFields(storedForm, result, givenValue).flat(),
+    missingFields(storedForm, schemaResult, givenValue).flat(),
     ([holder, name]) => holder[name],
   );
   for (const [value, fields] of fieldsByValue.entries().take(PROBED_PATHS_MAX))
     for (const placeholder of [...placeholdersFor(value), value]) {
       for (const [holder, name] of fields) holder[name] = placeholder;
-      if (placeholder === value || (yield* parsesTo(storedForm, result))) break;
+      if (placeholder === value || (yield* parsesTo(storedForm, schemaResult))) break;
     }
 }
 
@@ -196,15 +190,15 @@ function placeholdersFor(value: unknown): unknown[] {
 }
 
 /** Finds the fields of `storedForm` that have no effect on the schema's result. */
-function* ignoredFields(storedForm: unknown, result: unknown, givenValue: unknown): ParseSteps<FieldGroup[]> {
-  const candidates = missingFields(storedForm, result, givenValue);
+function* ignoredFields(storedForm: unknown, schemaResult: unknown, givenValue: unknown): ParseSteps<FieldGroup[]> {
+  const candidates = missingFields(storedForm, schemaResult, givenValue);
   if (candidates.length === 0) return [];
   function* areIgnored(groups: readonly FieldGroup[]): ParseSteps<boolean> {
     const fields = groups.flat().map(([holder, name]) => [holder, name, holder[name]] as const);
     let isIgnored = true;
     for (const placeholder of [undefined, PROBE_VALUE]) {
       for (const [holder, name] of fields) holder[name] = placeholder;
-      isIgnored &&= yield* parsesTo(storedForm, result);
+      isIgnored &&= yield* parsesTo(storedForm, schemaResult);
     }
     for (const [holder, name, value] of fields) holder[name] = value;
     return isIgnored;
@@ -217,15 +211,15 @@ function* ignoredFields(storedForm: unknown, result: unknown, givenValue: unknow
 }
 
 /**
- * For an update: copies the fields that the schema ignores from the old JSON into the new value `stored`, so
+ * For an update: copies the fields that the schema ignores from the old JSON into the new value `storedForm`, so
  * that they aren't lost.
  */
-function* keepIgnoredFields(replacedJson: string, stored: unknown, result: unknown): ParseSteps<void> {
+function* keepIgnoredFields(replacedJson: string, storedForm: unknown, schemaResult: unknown): ParseSteps<void> {
   let oldSchemaResult: unknown;
   try {
     oldSchemaResult = yield replacedJson;
   } catch {
-    return; // the old value doesn't fit this schema, so the new value can't be a modified copy of it
+    return; // The old value doesn't fit this schema, so the caller can't have read and modified it: there are no fields to keep.
   }
   const oldValue = parseExactly(replacedJson, (digits) => rawJSON(digits));
   const ignoredFieldsByObject = Map.groupBy(
@@ -252,21 +246,20 @@ function* keepIgnoredFields(replacedJson: string, stored: unknown, result: unkno
         if (hasField(newPart, name)) copyIgnored(oldPart[name], newPart[name]);
         else if (ignoredNames(oldPart).includes(name)) setField(newPart, name, oldPart[name]);
     } else if (Array.isArray(oldPart) && Array.isArray(newPart) && findIgnoredField(oldPart) !== undefined) {
-      // Array elements have no identity. An unchanged element can be matched by its content, but a changed
-      // element looks like a new element.
-      const unmatchedByJson = Map.groupBy(oldPart as unknown[], knownFieldsJson);
+      // Each new array element must be matched with the old element whose ignored fields it inherits. Elements have no ids, so they are matched by content. A changed element therefore has no match, and looks like a new element.
+      const unmatchedOldElementsByJson = Map.groupBy(oldPart as unknown[], knownFieldsJson);
       let hasNewElement = false;
       for (const element of newPart as unknown[]) {
-        const match = unmatchedByJson.get(knownFieldsJson(element))?.shift();
+        const match = unmatchedOldElementsByJson.get(knownFieldsJson(element))?.shift();
         if (match === undefined) hasNewElement = true;
         else copyIgnored(match, element);
       }
-      const unmatched = [...unmatchedByJson.values()].flat();
-      if (hasNewElement && findIgnoredField(unmatched) !== undefined) throw dataLossError(unmatched);
+      const unmatchedOldElements = [...unmatchedOldElementsByJson.values()].flat();
+      if (hasNewElement && findIgnoredField(unmatchedOldElements) !== undefined) throw dataLossError(unmatchedOldElements);
     }
   };
-  copyIgnored(oldValue, stored);
-  if (!(yield* parsesTo(stored, result))) throw dataLossError(oldValue);
+  copyIgnored(oldValue, storedForm);
+  if (!(yield* parsesTo(storedForm, schemaResult))) throw dataLossError(oldValue);
 }
 
 function withSortedFields(fields: Fields, excludedNames: readonly string[]): Fields {
@@ -278,17 +271,17 @@ function withSortedFields(fields: Fields, excludedNames: readonly string[]): Fie
  * Returns a copy of the input, with the defaults that the schema has added: the fields that only the schema's
  * result has.
  */
-function withDefaults(input: unknown, result: unknown): unknown {
+function withDefaults(input: unknown, schemaResult: unknown): unknown {
   if (Array.isArray(input))
-    return input.map((element, index) => withDefaults(element, fieldOf(result, `${index}`)));
+    return input.map((element, index) => withDefaults(element, fieldOf(schemaResult, `${index}`)));
   if (!isPlainObject(input)) return input;
-  const defaultFields = Object.entries(isPlainObject(result) ? result : {}).filter(
+  const defaultFields = Object.entries(isPlainObject(schemaResult) ? schemaResult : {}).filter(
     ([name]) => !hasField(input, name),
   );
   return Object.fromEntries([
     ...Object.entries(input).map(([name, fieldValue]) => [
       name,
-      withDefaults(fieldValue, fieldOf(result, name)),
+      withDefaults(fieldValue, fieldOf(schemaResult, name)),
     ]),
     ...defaultFields.map(([name, each]) => [name, jsonCopy(each)]).filter(([, each]) => each !== undefined),
   ]);
@@ -300,7 +293,7 @@ function withDefaults(input: unknown, result: unknown): unknown {
  * @returns `undefined` if JSON can't hold all of the value.
  */
 function jsonCopy(value: unknown): unknown {
-  if (!isComparable(value)) return undefined;
+  if (!isFullyComparable(value)) return undefined;
   try {
     return JSON.parse(exactJson(value));
   } catch {
@@ -309,12 +302,12 @@ function jsonCopy(value: unknown): unknown {
 }
 
 /** Returns whether a deep comparison can see all of a value's state. A class instance may hide some. */
-function isComparable(value: unknown, visited = new Set<unknown>()): boolean {
+function isFullyComparable(value: unknown, visited = new Set<unknown>()): boolean {
   const isCollection = types.isSet(value) || types.isMap(value);
   if (!isCollection && !isContainer(value)) return Object(value) !== value || types.isDate(value);
   if (visited.has(value)) return true;
   visited.add(value);
-  return (isCollection ? [...value] : Object.values(value)).every((child) => isComparable(child, visited));
+  return (isCollection ? [...value] : Object.values(value)).every((child) => isFullyComparable(child, visited));
 }
 
 /**

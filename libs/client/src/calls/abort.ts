@@ -8,12 +8,12 @@ import { cancelledError, QuorateError } from "../errors";
  */
 export class CombinedSignal implements Disposable {
   readonly #controller = new AbortController();
-  readonly #abort = ({ target }: Event): void => this.#controller.abort((target as AbortSignal).reason);
+  readonly #onSourceAborted = ({ target }: Event): void => this.#controller.abort((target as AbortSignal).reason);
 
   constructor(private readonly signals: readonly AbortSignal[]) {
     const abortedSignal = signals.find((signal) => signal.aborted);
     if (abortedSignal !== undefined) this.#controller.abort(abortedSignal.reason);
-    else for (const signal of signals) signal.addEventListener("abort", this.#abort, { once: true });
+    else for (const signal of signals) signal.addEventListener("abort", this.#onSourceAborted, { once: true });
   }
 
   get signal(): AbortSignal {
@@ -21,7 +21,7 @@ export class CombinedSignal implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    for (const signal of this.signals) signal.removeEventListener("abort", this.#abort);
+    for (const signal of this.signals) signal.removeEventListener("abort", this.#onSourceAborted);
   }
 }
 
@@ -39,7 +39,7 @@ export function untilAborted<T>(promise: Promise<T>, signal: AbortSignal | undef
 }
 
 export interface DeadlineOptions {
-  /** Default: no deadline. */
+  /** The time limit for all of the work, in milliseconds. Default: no deadline. */
   readonly timeoutMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }

@@ -3,10 +3,12 @@ import { identifyFailure, type Failure } from "../failure";
 import { toQuotaError } from "./quota-error";
 
 /**
+ * Why the cluster has refused the client's user:
+ *
  * - `permission-denied`: the user may not do this
  * - `wrong-password`: there is no such user, or the password is wrong
  * - `user-needed`: the cluster wants a user, and the client has no `credentials`
- * - `invalid-token`: the token is expired or revoked, and so was a new one if the client could get one
+ * - `invalid-token`: the token is expired or revoked. If the client could get a new one, that was refused too
  */
 export type AccessErrorReason = "permission-denied" | "wrong-password" | "user-needed" | "invalid-token";
 
@@ -47,6 +49,7 @@ export function needsLogin(error: QuorateError): boolean {
 /** The details that a server sent with a failure, apart from its status code. */
 export interface FailureReport {
   readonly message: string;
+  /** The server's name for the failure, such as `no-leader`. */
   readonly name?: string | undefined;
   /** The fields of the failure as JSON. */
   readonly details?: string | undefined;

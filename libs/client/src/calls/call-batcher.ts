@@ -27,15 +27,12 @@ const BATCH_CALLS_MAX = 1000;
 export interface QueuedCall {
   readonly call: PendingCall<unknown>;
   readonly request: BatchCall;
-  /**
-   * What the call must wait for on the server. A batch is answered only when its slowest call is done. So
-   * only calls that wait for the same thing share a batch, and a slow call is sent alone.
-   */
+  /** What the call waits for on the server, or "itself" for a slow call that is sent alone. A batch is answered only when its slowest call is done. So only calls that wait for the same thing share a batch. */
   readonly waitsFor: WaitsFor;
   /** The message headers. They are equal for all calls with the same `waitsFor`. */
   readonly headers: Headers | undefined;
   readonly trace?: Pick<ClientSpan, "traceparent"> | undefined;
-  /** The call's position among the pending writes to the same keys. Set only for writes. */
+  /** Links a write to the client's other pending writes of the same keys, to keep their order. Not set for reads. */
   readonly orderedWrite?: OrderedWrite | undefined;
 }
 
@@ -45,7 +42,7 @@ const FRAMING_BYTES_PER_CALL = 16;
  * The bytes that a trace context adds to a request in a batch: 55 for the W3C `traceparent` text, and 2 for
  * framing.
  */
-const TRACE_BYTES = 57;
+const TRACE_CONTEXT_BYTES = 57;
 
 /**
  * Batches the calls of one event loop turn into as few messages as the limits allow. Batching pays off
@@ -69,10 +66,10 @@ export class CallBatcher {
     private readonly login?: RequestLogin,
   ) {}
 
-  add(queued: QueuedCall): void {
-    this.#queue.push(queued);
+  add(queuedCall: QueuedCall): void {
+    this.#queue.push(queuedCall);
     if (this.#queue.length === 1) this.scheduler.post(this.#flush);
-    queued.orderedWrite?.markQueued();
+    queuedCall.orderedWrite?.markQueued();
   }
 
   readonly #flush = (): void => {
@@ -82,28 +79,28 @@ export class CallBatcher {
     for (const group of Map.groupBy(queue, ({ waitsFor }) => waitsFor).values()) this.#sendInBatches(group);
   };
 
-  #sendInBatches(queue: readonly QueuedCall[]): void {
+  #sendInBatches(queuedCalls: readonly QueuedCall[]): void {
     let batch: QueuedCall[] = [];
     let batchBytes = 0;
-    for (const queued of queue) {
-      if (queued.call.isDone) continue; // aborted before it was sent
-      if (queued.waitsFor === "itself") {
-        this.#sendBatch([queued]);
+    for (const queuedCall of queuedCalls) {
+      if (queuedCall.call.isDone) continue; // aborted before it was sent
+      if (queuedCall.waitsFor === "itself") {
+        this.#sendBatch([queuedCall]);
         continue;
       }
       const callBytes =
-        queued.request.bytes.length + FRAMING_BYTES_PER_CALL + (queued.trace === undefined ? 0 : TRACE_BYTES);
+        queuedCall.request.bytes.length + FRAMING_BYTES_PER_CALL + (queuedCall.trace === undefined ? 0 : TRACE_CONTEXT_BYTES);
       const isFull = batch.length >= BATCH_CALLS_MAX || batchBytes + callBytes > BATCH_BYTES_MAX;
       if (isFull && batch.length > 0) {
         this.#sendBatch(batch);
         batch = [];
         batchBytes = 0;
       }
-      if (queued.orderedWrite?.joinMessage(batch) === false) {
-        queued.call.requeue();
+      if (queuedCall.orderedWrite?.joinMessage(batch) === false) {
+        queuedCall.call.requeue();
         continue;
       }
-      batch.push(queued);
+      batch.push(queuedCall);
       batchBytes += callBytes;
     }
     if (batch.length > 0) this.#sendBatch(batch);
@@ -121,8 +118,8 @@ export class CallBatcher {
     // Each call has its own deadline, so the message's timeout must cover the latest deadline.
     const timeoutMs = batch.reduce((longest, { call }) => Math.max(longest, call.remainingMs), 0);
     const session = this.login?.session ?? ANONYMOUS_SESSION;
-    const isWrite = batch.some(({ call }) => call.writes);
-    const sequenceHeader = isWrite
+    const hasWrite = batch.some(({ call }) => call.writes);
+    const sequenceHeader = hasWrite
       ? this.sequencer.nextHeader(batch.some(({ orderedWrite }) => orderedWrite?.hasEarlier))
       : undefined;
     for (const { call } of batch) call.markSent(session, sequenceHeader);
@@ -132,7 +129,7 @@ export class CallBatcher {
       payload,
       timeoutMs,
       headers,
-      isWrite,
+      isWrite: hasWrite,
       sequenceHeader,
     };
     sendAttempt(this.transport, message, (result) => this.#settleAll(batch, result));

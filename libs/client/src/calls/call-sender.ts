@@ -61,10 +61,7 @@ export interface CallSenderDependencies {
 export interface Call<T> extends Pick<PendingCallOptions<T>, "writes" | "decode">, CallKind {
   /** True if the response doesn't start with a `ResponseHeader`. */
   readonly hasNoResponseHeader?: boolean;
-  /**
-   * An urgent call doesn't queue behind the application's calls, because locks depend on such calls. If no
-   * concurrency limiter applies to an urgent call, the call is also exempt from `pendingCallsMax`.
-   */
+  /** True if the call may overtake the application's queued calls, because a lock depends on it. An urgent call to which no concurrency limiter applies is also exempt from `pendingCallsMax`. */
   readonly isUrgent?: boolean;
   /** Returns the keys that the call may write. The call is sent after all earlier writes of these keys. */
   readonly writtenKeys?: () => readonly WrittenKeys[];
@@ -88,7 +85,9 @@ export class CallSender {
   readonly #options: CallSenderOptions;
   readonly #dependencies: CallSenderDependencies;
   readonly #batcher: CallBatcher;
+  /** Numbers the messages of writes, so that a write with an unknown outcome can't take effect after a later write. */
   readonly #sequencer = new WriteSequencer();
+  /** Keeps the writes of each key in the order of their calls. */
   readonly #writeOrder = new WriteOrder();
   /** Caches the operation name for each subject that was called. */
   readonly #operationsBySubject = new Map<string, string>();
@@ -110,11 +109,7 @@ export class CallSender {
     this.#requireLeaderHeaders = { ...options.named, ...REQUIRE_LEADER_HEADER };
   }
 
-  /**
-   * Runs a write that consists of several calls. The write's position among the writes to the same keys is
-   * reserved now, so that later writes can't overtake it. `write` must pass the options that it receives to
-   * each of its calls.
-   */
+  /** Runs `write`, a function that makes several calls to write `keys`. Writes of these keys that are called later wait until it has finished. `write` must pass the options that it receives to each of its calls. */
   async inOrder<T, Options extends object>(
     keys: WrittenKeys,
     options: Options & OrderOptions,
@@ -188,7 +183,7 @@ export class CallSender {
     return this.#operationsBySubject.get(subject)!;
   }
 
-  /** Starts a call, inside `span` if that is recording. One span covers all attempts of a call. */
+  /** Starts a call, and records it in `span` if that span is recording. One span covers all attempts of a call. */
   #startInSpan<T>(
     span: ClientSpan | undefined,
     call: Call<T>,
@@ -230,15 +225,15 @@ export class CallSender {
       return Promise.reject(new QuorateError("RESOURCE_EXHAUSTED", message, "definite"));
     }
     this.#pendingCallCount += 1;
-    const ownOrderedWrite =
+    const newlyRegisteredWrite =
       options[ORDERED_WRITE] === undefined
         ? this.#enterWriteOrder(callDescription, lostAfterMs !== undefined)
         : undefined;
     // A multi-step write may include reads, which need no position in the write order.
-    const orderedWrite = writes ? (options[ORDERED_WRITE] ?? ownOrderedWrite) : undefined;
+    const orderedWrite = writes ? (options[ORDERED_WRITE] ?? newlyRegisteredWrite) : undefined;
     const onFinished = (): void => {
       this.#pendingCallCount -= 1;
-      ownOrderedWrite?.end();
+      newlyRegisteredWrite?.end();
     };
     const decodeAndReportHeader = (payload: Uint8Array): T => {
       const result = decode(payload);
@@ -259,7 +254,7 @@ export class CallSender {
       if (limiter.add(limiterEntry))
         call.markWaiting(limiter.isPaused ? "etcdserver: no leader" : QUEUED_BEHIND_OTHER_CALLS);
     };
-    const transmit = (call: PendingCall<unknown>): void => {
+    const transmitAfterEarlierWrites = (call: PendingCall<unknown>): void => {
       if (orderedWrite?.isSuperseded === true)
         return call.settle(failedAttempt("ABORTED", SUPERSEDED_MESSAGE, false));
       if (orderedWrite?.hasEarlier !== true) return enterLimiter(call);
@@ -270,20 +265,19 @@ export class CallSender {
         else if (!call.isDone) enterLimiter(call);
       });
     };
-    const send = (call: PendingCall<unknown>): void => {
+    const sendUnlessClosed = (call: PendingCall<unknown>): void => {
       if (isClosed()) call.settle(failedAttempt("CANCELLED", "the client was closed", false));
-      else if (!call.isDone) transmit(call);
+      else if (!call.isDone) transmitAfterEarlierWrites(call);
     };
     let writePrecondition = writes ? beforeWrite() : undefined;
     writePrecondition?.catch(() => undefined); // avoids an unhandled rejection if the call is aborted
     const sendWhenReady = (call: PendingCall<unknown>): void => {
-      if (writePrecondition === undefined) return send(call);
+      if (writePrecondition === undefined) return sendUnlessClosed(call);
       writePrecondition.then(
         () => {
           writePrecondition = undefined;
-          // The call is sent even if the client has been closed meanwhile, because the call was made before
-          // the client was closed.
-          if (!call.isDone) transmit(call);
+          // The call is sent even if the client has been closed during the wait, because the application made the call before it closed the client.
+          if (!call.isDone) transmitAfterEarlierWrites(call);
         },
         (error: unknown) => {
           const { code, message } = error as QuorateError;
@@ -301,9 +295,9 @@ export class CallSender {
   }
 
   /**
-   * Registers a write in the per-key write order. Later writes don't wait for an internal step of a lock,
-   * queue or transaction. Such a step is protected by its own conditions, and commits on a hot key must be
-   * able to overlap.
+   * Registers a write, so that it waits for the earlier writes of its keys.
+   *
+   * An internal step is a write that the library makes for a lock, queue or transaction. Later writes don't wait for such a step. The step has conditions that protect it, and waiting would keep commits on a hot key from overlapping.
    */
   #enterWriteOrder({ writtenKeys }: Call<unknown>, isInternalStep: boolean): OrderedWrite | undefined {
     if (writtenKeys === undefined || (isInternalStep && this.#writeOrder.isEmpty)) return undefined;

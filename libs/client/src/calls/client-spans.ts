@@ -19,13 +19,16 @@ import {
 
 export interface ClientSpansOptions {
   readonly cluster: string;
+  /** Returns the caller's W3C trace context, if the application uses a tracer other than OpenTelemetry. */
   readonly traceparent?: (() => string | undefined) | undefined;
+  /** Whether spans record keys, and job ids that the application chose. */
   readonly traceKeys?: boolean | undefined;
+  /** Whether spans record the error messages of failed jobs. */
   readonly traceErrors?: boolean | undefined;
 }
 
 /** The maximum number of bytes of a key that a span records. */
-const KEY_BYTES_MAX = 1024;
+const TRACED_KEY_BYTES_MAX = 1024;
 const OTEL_STATUS_ERROR = 2;
 /** The maximum number of characters that a span records of an error's message, and of its stack. */
 const ERROR_CHARACTERS_MAX = 4000;
@@ -34,15 +37,12 @@ const ERROR_CHARACTERS_MAX = 4000;
 const IS_IN_BACKGROUND = new AsyncLocalStorage<boolean>();
 
 /**
- * Makes the spans of one client, by OpenTelemetry's conventions for databases and messaging. Each `start`
+ * Makes the spans of one client, by OpenTelemetry's conventions for databases and messaging. Each `spanOptions`
  * method returns `undefined` if the application has neither a tracer nor a trace. No method throws, whatever
  * the application's tracer does.
  */
 export class ClientSpans {
-  /**
-   * Caches the span name and attributes of each operation. For a call outside a trace, the sampler needs
-   * these values even if it then decides against a span.
-   */
+  /** Caches the span name and attributes of each operation. They are needed for every call outside a trace, because OpenTelemetry's sampler reads them to decide whether to record a span. */
   readonly #spanStartsByOperation = new Map<string, SpanStart>();
 
   constructor(private readonly options: ClientSpansOptions) {}
@@ -54,8 +54,8 @@ export class ClientSpans {
   context(): string | undefined {
     const { traceparent } = this.options;
     if (traceparent === undefined) return ignoreErrors(activeTraceparent);
-    const context = ignoreErrors(traceparent);
-    return typeof context === "string" && TRACEPARENT.test(context) ? context : undefined;
+    const callerTraceparent = ignoreErrors(traceparent);
+    return typeof callerTraceparent === "string" && TRACEPARENT.test(callerTraceparent) ? callerTraceparent : undefined;
   }
 
   /**
@@ -120,10 +120,7 @@ export class ClientSpans {
       span.set("quorate.key", formatKeyAttribute(requestOrKey));
   }
 
-  /**
-   * Records a job's id in the span. An id that the application chose is as sensitive as a key, so by default
-   * only the part that the library generated is recorded.
-   */
+  /** Records a job's id in the span. An id that the application chose is as sensitive as a key, so it is recorded only with the option `traceKeys`. Otherwise the span gets the part of `storedId` before the `~`, which the library generated. */
   nameJob(span: ClientSpan | undefined, storedId: string, id: string): void {
     span?.set("messaging.message.id", this.options.traceKeys === true ? id : storedId.split("~", 1)[0]);
   }
@@ -254,16 +251,17 @@ function stackFrames(stack: string, message = ""): string {
   return lines.filter((line) => line.startsWith("    at ")).join("\n");
 }
 
+/** Returns an object that records nothing, and only passes the parent's trace context on. */
 function passThroughSpan(parentTraceparent: string | undefined): ClientSpan | undefined {
   return parentTraceparent === undefined ? undefined : new ClientSpan(parentTraceparent);
 }
 
 function startClientSpan(
-  start: SpanStart,
+  spanOptions: SpanStart,
   parentTraceparent: string | undefined,
   showsMessages?: boolean,
 ): ClientSpan | undefined {
-  const span = ignoreErrors(() => startSpan(start));
+  const span = ignoreErrors(() => startSpan(spanOptions));
   const traceparent = ignoreErrors(() => traceparentOf(span));
   if (traceparent === undefined) return passThroughSpan(parentTraceparent);
   return new ClientSpan(
@@ -273,18 +271,18 @@ function startClientSpan(
   );
 }
 
-function messagingAttributes(queue: string, name: string, type: string): Attributes {
+function messagingAttributes(queue: string, operationName: string, operationType: string): Attributes {
   return {
     "messaging.system.name": "quorate",
     "messaging.destination.name": queue,
-    "messaging.operation.name": name,
-    "messaging.operation.type": type,
+    "messaging.operation.name": operationName,
+    "messaging.operation.type": operationType,
   };
 }
 
 function formatKeyAttribute(requestOrKey: BatchCall | Uint8Array): string | undefined {
   const key = "kind" in requestOrKey ? ignoreErrors(() => firstKeyOf(requestOrKey)) : requestOrKey;
-  return key == null ? undefined : keyText(key.subarray(0, KEY_BYTES_MAX));
+  return key == null ? undefined : keyText(key.subarray(0, TRACED_KEY_BYTES_MAX));
 }
 
 function firstKeyOf({ kind, bytes }: BatchCall): Uint8Array | null | undefined {

@@ -11,10 +11,7 @@ export type WatchStream = Pick<
 >;
 
 export interface WatchListener {
-  /**
-   * Receives all watch items exactly once and in order. The listener must call `consumed(delivery)` on the
-   * stream, at once or later.
-   */
+  /** Receives all watch items exactly once and in order. `delivery` is the sequence number of this group of items. For flow control, the listener must call the stream's `consumed(delivery)`, at once or later. */
   readonly receive: (items: readonly WatchItem[], delivery: number, traces?: RevisionTraces) => void;
   /** Called once if the cluster rejects the watch. No further callback follows. */
   readonly failed: (error: Error) => void;
@@ -25,11 +22,7 @@ export interface WatchListener {
   readonly restored: (revision: number) => void;
   /** Called when no server has served the watch for some seconds. The stream keeps retrying. */
   readonly interrupted?: (() => void) | undefined;
-  /**
-   * True if the listener treats a progress notification as proof that it has received all earlier events.
-   * Quorate's watch fan-outs always guarantee that. Over a direct connection the server may be an old etcd,
-   * for which the guarantee needs extra work.
-   */
+  /** True if the listener treats a progress notification as proof that it has received all earlier events. Quorate's fan-outs always guarantee this. A client that connects without a broker may be talking to an old etcd, and must then do extra work to guarantee it. */
   readonly needsReliableProgress?: boolean | undefined;
 }
 

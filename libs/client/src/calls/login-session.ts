@@ -1,9 +1,6 @@
 import { TAKES_PARTS, type Headers } from "@quorate/transport";
 
-/**
- * The result of one login. A request whose token is rejected passes its session to `renew`, so that one
- * expired token causes only one new login.
- */
+/** The result of one login. If the cluster rejects a request's token, the request passes its session to `RequestLogin.renew`. That method logs in only if the session is still current, so one expired token causes only one new login. */
 export interface LoginSession {
   /** The auth token. `undefined` if authentication is disabled, or before the first login. */
   readonly token: string | undefined;
@@ -41,7 +38,7 @@ export interface RequestLogin {
   readonly user?: string | undefined;
   /** The newest login session. It stays available while the next login is in progress. */
   readonly session: LoginSession;
-  /** False while requests must wait for `renew` to log in. */
+  /** True if requests can use `session` now. If false, they must first wait for `renew` to log in. */
   readonly isReady: boolean;
   /**
    * The maximum number of times that one request may log in again after its token was refused. Default: once.

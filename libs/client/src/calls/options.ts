@@ -17,10 +17,7 @@ export interface Option<T> {
   readonly accepts: (value: unknown) => value is T;
   /** Describes an invalid value for the error message, if the value's type alone doesn't show the mistake. */
   readonly describe?: (value: unknown) => string;
-  /**
-   * Set for an option that makes a write conditional. Passing `undefined` for such an option is rejected with
-   * this advice, because the write would silently become unconditional.
-   */
+  /** Advice for the error message if the caller passes `undefined` for this option. Only options that make a write conditional have it. They reject `undefined`, because the write would silently become unconditional. */
   readonly ifUndefined?: string;
   readonly isRequired?: true;
 }
@@ -28,14 +25,14 @@ export interface Option<T> {
 /** Options by name. */
 export type OptionGroup = Readonly<Record<string, Option<unknown>>>;
 
-type ValueOf<Declared> = Declared extends Option<infer T> ? T : never;
-type IsRequired = { readonly isRequired: true };
+type ValueOf<DeclaredOption> = DeclaredOption extends Option<infer T> ? T : never;
+type RequiredMarker = { readonly isRequired: true };
 
 /** The type of the options object that a caller passes for a group of options. */
 export type OptionsOf<Group extends OptionGroup> = {
-  readonly [Name in keyof Group as Group[Name] extends IsRequired ? Name : never]: ValueOf<Group[Name]>;
+  readonly [Name in keyof Group as Group[Name] extends RequiredMarker ? Name : never]: ValueOf<Group[Name]>;
 } & {
-  readonly [Name in keyof Group as Group[Name] extends IsRequired ? never : Name]?:
+  readonly [Name in keyof Group as Group[Name] extends RequiredMarker ? never : Name]?:
     ValueOf<Group[Name]> | undefined;
 };
 
@@ -49,7 +46,7 @@ export function option<T>(mustBe: string, accepts: (value: unknown) => boolean):
   return { mustBe, accepts: accepts as Option<T>["accepts"] };
 }
 
-export function required<T>(declaredOption: Option<T>): Option<T> & IsRequired {
+export function required<T>(declaredOption: Option<T>): Option<T> & RequiredMarker {
   return { ...declaredOption, isRequired: true };
 }
 
@@ -82,7 +79,7 @@ export const REVISION = numberOption(
   (n) => Number.isSafeInteger(n) && n >= 0,
 );
 export const SECONDS = numberOption("a number of seconds above 0", (n) => n > 0 && n < Infinity);
-/** A lease's TTL. 0 is allowed, because the cluster raises a TTL to its minimum. */
+/** An option for a lease's TTL. 0 is allowed, because the cluster raises a smaller TTL to its minimum TTL. */
 export const LEASE_SECONDS = numberOption("a number of seconds", (n) => n >= 0 && n < Infinity);
 export const MILLISECONDS = numberOption("a number of milliseconds", (n) => n >= 0);
 export const POSITIVE_MILLISECONDS = numberOption("a number of milliseconds above 0", (n) => n > 0);
@@ -122,10 +119,7 @@ const OPTION_NAME_HINTS: ReadonlyMap<string, string> = new Map(
   }),
 );
 
-/**
- * The fields by which a `KeyValue` or a `BucketEntry` is recognized. A program may pass such an object as the
- * options of a write, to keep the key's `lease`.
- */
+/** An object with all of these fields is taken for a `KeyValue` or a `BucketEntry`. A program may pass such an object as the options of a write, so that the key keeps its `lease`. */
 const KEY_VALUE_FIELDS = ["key", "value", "createRevision", "version", "lease"];
 /**
  * The data fields of a `KeyValue` or a `BucketEntry`. They are removed before such an object is validated as
@@ -145,6 +139,7 @@ export class CallDeclaration<Group extends OptionGroup> {
    *   to do instead.
    */
   constructor(
+    /** The name of the API call, for error messages. */
     private readonly call: string,
     group: Group,
     private readonly advice: Readonly<Record<string, string>> = {},
@@ -161,10 +156,10 @@ export class CallDeclaration<Group extends OptionGroup> {
    * @returns The options to use. If the caller passed a `KeyValue`, its data fields are removed.
    * @throws {QuorateError} INVALID_ARGUMENT
    */
-  check<Given extends OptionsOf<Group> & NoExtraOptions<Given, Group>>(input: Given): Given {
-    if (!isRecord(input))
-      throw invalidArgument(`The options of ${this.call} must be an object, not ${describeValue(input)}`);
-    const options = "createRevision" in input ? this.#withoutKeyValue(input) : input;
+  check<Given extends OptionsOf<Group> & NoExtraOptions<Given, Group>>(givenOptions: Given): Given {
+    if (!isRecord(givenOptions))
+      throw invalidArgument(`The options of ${this.call} must be an object, not ${describeValue(givenOptions)}`);
+    const options = "createRevision" in givenOptions ? this.#withoutKeyValue(givenOptions) : givenOptions;
     for (const name in options) this.#checkOption(name, options[name]);
     for (const name of this.#requiredNames)
       if (options[name] === undefined)
@@ -200,10 +195,10 @@ export class CallDeclaration<Group extends OptionGroup> {
     );
   }
 
-  #withoutKeyValue(input: Record<string, unknown>): Record<string, unknown> {
-    if (!KEY_VALUE_FIELDS.every((field) => field in input)) return input;
+  #withoutKeyValue(givenOptions: Record<string, unknown>): Record<string, unknown> {
+    if (!KEY_VALUE_FIELDS.every((field) => field in givenOptions)) return givenOptions;
     const unsupportedFields = ["lease", "revision"].filter((field) => !this.options.has(field));
-    const options = { ...input };
+    const options = { ...givenOptions };
     for (const field of [...KEY_VALUE_DATA_FIELDS, ...unsupportedFields]) delete options[field];
     return options;
   }

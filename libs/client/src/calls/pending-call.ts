@@ -28,10 +28,7 @@ export type CallOptions = OptionsOf<typeof CALL_OPTIONS>;
 /** Validates the options of calls that take only the common call options. */
 export const PLAIN_CALL = new CallDeclaration("this call", CALL_OPTIONS);
 
-/**
- * The result of one attempt of a call. The `payload` buffer may be reused, so it must be decoded or copied
- * before `settle` returns.
- */
+/** The result of one attempt of a call. The transport may reuse the `payload` buffer. So `PendingCall.settle`, which receives this result, must decode or copy the payload before it returns. */
 export type AttemptResult =
   | { readonly kind: "ok"; readonly payload: Uint8Array }
   | {
@@ -62,10 +59,7 @@ export interface PendingCallOptions<T> extends CallKind {
    */
   readonly writes: boolean;
   readonly timeoutMs: number;
-  /**
-   * For an internal call of a lock, queue or transaction: the milliseconds after which its request counts as
-   * lost, so that it can be retried. See `stepOptions` in policy/retries.ts.
-   */
+  /** Set for a call that the library makes for a lock, queue or transaction. After this many milliseconds without a response, the request counts as lost and can be retried. See `stepOptions` in policy/retries.ts. */
   readonly lostAfterMs?: number | undefined;
   readonly signal: AbortSignal | undefined;
   readonly decode: (payload: Uint8Array) => T;
@@ -79,21 +73,17 @@ export interface PendingCallDependencies {
   readonly finished: () => void;
   /** The login state. `undefined` if the client has no credentials. */
   readonly login?: RequestLogin | undefined;
+  /** Limits the concurrency of calls, and decides whether a call waits in the client while there is no leader. */
   readonly policy?: CallPolicy;
+  /** Numbers the client's writes, so that a write with an unknown outcome can't take effect after a later write. */
   readonly sequencer?: WriteSequencer;
 }
 
 /** Error codes that come from the store itself, and so prove that a member executed the call. */
 const STORE_ERROR_CODES: ReadonlySet<QuorateErrorCode> = new Set(["NOT_FOUND", "OUT_OF_RANGE"]);
-/**
- * The interval at which an internal call of a lock, queue or transaction checks whether its request counts as
- * lost.
- */
+/** The interval at which a pending call checks whether its request counts as lost. Only calls with the option `lostAfterMs` make this check. */
 const LOST_REQUEST_CHECK_INTERVAL_MS = 250;
-/**
- * The maximum number of times that a write is resent without a delay after the leader rejected it as stale.
- * More rejections mean that gateways disagree about the leader.
- */
+/** The leader rejects a write as stale if the write doesn't carry the leader's current epoch, for example after a leader change. Such a write is resent without a delay at most this many times. More rejections mean that gateways disagree about the leader. */
 const IMMEDIATE_RESENDS_MAX = 3;
 
 /**
@@ -112,7 +102,7 @@ export class PendingCall<T> {
   readonly #deadline: number;
   #deadlineTimer: Timer;
   #retryTimer: Timer | undefined;
-  #attempts = 0;
+  #attemptCount = 0;
   /**
    * The failure that made the call wait for its next attempt. The message of a timeout error includes this
    * failure.
@@ -120,14 +110,12 @@ export class PendingCall<T> {
   #retryReason: FailureReport | undefined;
   /** Why and when a read was last sent again. */
   #lastRetry: { readonly why: FailureReport; readonly at: number } | undefined;
-  /**
-   * The failure of a write attempt that found no connection. The failure is kept during the retry, to be
-   * reported if the retry runs into the deadline.
-   */
+  /** Why an attempt of this write could not be sent, such as a missing connection. If the retries reach the deadline, the call fails with this reason. */
   #unsentReason: FailureReport | undefined;
   #isSent = false;
   /** The session of the last attempt. */
   #session = ANONYMOUS_SESSION;
+  /** The sequence number with which this write was last sent. */
   #sequenceHeader: SequenceHeader | undefined;
   #tokenRenewalCount = 0;
   #staleResendCount = 0;
@@ -207,10 +195,10 @@ export class PendingCall<T> {
   settle(result: AttemptResult): void {
     if (this.#isDone) return;
     if (result.kind === "failed" && result.name === "stale-write") return this.#resendStaleWrite(result);
-    const attemptEnd = this.#classifyResult(result);
-    this.#dependencies.policy?.attemptEnded(this, this.#options, attemptEnd);
+    const attemptOutcome = this.#classifyResult(result);
+    this.#dependencies.policy?.attemptEnded(this, this.#options, attemptOutcome);
     if (result.kind === "failed") {
-      if (attemptEnd === "no-leader" || result.isHeld === true) {
+      if (attemptOutcome === "no-leader" || result.isHeld === true) {
         this.#isSent = false;
         return this.#retryLater(result);
       }
@@ -260,7 +248,7 @@ export class PendingCall<T> {
   }
 
   #startAttempt(): void {
-    this.#attempts += 1;
+    this.#attemptCount += 1;
     this.#retryReason = undefined;
     const { login, transmit, policy } = this.#dependencies;
     policy?.attemptBegins(this.#options);
@@ -316,6 +304,7 @@ export class PendingCall<T> {
     this.expire();
   }
 
+  /** Fails the call, because its time is up. The error says what the call was waiting for. */
   expire(): void {
     const unsentReason = this.#unsentReason;
     if (unsentReason !== undefined)
@@ -330,7 +319,7 @@ export class PendingCall<T> {
 
   #retryLater(reason: FailureReport): void {
     this.#retryReason = reason;
-    const delayMs = retryDelayMs(this.#attempts);
+    const delayMs = retryDelayMs(this.#attemptCount);
     this.#retryTimer = this.#dependencies.clock.setTimer(delayMs, () => {
       if (!this.#options.writes) this.#lastRetry = { why: reason, at: this.#dependencies.clock.now() };
       // Don't resend a write just before its deadline, because it could then only end with an unknown
@@ -352,8 +341,7 @@ export class PendingCall<T> {
   ): void {
     if (this.#isDone) return;
     const outcome = this.#options.writes && unknownOutcome ? "unknown" : "definite";
-    // The write must be marked as abandoned before `#finish` is called, because `#finish` releases the next
-    // write of the same keys.
+    // Tell the sequencer first that this write's outcome is unknown. `#finish` lets the next write of the same keys go out, and that write's header must already report this one as abandoned.
     if (outcome === "unknown" && this.#sequenceHeader !== undefined)
       this.#dependencies.sequencer?.abandon(this.#sequenceHeader);
     this.#finish();

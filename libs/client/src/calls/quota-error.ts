@@ -8,10 +8,13 @@ export class QuotaError extends QuorateError {
    * exceeded.
    */
   readonly prefix: Uint8Array | undefined;
+  /** The user whose quota is exceeded. `undefined` if the quota of a prefix is exceeded. */
   readonly user: string | undefined;
   /** Which limit is reached. */
   readonly resource: "bytes" | "keys" | "historyBytes" | "writeRate" | "requestRate" | "leases" | "watchers";
+  /** The quota's limit for `resource`. */
   readonly limit: number;
+  /** The current usage of `resource`. */
   readonly used: number;
   /**
    * For a rate limit: the milliseconds after which the call may succeed. `undefined` for other limits, where
@@ -21,15 +24,15 @@ export class QuotaError extends QuorateError {
 
   constructor(
     message: string,
-    refusal: Pick<QuotaError, "prefix" | "user" | "resource" | "limit" | "used" | "retryMs">,
+    quotaDetails: Pick<QuotaError, "prefix" | "user" | "resource" | "limit" | "used" | "retryMs">,
   ) {
     super("RESOURCE_EXHAUSTED", message, "definite", { failure: "quota-exceeded" });
-    this.prefix = refusal.prefix;
-    this.user = refusal.user;
-    this.resource = refusal.resource;
-    this.limit = refusal.limit;
-    this.used = refusal.used;
-    this.retryMs = refusal.retryMs;
+    this.prefix = quotaDetails.prefix;
+    this.user = quotaDetails.user;
+    this.resource = quotaDetails.resource;
+    this.limit = quotaDetails.limit;
+    this.used = quotaDetails.used;
+    this.retryMs = quotaDetails.retryMs;
   }
 }
 

@@ -21,17 +21,17 @@ export interface RetryOptions {
  * @throws {QuorateError} A failure that is not retried, or the last failure when the time limit is reached.
  */
 export async function retryWithBackoff<T>(
-  call: (attempts: number) => Promise<T>,
+  call: (attemptNumber: number) => Promise<T>,
   { clock, signal, retryForMs = Infinity, shouldRetry = isTemporary }: RetryOptions,
 ): Promise<T> {
   const deadline = clock.now() + retryForMs;
   const outageWarning =
     retryForMs === Infinity ? new OutageWarning("A lock, an election or a queue", clock) : undefined;
-  for (let attempts = 1; ; attempts += 1) {
+  for (let attemptNumber = 1; ; attemptNumber += 1) {
     try {
-      return await call(attempts);
+      return await call(attemptNumber);
     } catch (error) {
-      const delayMs = retryDelayMs(attempts);
+      const delayMs = retryDelayMs(attemptNumber);
       if (!shouldRetry(error) || clock.now() + delayMs >= deadline) throw error;
       outageWarning?.failed(error);
       await delay(clock, delayMs, signal);

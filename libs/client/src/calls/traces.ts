@@ -25,14 +25,12 @@ export interface Span {
   end(): unknown;
 }
 
+/** The arguments for starting a span. */
 export interface SpanStart {
   readonly name: string;
   readonly kind: "client" | "producer" | "consumer";
   readonly attributes: Attributes;
-  /**
-   * A trace context from another process. The new span gets this context as its parent, instead of the active
-   * span, and also as a span link.
-   */
+  /** The trace context of the operation in another process that caused this span. It becomes the new span's parent, in place of the active span. It is also added as a span link. */
   readonly cause?: string | undefined;
 }
 
@@ -61,6 +59,7 @@ export interface Traced {
   readonly traceparent?: string | undefined;
 }
 
+/** Matches a W3C `traceparent`: version, trace id, span id and flags. */
 export const TRACEPARENT = /^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$/;
 
 /** Returns whether a trace context has the `sampled` flag, which is its lowest bit. */
@@ -109,11 +108,11 @@ export function traceparentOf(span: Span | undefined): string | undefined {
 
 export function startSpan({ name, kind, attributes, cause }: SpanStart): Span | undefined {
   const links = cause === undefined ? [] : [{ context: remoteContext(cause) }];
-  const start = (): Span | undefined =>
+  const startWithTracer = (): Span | undefined =>
     otelGlobals()
       ?.trace?.getTracer("@quorate/client")
       .startSpan(name, { kind: SPAN_KINDS[kind], attributes, links });
-  return cause === undefined ? start() : inTrace(cause, start);
+  return cause === undefined ? startWithTracer() : inTrace(cause, startWithTracer);
 }
 
 export function inSpan<T>(span: object, work: () => T): T {

@@ -62,7 +62,7 @@ export interface Requests extends Pick<Transport, "request"> {
    * reached.
    */
   readonly refusedSubscriptions?: number;
-  /** The reason why this connection can't receive all events of a watch, or `undefined` if it can. */
+  /** Why this connection would lose watch events, or `undefined` if watches work. */
   readonly whyWatchesFail?: string | undefined;
 }
 
@@ -73,6 +73,7 @@ export interface AttemptRequest {
   /** The headers of the login session. */
   readonly headers: Headers;
   readonly isWrite?: boolean;
+  /** The sequence number of a message of writes, which lets the leader reject a write that arrives too late. */
   readonly sequenceHeader?: SequenceHeader | undefined;
 }
 

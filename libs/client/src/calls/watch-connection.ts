@@ -48,16 +48,13 @@ import {
 } from "./transport-failure";
 
 export interface WatchConnectionOptions {
-  /**
-   * Identifies the client and its connection. The fan-out's fair queue uses this pair to divide its capacity
-   * among clients. Only a gateway sets this option.
-   */
+  /** The ids of the client and of its connection. The fan-out uses them to divide its capacity fairly among clients. Only a gateway sets this option. */
   readonly share?: readonly [string, string];
   /** The request header that carries the name of the client application. */
   readonly named?: Headers | undefined;
   /** The subject for a request to open a stream. Any fan-out may answer. */
   readonly openSubject: string;
-  /** The subject of a fan-out that is closer than the others. It is tried first. */
+  /** The subject for opening a stream at a nearby fan-out. It is tried before `openSubject`. */
   readonly nearOpenSubject?: string | undefined;
   /** Returns the subject for heartbeats and commands to the given fan-out, which serves this watch stream. */
   readonly controlSubject: (source: SourceId) => string;
@@ -75,18 +72,15 @@ export interface WatchConnectionOptions {
    * streams are sent together. Default: 1.
    */
   readonly heartbeatGridMs?: number;
-  /** The timeout of a heartbeat in milliseconds. After two missing responses another fan-out is used. */
+  /** How long to wait for the response to a heartbeat, in milliseconds. After two missing responses the stream moves to another fan-out. */
   readonly answerMs: number;
 }
 
 export interface WatchConnectionDependencies {
   readonly transport: Transport;
-  /** Sends the requests that open a stream, and fails those that the broker denies. Default: `transport`. */
+  /** Sends the requests that open a stream. Unlike `transport`, it fails a request at once if the broker denies permission for it. Default: `transport`. */
   readonly requests?: Requests | undefined;
-  /**
-   * Returns a promise that settles when everything that the broker has sent so far has arrived. Omit this
-   * function if the link to the broker is fast.
-   */
+  /** Waits until all data that the broker has sent so far have arrived here. It lets the stream tell a slow link from an unresponsive fan-out. Omit it if the link to the broker is fast. */
   readonly drained?: (() => Promise<void>) | undefined;
   /**
    * Is notified of each failure to open a watch stream, and of each success, so that it can warn of an
@@ -104,10 +98,7 @@ export interface WatchConnectionDependencies {
   readonly scheduler: Scheduler;
   /** Returns a random id, never the same twice. */
   readonly newStreamId: () => StreamId;
-  /**
-   * The callback that receives all watch items exactly once and in order. The callback must call
-   * `consumed(delivery)`, at once or later. Until then the items count against the flow control window.
-   */
+  /** Receives all watch items exactly once and in order. `delivery` is the sequence number of this group of items. The callback must call the stream's `consumed(delivery)`, at once or later. Until then the items count against the flow control window. */
   readonly consumer: (
     items: readonly WatchItem[],
     delivery: number,
@@ -130,15 +121,12 @@ export interface WatchConnectionDependencies {
 type InboundDelivery = Pick<InboundMessage, "payload" | "isLasting" | "parcel">;
 
 const BACK_OFF = { firstMs: 50, maxMs: 1000 };
-/**
- * How many times a stream that exceeds the watcher quota retries. The watchers of a lost stream count against
- * the quota until its fan-out notices the loss, and these attempts take longer than that.
- */
+/** How many times a stream that exceeds the watcher quota is retried. The quota may be used up by the stream's own earlier watchers: after a lost stream, they count until the old fan-out notices the loss. This many attempts outlast that delay. */
 const OVER_QUOTA_ATTEMPTS = 15;
 /**
- * A watch stream that has never worked gives up after fan-outs have rejected it for this long. A limit on
- * attempts is not enough: with thousands of streams, the throttled attempts may take minutes. Their load
- * would delay the heartbeats of working streams, which would then lose their places to the new streams.
+ * A watch stream that has never worked gives up after fan-outs have rejected it for this long.
+ *
+ * A limit on the number of attempts is not enough. Attempts are throttled, so with thousands of streams they may take minutes. Meanwhile they would delay the heartbeats of working streams. The fan-outs would drop those streams, and admit the new streams in their place.
  */
 const NEW_STREAM_REJECTION_TIMEOUT_MS = 10_000;
 /**
@@ -154,10 +142,12 @@ const DELIVERIES_PER_ACK = 32;
  * reopened and continues after the last event.
  */
 export class WatchConnection {
+  /** The protocol state: the watchers, how far each has got, and the fan-out that serves them. */
   readonly #subscriber = new WatchSubscriber();
   #subscription: Inbox;
   readonly #statusSubscription: Subscription;
-  #timer: Timer | undefined;
+  /** The timer for the next heartbeat, or for the next attempt to reopen the stream. */
+  #heartbeatOrReopenTimer: Timer | undefined;
   #isCommandSendScheduled = false;
   /** For each kind of request, whether a request of that kind is waiting in its throttle. */
   readonly #isThrottled = { open: false, heartbeat: false };
@@ -167,19 +157,13 @@ export class WatchConnection {
   #tokenRenewalCount = 0;
   /** True if the stream will be reopened once the consumer has freed space in the window. */
   #waitsForWindow = false;
-  /** True if a fan-out may still count these watchers against the quota, as part of an earlier stream. */
+  /** True if a fan-out may still hold this client's watchers from an earlier stream, and count them against the user's watcher quota. */
   #mayCountAgainstQuota = false;
   #hasEverWorked = false;
   #firstRejectedAt: number | undefined;
-  /**
-   * True if the current stream has received a message on the subscription. Responses to heartbeats arrive on
-   * another subject.
-   */
+  /** True if the current stream has received a message on its delivery subscription. Responses to heartbeats don't count, because they arrive on another subject. */
   #hasReceivedDelivery = false;
-  /**
-   * A snapshot of the number of subscriptions that the broker has refused on this connection. The snapshot is
-   * taken when the delivery subscription is created, and whenever that subscription receives a message.
-   */
+  /** How many subscriptions the broker had refused on this connection when the delivery subscription was created, or last received a message. A higher count later suggests that the broker has refused the delivery subscription. */
   #refusedSubscriptionsBefore = 0;
   #missedHeartbeats = 0;
   #reopenAttempts = 0;
@@ -194,6 +178,7 @@ export class WatchConnection {
   /** Bytes consumed since the last message to the fan-out. */
   #consumedBytes = 0;
   #consumedDeliveries = 0;
+  /** Extra headers, such as a trace context, that are sent only with the next request. */
   #nextRequestHeaders: Headers | undefined;
   #closed = false;
 
@@ -270,7 +255,7 @@ export class WatchConnection {
   ): WatcherNumber {
     if (headers !== undefined) this.#nextRequestHeaders = headers;
     const watcher = this.#subscriber.create(spec, startRevision, seenRevision);
-    // This watcher must be sent in the same message as the next watcher.
+    // With `mergeWithNext`, this watcher must be sent in the same message as the next watcher, so nothing is sent yet.
     if (spec.mergeWithNext === true) return watcher;
     if (this.#subscriber.stream === undefined) this.#open();
     else this.#sendCommandsSoon();
@@ -317,7 +302,7 @@ export class WatchConnection {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    this.#timer?.cancel();
+    this.#heartbeatOrReopenTimer?.cancel();
     this.#subscription.unsubscribe();
     this.#statusSubscription.unsubscribe();
     this.#closeStream();
@@ -338,11 +323,7 @@ export class WatchConnection {
     return this.dependencies.requests?.refusedSubscriptions ?? 0;
   }
 
-  /**
-   * Reopens the stream after a gap in its deliveries, or fails if the broker refused its subscription. The
-   * broker doesn't say which subscription it refused, so this one is assumed if the stream has received no
-   * delivery.
-   */
+  /** Handles a gap in the deliveries, normally by reopening the stream. The stream fails instead if the broker seems to have refused its subscription. The broker doesn't say which subscription it refuses. So a refusal is blamed on this stream's subscription if the stream has received no delivery. */
   #recoverFromGap(): void {
     if (this.#hasReceivedDelivery || this.#refusedSubscriptions === this.#refusedSubscriptionsBefore)
       return this.#reopen();
@@ -377,13 +358,13 @@ export class WatchConnection {
    * Calls `send` when the throttle allows it. At most one request of each kind is queued. The request is
    * built only when it is sent.
    */
-  #throttle(kind: keyof WatchThrottles, send: () => void): void {
-    const throttle = this.dependencies.pace?.[kind];
+  #throttle(requestKind: keyof WatchThrottles, send: () => void): void {
+    const throttle = this.dependencies.pace?.[requestKind];
     if (throttle === undefined) return send();
-    if (this.#isThrottled[kind]) return;
-    this.#isThrottled[kind] = true;
+    if (this.#isThrottled[requestKind]) return;
+    this.#isThrottled[requestKind] = true;
     throttle.whenFree(() => {
-      this.#isThrottled[kind] = false;
+      this.#isThrottled[requestKind] = false;
       send();
     });
   }
@@ -396,17 +377,16 @@ export class WatchConnection {
     if (this.#closed || this.#isLoggingIn) return;
     const { login } = this.dependencies;
     if (login?.isReady === false) return this.#logIn(login, login.session);
-    // Each stream starts with an empty window. Without this check, a consumer that never reads would take
-    // another window of memory after every lost connection.
+    // Don't open a stream while unconsumed events fill the flow control window. Each new stream gets a fresh window. So a consumer that never reads would otherwise buffer another window of events after every lost connection.
     this.#waitsForWindow = !this.#hasWindowSpace;
     if (this.#waitsForWindow) return;
     this.#isReopening = false;
     const { transport, requests = transport, newStreamId, pace, outage } = this.dependencies;
     const { deliverSubject, windowBytes, share, named } = this.options;
-    const stream = newStreamId();
-    const commands = this.#subscriber.begin(stream);
+    const streamId = newStreamId();
+    const commands = this.#subscriber.begin(streamId);
     const openRequest = encodeWatchOpen({
-      stream,
+      stream: streamId,
       deliver: deliverSubject,
       windowBytes,
       commands,
@@ -415,13 +395,13 @@ export class WatchConnection {
     });
     this.#missedHeartbeats = 0;
     this.#hasReceivedDelivery = false;
-    this.#timer?.cancel();
+    this.#heartbeatOrReopenTimer?.cancel();
     const session = this.#session;
     this.#nextRequestHeaders = { ...this.#nextRequestHeaders, ...named, ...TAKES_PARTS };
     const releaseSlot = pace?.open.take();
     requests.request(this.#takeOpenSubject(), openRequest, this.#requestOptions(session), (result) => {
       releaseSlot?.();
-      if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
+      if (this.#closed || this.#isReopening || streamId !== this.#subscriber.stream) return;
       const watchFailureReason = this.dependencies.requests?.whyWatchesFail;
       if (watchFailureReason !== undefined)
         return this.#fail(
@@ -433,8 +413,8 @@ export class WatchConnection {
         );
       if (this.#handleRejection(result, session)) return;
       this.#mayCountAgainstQuota ||= result.kind === "no-answer";
-      const source = parseSourceId(result);
-      if (source === undefined || !this.#subscriber.bind(source, stream)) {
+      const fanoutId = parseSourceId(result);
+      if (fanoutId === undefined || !this.#subscriber.bind(fanoutId, streamId)) {
         if (this.#subscriber.source === undefined) {
           outage?.failed(describeOpenFailure(result));
           return this.#reopen();
@@ -472,11 +452,10 @@ export class WatchConnection {
     const { login, refused } = this.dependencies;
     const failure = toAttemptResult(result);
     if (refused === undefined || failure.kind === "ok") return false;
-    // A watch that has worked before keeps retrying until the operator has corrected the JetStream stream
-    // that intercepts its requests.
+    // A JetStream stream that covers the cluster's subjects may answer in place of the fan-out. A watch that has worked before keeps retrying in that case, until the operator has corrected the JetStream stream.
     if (this.#hasEverWorked && findInterceptingStream(result) !== undefined) return false;
     const error = callError(failure.code, failure, "definite");
-    const isPermanent = result.kind === "answer" && !isTemporary(error) && this.#isLastAttempt(error);
+    const isPermanent = result.kind === "answer" && !isTemporary(error) && this.#shouldGiveUp(error);
     if (!(error instanceof AccessError) && !isPermanent) return false;
     if (login !== undefined && this.#tokenRenewalCount < (login.renewalsMax ?? 1) && needsLogin(error)) {
       this.#tokenRenewalCount += 1;
@@ -491,7 +470,7 @@ export class WatchConnection {
    * because another fan-out may have memory for the watchers. A rejection for the user's quota is different:
    * every fan-out enforces the same quota.
    */
-  #isLastAttempt(refusal: QuorateError): boolean {
+  #shouldGiveUp(refusal: QuorateError): boolean {
     const now = this.dependencies.clock.now();
     this.#firstRejectedAt ??= now;
     if (!this.#hasEverWorked && now - this.#firstRejectedAt >= NEW_STREAM_REJECTION_TIMEOUT_MS) return true;
@@ -505,7 +484,7 @@ export class WatchConnection {
   #logIn(login: RequestLogin, outdatedSession: LoginSession): void {
     this.#isLoggingIn = true;
     this.#isReopening = true; // nothing more may be sent on the previous stream
-    this.#timer?.cancel();
+    this.#heartbeatOrReopenTimer?.cancel();
     const afterLogin = (error?: QuorateError): void => {
       this.#isLoggingIn = false;
       this.#isReopening = false;
@@ -528,12 +507,12 @@ export class WatchConnection {
     if (this.#isReopening) return;
     this.#isReopening = true;
     this.#closeStream();
-    const delay = this.#reopenAttempts === 0 ? 0 : backOffMs(BACK_OFF, this.#reopenAttempts);
+    const delayMs = this.#reopenAttempts === 0 ? 0 : backOffMs(BACK_OFF, this.#reopenAttempts);
     this.#reopenAttempts += 1;
     if (this.#reopenAttempts === 1) this.dependencies.lost?.();
     if (this.#reopenAttempts === ATTEMPTS_UNTIL_INTERRUPTED) this.dependencies.interrupted?.();
-    this.#timer?.cancel();
-    this.#timer = this.dependencies.clock.setTimer(delay, () => this.#open());
+    this.#heartbeatOrReopenTimer?.cancel();
+    this.#heartbeatOrReopenTimer = this.dependencies.clock.setTimer(delayMs, () => this.#open());
   }
 
   /** Tells the fan-out that the stream has ended. */
@@ -564,25 +543,25 @@ export class WatchConnection {
     const { heartbeatMs, heartbeatGridMs: gridMs = 1 } = this.options;
     const now = Math.round(clock.now());
     const dueAt = Math.round((now + heartbeatMs) / gridMs) * gridMs;
-    this.#timer?.cancel();
-    this.#timer = clock.setTimer(dueAt - now, () => this.#sendHeartbeat());
+    this.#heartbeatOrReopenTimer?.cancel();
+    this.#heartbeatOrReopenTimer = clock.setTimer(dueAt - now, () => this.#sendHeartbeat());
   }
 
   #sendHeartbeat(): void {
     this.#throttle("heartbeat", () => this.#sendHeartbeatNow());
   }
 
-  /** Sends all unconfirmed commands and requests the stream's position. */
+  /** Sends a heartbeat with all commands that the fan-out hasn't confirmed. The response tells how far the fan-out has sent the stream, which reveals lost deliveries. */
   #sendHeartbeatNow(): void {
     const { stream, source } = this.#subscriber;
     if (this.#closed || this.#isReopening || source === undefined) return;
     const { controlSubject } = this.options;
     this.#scheduleHeartbeat();
-    const control = this.#buildControlMessage(false);
+    const controlMessage = this.#buildControlMessage(false);
     const { transport, pace } = this.dependencies;
     const session = this.#session;
     const releaseSlot = pace?.heartbeat.take();
-    requestPayload(transport, controlSubject(source), control, this.#requestOptions(session), (result) => {
+    requestPayload(transport, controlSubject(source), controlMessage, this.#requestOptions(session), (result) => {
       releaseSlot?.();
       if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
       if (this.#handleRejection(result, session)) return;
@@ -596,10 +575,7 @@ export class WatchConnection {
     });
   }
 
-  /**
-   * Reopens the stream if the fan-out is still unresponsive after pending data has arrived. On a slow link,
-   * responses queue behind a large event, and each new stream would resend that event.
-   */
+  /** Waits until the data in transit from the broker have arrived, and reopens the stream only if the fan-out still hasn't responded. On a slow link, heartbeat responses may be queued behind a large event. Reopening would not help then, because each new stream would send that event again. */
   #reopenIfUnresponsive(): void {
     const { drained } = this.dependencies;
     if (drained === undefined) return this.#reopen();
@@ -636,9 +612,9 @@ export class WatchConnection {
     const isCurrentStream = this.#subscriber.bind(message.source, message.delivery.stream);
     if (isCurrentStream && this.dependencies.accepts?.(message.origin, message.delivery.revision) === false)
       return;
-    const received = this.#subscriber.receive(message.source, message.delivery);
-    if (received.kind === "ignored") return;
-    if (received.kind === "broken") return this.#recoverFromGap();
+    const receiveResult = this.#subscriber.receive(message.source, message.delivery);
+    if (receiveResult.kind === "ignored") return;
+    if (receiveResult.kind === "broken") return this.#recoverFromGap();
     this.#missedHeartbeats = 0;
     this.#reopenAttempts = 0;
     this.#hasEverWorked = true;
@@ -647,7 +623,7 @@ export class WatchConnection {
     this.#skipsNearFanout = false;
     this.#tokenRenewalCount = 0;
     this.dependencies.login?.noteAccepted?.();
-    const { items, delivery } = received;
+    const { items, delivery } = receiveResult;
     if (message.delivery.items.length > 0) {
       const bytes = message.delivery.items.reduce((sum, item) => sum + itemSize(item), 0);
       this.#unconsumedDeliveries.push({ delivery, bytes });

@@ -31,21 +31,14 @@ export interface OrderOptions {
 
 const EVERY_KEY: readonly WrittenKeys[] = [{ key: everyKey().start, rangeEnd: everyKey().end! }];
 const NO_KEYS: readonly WrittenKeys[] = [];
-/**
- * The maximum number of pending range deletes that are tracked. The number is limited because each write is
- * compared with all of them. At the limit, the next range delete is treated as a write of every key, and
- * replaces the tracked deletes.
- */
+/** The maximum number of pending range deletes that are tracked, because each new write must be compared with all of them. At the limit, the next range delete is treated as a write of every key. It waits for all pending writes, so from then on only that delete needs to be tracked. */
 const RANGE_WRITES_MAX = 64;
-/** The list of writes is pruned when it holds this many more finished writes than pending writes. */
+/** `WriteOrder` removes finished writes from its list once they outnumber the pending writes by about this many. */
 const FINISHED_WRITES_MAX = 1024;
 
 /** A pending write, linked to the earlier and later writes of the same keys. */
 export class OrderedWrite {
-  /**
-   * Whether later writes of the same keys may be sent in the same message as this write. False if this write
-   * may have to be sent again after an ordinary response: later writes must then wait until it has finished.
-   */
+  /** Whether later writes of the same keys may be sent in the same message as this write. False if the response may make the client send this write again. Later writes must then wait until this write has finished. */
   mayShareMessage = true;
   /**
    * True if a later write of the same keys has or may have taken effect. This write must then not be sent
@@ -56,6 +49,7 @@ export class OrderedWrite {
   #message: object | undefined;
   /** The unfinished writes that directly precede this one. */
   #earlierWrites: Set<OrderedWrite> | undefined;
+  /** The writes of the same keys that directly follow this one. */
   #laterWrites: OrderedWrite[] | undefined;
   /** True while the write is queued for the batch of this event loop turn. */
   #isQueued = false;
@@ -65,6 +59,7 @@ export class OrderedWrite {
    */
   #blockerCount = 0;
   #hasEnded = false;
+  /** The function that sends this write, kept until no earlier write blocks it. */
   #pendingSend: (() => void) | undefined;
 
   /**
@@ -180,14 +175,12 @@ export class OrderedWrite {
 
 /** The pending writes of one client. */
 export class WriteOrder {
-  /**
-   * The last pending write of each key, by the key's hash: strings as map keys would slow a put by 5 %. A
-   * hash collision only causes a needless wait.
-   */
+  /** The last pending write of each key. The map uses the key's hash, because converting keys to strings would slow a put by 5 %. A hash collision only causes a needless wait. */
   readonly #lastWriteByKeyHash = new Map<number, OrderedWrite>();
   readonly #rangeWrites = new Set<OrderedWrite>();
   /** All writes that later writes may have to wait for. Finished writes are pruned from time to time. */
   #writes: OrderedWrite[] = [];
+  /** The length of `#writes` above which finished writes are removed from it. */
   #pruneThreshold = FINISHED_WRITES_MAX;
 
   get isEmpty(): boolean {
@@ -225,7 +218,7 @@ export class WriteOrder {
   #track(write: OrderedWrite, hasRange: boolean): void {
     if (hasRange) this.#rangeWrites.add(write);
     if (this.#writes.push(write) <= this.#pruneThreshold) return;
-    this.#writes = this.#writes.filter(({ keys: written }) => written.length > 0);
+    this.#writes = this.#writes.filter(({ keys: writtenKeys }) => writtenKeys.length > 0);
     this.#pruneThreshold = 2 * this.#writes.length + FINISHED_WRITES_MAX;
   }
 

@@ -13,7 +13,8 @@ export interface SequenceHeader {
  */
 export class WriteSequencer {
   readonly #clientId = randomInt(2 ** 47, 2 ** 48);
-  #sequence = 0;
+  #lastSequence = 0;
+  /** The highest sequence number of a message that ended with an unknown outcome. */
   #highestAbandonedSequence = 0;
   #epoch = NO_EPOCH;
 
@@ -23,7 +24,7 @@ export class WriteSequencer {
    * @param repeatsKeys Whether the message has several writes of one key.
    */
   nextHeader(repeatsKeys: boolean): SequenceHeader {
-    const sequence = (this.#sequence += 1);
+    const sequence = (this.#lastSequence += 1);
     const text = formatWriteSequence({
       client: this.#clientId,
       sequence,

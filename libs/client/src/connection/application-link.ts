@@ -25,13 +25,12 @@ export interface ApplicationLinkOptions {
   readonly onError: (text: string) => void;
 }
 
-const NO_RESPONDERS = 503;
+const NO_RESPONDERS_STATUS = 503;
 
 /**
- * The broker link of a client that uses the application's NATS connection. Closing the link ends only the
- * link's own subscriptions. The link uses only the connection's public methods, so any version of the NATS
- * client works. But those methods report a lost connection late. A request made before that report may be
- * sent after the reconnect, and ends with an unknown outcome.
+ * The broker link of a client that uses the application's NATS connection. Closing the link ends only the link's own subscriptions.
+ *
+ * The link calls only the connection's public methods, so it works with any version of the NATS client. The drawback is that it learns of a lost connection late. A request that is made in the meantime may be sent after the reconnect, and ends with an unknown outcome.
  */
 export class ApplicationLink implements BrokerLink {
   readonly inbox: string;
@@ -144,10 +143,7 @@ export class ApplicationLink implements BrokerLink {
   }
 }
 
-/**
- * Reads the private `protocol.connected`, which both NATS packages have, because the public API has no such
- * property. If it is missing, status events report a disconnect a little later.
- */
+/** Returns whether the connection is up. The public API doesn't tell, so this reads the private field `protocol.connected`, which both `nats` and `@nats-io/transport-node` have. If the field is missing, the link learns of a disconnect a little later, from a status event. */
 function isConnected(connection: NatsConnectionLike): boolean {
   const { protocol } = connection as { readonly protocol?: { readonly connected?: boolean } };
   return !connection.isClosed() && protocol?.connected !== false;
@@ -196,6 +192,6 @@ function toLinkMessage({ subject, data, reply, headers }: NatsMessageLike): Link
       headers === undefined
         ? undefined
         : Object.fromEntries([...headers].map(([name, values]) => [name, values[0] ?? ""])),
-    noResponders: headers?.code === NO_RESPONDERS,
+    noResponders: headers?.code === NO_RESPONDERS_STATUS,
   };
 }

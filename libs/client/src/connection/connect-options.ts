@@ -23,10 +23,7 @@ const FILE_PATH_OPTION = option<string>(
 );
 
 export const CLIENT_OPTIONS = {
-  /**
-   * The name of the service, the same in all its instances. The web UI, `quorate top`, metrics, the audit log
-   * and the broker show it. Default: the name of a given `connection`.
-   */
+  /** The name of your application, which should be the same in all its instances. The web UI, `quorate top`, metrics, the audit log and the broker show it. Default: the name of the NATS connection in the option `connection`, if you give one. */
   name: STRING,
   /** The default timeout of a call in milliseconds. Default: 5000. */
   timeoutMs: POSITIVE_MILLISECONDS,
@@ -34,10 +31,7 @@ export const CLIENT_OPTIONS = {
    * The maximum number of pending calls. Further calls are rejected with RESOURCE_EXHAUSTED. Default: 65,536.
    */
   pendingCallsMax: LIMIT,
-  /**
-   * Returns the W3C trace context of the code that makes a call. The cluster follows its sampling decision.
-   * Default: the client uses the application's OpenTelemetry, and makes spans with it.
-   */
+  /** A function that returns the W3C trace context of the code that makes a call. The cluster traces the call only if this context is sampled. Default: the client uses the application's OpenTelemetry, and makes spans with it. */
   traceparent: callback<() => string | undefined>(),
   /**
    * Whether the client's tracing spans record the first key of each call, and the job ids that the
@@ -79,6 +73,7 @@ export const TLS_OPTIONS = {
   trustedCaFile: FILE_PATH_OPTION,
   /** The client's certificate, for brokers that require one. */
   certFile: FILE_PATH_OPTION,
+  /** The private key of the client's certificate. */
   keyFile: FILE_PATH_OPTION,
 };
 /** PEM files for brokers with TLS. */
@@ -97,9 +92,9 @@ export const BROKER_OPTIONS = {
    * read for each login.
    */
   credentialsFile: FILE_PATH_OPTION,
-  /** The TLS settings. Any value requires TLS, even `{}`. */
+  /** The TLS settings. If this option is given, even as `{}`, the client connects only with TLS. */
   tls: option<TlsOptions>("an object, such as { trustedCaFile }", isRecord),
-  /** Called when the broker refuses a subject. Must not throw. */
+  /** Called when the broker denies this client permission to use a subject. Must not throw. */
   onDenied: callback<(subject: string) => void>(),
 };
 /** How to reach and log in to the brokers. */
@@ -113,12 +108,9 @@ export const SHARED_CONNECTION_OPTIONS = {
       isConnection,
     ),
   ),
-  /**
-   * The prefix of the subjects on which the connection may receive. Default: that of the connection, or
-   * `_INBOX`.
-   */
+  /** The prefix of the subjects on which the broker lets the connection receive responses. Default: the connection's own `inboxPrefix`, or `_INBOX`. */
   inboxPrefix: STRING,
-  /** Called when the broker refuses a subject. Must not throw. */
+  /** Called when the broker denies this client permission to use a subject. Must not throw. */
   onDenied: callback<(subject: string) => void>(),
 };
 /** How to use a connection that the application has already. */

@@ -7,6 +7,7 @@ export interface DiscoveryOptions {
   readonly inboxPrefix: string;
   /** The names of the services to ask. */
   readonly services: readonly string[];
+  /** How long to collect responses, in milliseconds. */
   readonly listenMs: number;
   /** Stops listening as soon as this cluster has answered. */
   readonly expected?: string | undefined;
@@ -43,10 +44,7 @@ export async function discoverClusterNames(
   return [...clusters].sort();
 }
 
-/**
- * Extracts cluster names from the subjects in a service's INFO, such as `quorate.NAME.kv.put`. Any client may
- * respond, so the text may not be an INFO.
- */
+/** Extracts cluster names from a response to `$SRV.INFO`, which lists subjects such as `quorate.NAME.kv.put`. The text is searched, not parsed, because any client of the broker may respond with anything. */
 function parseClusterNames(info: string): string[] {
   return Array.from(info.matchAll(/"subject":"quorate\.([\w-]{1,64})\./g), ([, name]) => name!);
 }

@@ -25,12 +25,9 @@ export class UnknownClusterError extends QuorateError {
  * is assumed to exist.
  */
 const PROBE_TIMEOUT_MS = 1000;
-/** How long one round of service discovery collects responses. The number of responders is unknown. */
+/** How long one round of service discovery collects responses. The round can't end sooner, because the number of responders is unknown. */
 const DISCOVERY_LISTEN_MS = 250;
-/**
- * How many discovery rounds to try while nothing responds. Without a cluster name the client can't continue,
- * so it waits longer for a busy gateway.
- */
+/** How many discovery rounds to try while nothing responds: `named` if a cluster name is configured, `nameless` if not. Without a name the client can't continue, so it waits longer for a busy gateway. */
 const DISCOVERY_ROUNDS = { named: 2, nameless: 12 };
 /**
  * The services whose responses reveal a cluster. Fan-outs are included, because a fan-out may be up before
@@ -80,6 +77,7 @@ class ClusterSearch {
   #hasGateway = false;
 
   constructor(
+    /** The open connection to the broker. */
     private readonly connected: OpenConnection,
     private readonly clock: Clock,
   ) {
@@ -158,11 +156,7 @@ class ClusterSearch {
     return hasAnyGateway === true && hasOwnGateway === false;
   }
 
-  /**
-   * Discovers clusters when no name is configured. A logged-in client guesses its inbox from the broker's
-   * server info. The guess is wrong if the broker only looks like one that a member runs, so the default
-   * inbox is tried too.
-   */
+  /** Discovers clusters when no cluster name is configured. A logged-in client has guessed its inbox prefix, assuming that a member runs the broker. That guess may be wrong, so the default inbox is tried too. */
   async #discoverWithoutName(): Promise<string[]> {
     const defaultInbox = this.connected.inboxPrefixForCluster(undefined);
     if (defaultInbox !== this.connected.inboxPrefix) {
@@ -174,17 +168,16 @@ class ClusterSearch {
     return await this.#discover(DISCOVERY_ROUNDS.nameless);
   }
 
-  async #discover(rounds: number, expectedCluster?: string, otherInbox?: string): Promise<string[]> {
+  async #discover(rounds: number, expectedCluster?: string, inboxPrefixOverride?: string): Promise<string[]> {
     const { transport, brokerCluster, inboxPrefixForCluster } = this.connected;
-    const mayRespond = await Promise.all(
+    const mayRespondByService = await Promise.all(
       DISCOVERY_SERVICES.map((service) => this.#mayHaveSubscriber(infoSubject(service))),
     );
-    const services = DISCOVERY_SERVICES.filter((_, index) => mayRespond[index]);
+    const services = DISCOVERY_SERVICES.filter((_, index) => mayRespondByService[index]);
     this.#hasGateway = services.includes(SERVICE_NAME.gateway);
-    let inboxPrefix = otherInbox ?? this.connected.inboxPrefix;
-    if (otherInbox === undefined && this.isInboxDenied) {
-      // A broker that a member runs is named after the cluster, and lets a user receive only at an inbox with
-      // that name.
+    let inboxPrefix = inboxPrefixOverride ?? this.connected.inboxPrefix;
+    if (inboxPrefixOverride === undefined && this.isInboxDenied) {
+      // The inbox was denied, so guess another. If a member runs this broker, its NATS cluster has the name of the Quorate cluster. Such a broker lets a user receive only at an inbox that contains this name.
       const guessedInboxPrefix = inboxPrefixForCluster(brokerCluster());
       if (guessedInboxPrefix === inboxPrefix) return [];
       inboxPrefix = guessedInboxPrefix;
@@ -205,13 +198,12 @@ class ClusterSearch {
    */
   async #mayHaveSubscriber(subject: string): Promise<boolean> {
     const { transport } = this.connected;
-    const result = Promise.withResolvers<string>();
+    const probeResultKind = Promise.withResolvers<string>();
     const options = { timeoutMs: PROBE_TIMEOUT_MS, headers: IGNORED_HEADERS };
-    transport.request(subject, EMPTY_BYTES, options, ({ kind }) => result.resolve(kind));
-    // The broker's denial arrives before the first flush ends, but the connection reports the denial some
-    // event loop turns later. So flush twice.
+    transport.request(subject, EMPTY_BYTES, options, ({ kind }) => probeResultKind.resolve(kind));
+    // The broker sends its denial before it confirms the first flush. But the NATS client reports the denial only some event loop turns later, so a second flush waits for that.
     const flushed = transport.flush().then(() => transport.flush());
-    const kind = await Promise.race([result.promise, flushed.catch(() => undefined)]);
-    return kind !== "no-responders" && !this.#deniedSubjects.has(subject);
+    const resultKind = await Promise.race([probeResultKind.promise, flushed.catch(() => undefined)]);
+    return resultKind !== "no-responders" && !this.#deniedSubjects.has(subject);
   }
 }

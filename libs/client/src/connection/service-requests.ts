@@ -20,25 +20,23 @@ const BUFFER_TIMEOUT_MS = 1000;
 /**
  * Routes a client's requests to a responsive gateway or fan-out, and explains the failure if there is none.
  *
- * Between NATS accounts and over a leaf node, each direction has its own permissions, and no broker reports a
- * message that it drops. So a write could take effect although its caller never gets the response. To prevent
- * that, a request waits until a probe has received a response. The client doesn't try other inboxes, because
- * other users may subscribe to those. Nor does `connect` fail, because a gateway that hangs for a while looks
- * the same.
+ * Requests may get through while responses are lost. Between NATS accounts and over a leaf node, each direction has its own permissions, and brokers drop messages silently. A write would then take effect, but its caller would never know. To prevent that, requests wait until a probe has received a response.
+ *
+ * If no response comes, the client doesn't try other inboxes, because other users may subscribe to those. `connect` doesn't fail either, because the cause may be a gateway that only hangs for a while.
  */
 export class ServiceRequests implements Requests {
+  /** Probes gateways and fan-outs, and sends each request to one that responds. */
   readonly #instances: InstanceChoice;
   readonly #requests: Pick<Transport, "request">;
   /** The inbox prefix at which a response has arrived. The next login may use another one. */
   #verifiedInbox: string | undefined;
+  /** True once a request has timed out while it waited for a probe to succeed. */
   #hasBufferTimedOut = false;
-  /**
-   * True if the response to the last probe shows that this NATS account imports the cluster as a service, and
-   * not as streams.
-   */
+  /** True if this NATS account imports the cluster's subjects with a NATS service import, and not with stream imports. A service import loses watch events. The response to the last probe tells which import is used. */
   #isImportedAsService = false;
 
   constructor(
+    /** The open connection to the broker. */
     private readonly connected: Pick<OpenConnection, "transport" | "inboxPrefix" | "denials">,
     private readonly subjects: PublicSubjects,
     clock: Clock,

@@ -37,7 +37,7 @@ export interface DeletedKey {
 export interface DeletedKeys {
   /** The most recently deleted keys first. Keys of the same deletion are in key order. */
   readonly keys: readonly DeletedKey[];
-  /** The revision of the last deletion in the range, even if its keys exist again, or 0. */
+  /** The revision of the last deletion in the range, or 0 if there was none. A deletion counts even if its keys have been created again. */
   readonly lastRevision: number;
   /** The revision up to which history was compacted, or 0. Keys that were deleted before are unknown. */
   readonly compactRevision: number;
@@ -57,11 +57,8 @@ export async function readDeletedKeys(
 ): Promise<DeletedKeys> {
   /** The deleted keys, ordered by their last deletion. */
   const deletions = new Map<string, DeletedKey>();
-  /**
-   * Yields the keys of `deletions`, oldest first. One iterator serves all evictions, because a new iterator
-   * would have to skip the slots of all removed keys again.
-   */
-  let oldestKeys: Iterator<string, undefined> | undefined;
+  /** Iterates over the keys of `deletions`, oldest first, to evict those beyond `limit`. The iterator is reused for speed: each new iterator of a `Map` would have to skip the slots of all removed keys again. */
+  let evictionIterator: Iterator<string, undefined> | undefined;
   let lastRevision = 0;
   let compactRevision = 0;
   let hasMore = false;
@@ -82,8 +79,8 @@ export async function readDeletedKeys(
         deletions.set(binaryKey, withJson({ key, revision, previous }));
         lastRevision = revision;
         if (deletions.size <= limit) return;
-        oldestKeys ??= deletions.keys();
-        deletions.delete(oldestKeys.next().value!);
+        evictionIterator ??= deletions.keys();
+        deletions.delete(evictionIterator.next().value!);
         hasMore = true;
       },
       compacted: (revision) => {
@@ -113,10 +110,10 @@ export async function readDeletedKeys(
  */
 async function filterStillDeleted(
   keys: readonly DeletedKey[],
-  range: HistorySource["range"],
+  readRange: HistorySource["range"],
 ): Promise<readonly DeletedKey[]> {
   const countKeys = async (keyRange: KeyRange): Promise<number> =>
-    (await range(keyRange, { countOnly: true })).count;
+    (await readRange(keyRange, { countOnly: true })).count;
   // After a range delete, one request can show that all its keys are still absent.
   if (keys.length > 1 && (await countKeys(between(keys[0]!.key, successorOf(keys.at(-1)!.key)))) === 0)
     return keys;

@@ -9,11 +9,11 @@ export interface EventSpan {
 }
 
 /**
- * Yields the past events of a range in order, with their previous values. Only one flow control window of the
- * underlying watch is in memory. The remaining events stay in the store for as long as the caller takes. So
- * there is no time limit, and only `signal` ends the read early.
+ * Yields the past events of a key range in order, with their previous values.
  *
- * @throws {WatchCompactedError} After the events before the compaction.
+ * The events come from a watch with flow control, so few are in memory at a time. The rest stay in the store until the caller asks for them. The caller may take as long as it likes: there is no timeout, and only `signal` ends the read early.
+ *
+ * @throws {WatchCompactedError} The next events were compacted. All events before them have been yielded.
  */
 export async function* eventBatches(
   range: KeyRange,
@@ -24,8 +24,7 @@ export async function* eventBatches(
   let events: WatchEvent[] = [];
   let pendingAcks: (() => void)[] = [];
   let wakeGenerator = (): void => undefined;
-  // The events of the compacted revision itself can be watched, but lack their previous values. So the watch
-  // begins one revision early.
+  // The watch begins one revision before the first event to yield, so that it fails if that event's revision is the compacted revision. Events of the compacted revision can still be watched, but they lack their previous values.
   const revisions = { first: after, last: until };
   await using reader = read(
     { range, revisions, previous: true, signal, timeoutMs: Number.MAX_SAFE_INTEGER },
@@ -34,8 +33,8 @@ export async function* eventBatches(
         if (event.revision > after) events.push(event);
       },
       compacted: (revision) => Promise.reject(new WatchCompactedError(revision)),
-      delivered: (consumed) => {
-        pendingAcks.push(consumed);
+      delivered: (acknowledge) => {
+        pendingAcks.push(acknowledge);
         wakeGenerator();
       },
     },
@@ -52,7 +51,7 @@ export async function* eventBatches(
     events = [];
     pendingAcks = [];
     if (batch.length > 0) yield batch;
-    if (!reader.isEnded) for (const consumed of acks) consumed();
+    if (!reader.isEnded) for (const acknowledge of acks) acknowledge();
   }
   await reader.revision;
 }

@@ -19,6 +19,7 @@ export interface PastEventsOptions extends Pick<WatchOptions, "previous" | "with
 }
 
 export interface PastEventsDependencies extends WatchPorts {
+  /** Sends a range request. */
   readonly range: (range: KeyRange, options: RangeOptions & CallOptions) => Promise<RangeResult>;
   /** Called once when the read has ended. */
   readonly ended: (reader: AsyncDisposable) => void;
@@ -28,10 +29,9 @@ export interface PastEventsReceiver {
   /** Called for each event, in revision order. */
   readonly event: (event: WatchEvent) => void;
   /**
-   * Called when the history up to this revision was compacted. The events restart after it. May be called
-   * several times.
+   * Called if the history up to `revision` has been compacted. The read then continues with the events after that revision. May be called several times.
    *
-   * @param signal Ends requests when the read ends.
+   * @param signal Aborted when the read ends. Pass it to any request that this callback makes.
    */
   readonly compacted: (revision: number, signal: AbortSignal) => Promise<void>;
   /**
@@ -44,10 +44,7 @@ export interface PastEventsReceiver {
 /** The revision of the first change in a store. */
 const FIRST_REVISION = 2;
 const DEFAULT_TIMEOUT_MS = 30_000;
-/**
- * The interval of progress requests. A progress notification proves that no more events of the range will
- * come.
- */
+/** The interval at which the reader requests a progress notification. The notification tells the reader that it has received all events up to some revision, so that it knows when it is done. */
 const PROGRESS_INTERVAL_MS = 100;
 
 /**
@@ -66,7 +63,7 @@ export class PastEventsReader implements AsyncDisposable {
   readonly #timeout: Timer;
   #progressTimer: Timer | undefined;
   #watcher: WatcherNumber | undefined;
-  #lastRevision = 0;
+  #lastRevisionToRead = 0;
 
   constructor(
     private readonly options: PastEventsOptions,
@@ -112,7 +109,7 @@ export class PastEventsReader implements AsyncDisposable {
     try {
       const { signal } = this.#endController;
       const { range, revisions } = this.options;
-      this.#lastRevision =
+      this.#lastRevisionToRead =
         revisions?.last ?? (await this.dependencies.range(range, { countOnly: true, signal })).revision;
       this.#watch(revisions?.first ?? FIRST_REVISION);
       this.#requestProgress();
@@ -123,7 +120,7 @@ export class PastEventsReader implements AsyncDisposable {
 
   #watch(startRevision: number): void {
     if (this.isEnded) return;
-    if (startRevision > this.#lastRevision) return this.#finish();
+    if (startRevision > this.#lastRevisionToRead) return this.#finish();
     const { range, previous = false, without } = this.options;
     const { start: key, end: rangeEnd } = this.dependencies.keys.range(range);
     const filters = { noPut: without === "puts", noDelete: without === "deletes" };
@@ -138,12 +135,12 @@ export class PastEventsReader implements AsyncDisposable {
     if (item.kind === "events") {
       for (const bytes of item.events) {
         const event = decodeWatchEvent(bytes, this.dependencies.keys);
-        if (event.revision <= this.#lastRevision) this.receiver.event(event);
+        if (event.revision <= this.#lastRevisionToRead) this.receiver.event(event);
       }
-      if (item.next > this.#lastRevision) this.#finish();
+      if (item.next > this.#lastRevisionToRead) this.#finish();
     } else if (item.kind === "progress") {
       const isForThisWatcher = this.#watcher !== undefined && item.watchers.includes(this.#watcher);
-      if (isForThisWatcher && item.revision >= this.#lastRevision) this.#finish();
+      if (isForThisWatcher && item.revision >= this.#lastRevisionToRead) this.#finish();
     } else if (item.kind === "compacted") {
       this.#watcher = undefined;
       void this.#restartAfterCompaction(item.compactRevision);
@@ -151,7 +148,7 @@ export class PastEventsReader implements AsyncDisposable {
   }
 
   async #restartAfterCompaction(compactRevision: number): Promise<void> {
-    this.#lastRevision = Math.max(this.#lastRevision, compactRevision);
+    this.#lastRevisionToRead = Math.max(this.#lastRevisionToRead, compactRevision);
     try {
       await this.receiver.compacted(compactRevision, this.#endController.signal);
     } catch (error) {
@@ -176,7 +173,7 @@ export class PastEventsReader implements AsyncDisposable {
   }
 
   #finish(): void {
-    this.#completion.resolve(this.#lastRevision);
+    this.#completion.resolve(this.#lastRevisionToRead);
     this.#end();
   }
 

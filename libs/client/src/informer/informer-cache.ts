@@ -7,12 +7,10 @@ import type { Change } from "./informer-event";
 /** Decodes the value of a key. If it throws, only that key becomes invalid. */
 export type Decode<T> = (keyValue: KeyValue) => T;
 
-/**
- * The decoded keys of a range at one revision. It is indexed by binary strings, which take less memory than
- * byte arrays.
- */
+/** The informer's cache: the keys of a range with their decoded values, at one revision. The map's keys are binary strings (one character per byte), which take less memory than byte arrays. */
 export class InformerCache<T> {
   #entries = new Map<string, AnyEntry<T>>();
+  /** True if an equal `modRevision` proves that a key is unchanged. False after the store was restored from a backup. */
   #canCompareRevisions = true;
 
   constructor(private readonly decode: Decode<T>) {}
@@ -60,12 +58,12 @@ export class InformerCache<T> {
    */
   replace(listedEntries: ReadonlyMap<string, AnyEntry<T>>, revision: number): Change<T>[] {
     const changes: Change<T>[] = [];
-    for (const [id, before] of this.#entries) {
-      if (listedEntries.has(id)) continue;
-      changes.push({ key: binaryStringToBytes(id), before, after: undefined, revision });
+    for (const [binaryKey, before] of this.#entries) {
+      if (listedEntries.has(binaryKey)) continue;
+      changes.push({ key: binaryStringToBytes(binaryKey), before, after: undefined, revision });
     }
-    for (const [id, after] of listedEntries) {
-      const before = this.#entries.get(id);
+    for (const [binaryKey, after] of listedEntries) {
+      const before = this.#entries.get(binaryKey);
       if (
         before?.modRevision === after.modRevision &&
         (this.#canCompareRevisions || isDeepStrictEqual(before, after))

@@ -2,7 +2,7 @@ import { toJsonValue } from "../json";
 import { KEY_TEXT_GETTER, inspectWithGetters, type KeyValue } from "../values/key-value";
 
 /** The fields of a key-value except its value. */
-class EntryHead {
+class EntryMetadata {
   readonly key: Uint8Array;
   readonly createRevision: number;
   readonly modRevision: number;
@@ -26,10 +26,10 @@ class EntryHead {
   }
 }
 
-inspectWithGetters(EntryHead.prototype);
+inspectWithGetters(EntryMetadata.prototype);
 
 /** A key with its decoded value. */
-export class InformerEntry<T> extends EntryHead {
+export class InformerEntry<T> extends EntryMetadata {
   readonly isValid = true;
 
   /** @param value The decoded value. */
@@ -42,7 +42,7 @@ export class InformerEntry<T> extends EntryHead {
 }
 
 /** A key whose value couldn't be decoded. */
-export class InvalidEntry extends EntryHead {
+export class InvalidEntry extends EntryMetadata {
   readonly isValid = false;
 
   /** @param error The decoder's error. */

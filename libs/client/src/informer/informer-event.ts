@@ -3,15 +3,11 @@ import type { Traced } from "../calls/traces";
 import type { AnyEntry, InformerEntry, InvalidEntry } from "./informer-entry";
 import { withJson } from "../json";
 
-interface EventHead extends Traced {
+interface CommonEventFields extends Traced {
   readonly key: Uint8Array;
   /** The key read as UTF-8. */
   readonly keyText: string;
-  /**
-   * The revision of the change. If a deletion was found only by reading the range again, its exact revision
-   * is unknown, and this is the latest possible one. The events of one key have increasing revisions. Events
-   * of different keys may be out of revision order.
-   */
+  /** The revision of the change. The informer may notice a deletion only when it reads the whole range again. The exact revision is then unknown, and this field holds the latest possible one. The events of one key have increasing revisions. Events of different keys may be out of revision order. */
   readonly revision: number;
 }
 
@@ -20,11 +16,11 @@ interface EventHead extends Traced {
  * old value, but the key still exists. When the key becomes valid again, it is `added`.
  */
 export type InformerEvent<T> =
-  | (EventHead & { readonly type: "added"; readonly new: InformerEntry<T> })
-  | (EventHead & { readonly type: "updated"; readonly old: InformerEntry<T>; readonly new: InformerEntry<T> })
+  | (CommonEventFields & { readonly type: "added"; readonly new: InformerEntry<T> })
+  | (CommonEventFields & { readonly type: "updated"; readonly old: InformerEntry<T>; readonly new: InformerEntry<T> })
   /** `old` is `undefined` if the key was invalid. */
-  | (EventHead & { readonly type: "deleted"; readonly old: InformerEntry<T> | undefined })
-  | (EventHead & {
+  | (CommonEventFields & { readonly type: "deleted"; readonly old: InformerEntry<T> | undefined })
+  | (CommonEventFields & {
       readonly type: "invalid";
       readonly old: InformerEntry<T> | undefined;
       readonly new: InvalidEntry;
@@ -65,7 +61,7 @@ function diffToEvents<T>({ key, before, after, revision, traceparent }: Change<T
 function putEvent<T>(
   old: InformerEntry<T> | undefined,
   after: AnyEntry<T>,
-  commonFields: EventHead,
+  commonFields: CommonEventFields,
 ): InformerEvent<T> {
   if (!after.isValid) return { ...commonFields, type: "invalid", old, new: after };
   if (old === undefined) return { ...commonFields, type: "added", new: after };

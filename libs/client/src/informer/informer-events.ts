@@ -21,9 +21,10 @@ export interface InformerEventsOptions {
 export class InformerEvents<T>
   implements AsyncIterable<InformerEvent<T>>, AsyncIterator<InformerEvent<T>, undefined>, AsyncDisposable
 {
-  readonly #changes = new Deque<Change<T>>();
+  readonly #bufferedChanges = new Deque<Change<T>>();
+  /** The changes that arrived after the buffer was full, merged into one for each key. */
   readonly #coalescedChanges = new Map<string, Change<T>>();
-  /** The events that the listener hasn't read yet, from the change that was last taken from the buffer. */
+  /** One change may turn into two events. This holds the unread events of the change that was last taken from the buffer. */
   readonly #events = new Deque<InformerEvent<T>>();
   readonly #reader = new EventReader<InformerEvent<T>>(() => this.#nextEvent());
 
@@ -56,7 +57,7 @@ export class InformerEvents<T>
 
   /** Ends the events. `for await` calls it when the loop exits. */
   return(): Promise<IteratorResult<InformerEvent<T>, undefined>> {
-    this.#changes.drain();
+    this.#bufferedChanges.drain();
     this.#coalescedChanges.clear();
     this.#events.drain();
     this.finish(undefined);
@@ -70,9 +71,9 @@ export class InformerEvents<T>
   /** Buffers a change for this listener. Only the informer may call this method. */
   push(change: Change<T>): void {
     if (this.#reader.isEnded) return;
-    const isBehind = this.#coalescedChanges.size > 0 || this.#changes.size >= this.options.pendingMax;
+    const isBehind = this.#coalescedChanges.size > 0 || this.#bufferedChanges.size >= this.options.pendingMax;
     if (isBehind) this.#coalesce(change);
-    else this.#changes.push(change);
+    else this.#bufferedChanges.push(change);
     this.#reader.wake();
   }
 
@@ -96,7 +97,7 @@ export class InformerEvents<T>
 
   #nextEvent(): InformerEvent<T> | undefined {
     while (this.#events.size === 0) {
-      const change = this.#changes.shift() ?? this.#shiftCoalesced();
+      const change = this.#bufferedChanges.shift() ?? this.#shiftCoalesced();
       if (change === undefined) return undefined;
       for (const event of toInformerEvents(change)) this.#events.push(event);
     }
@@ -104,8 +105,8 @@ export class InformerEvents<T>
   }
 
   #shiftCoalesced(): Change<T> | undefined {
-    for (const [id, change] of this.#coalescedChanges) {
-      this.#coalescedChanges.delete(id);
+    for (const [binaryKey, change] of this.#coalescedChanges) {
+      this.#coalescedChanges.delete(binaryKey);
       return change;
     }
     return undefined;

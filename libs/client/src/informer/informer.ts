@@ -130,17 +130,17 @@ export class Informer<T> implements AsyncDisposable {
   #failure: Error | undefined;
 
   constructor(
-    watched: Bytes | KeyRange,
+    watchedKeyOrRange: Bytes | KeyRange,
     private readonly options: InformerOptions<T>,
     private readonly dependencies: InformerDependencies,
   ) {
     this.synced = this.#synced.promise;
-    this.synced.catch(() => undefined); // no unhandled rejection if the caller doesn't use `synced`
+    this.synced.catch(() => undefined); // Avoids an unhandled rejection if the caller never awaits `synced`.
     this.#cache = new InformerCache(options?.decode);
     try {
       dependencies.mustBeOpen();
       INFORMER_CALL.check(options);
-      this.#watchedRange = toKeyRange(watched);
+      this.#watchedRange = toKeyRange(watchedKeyOrRange);
       this.#connection = this.#connect();
     } catch (error) {
       // The constructor doesn't throw. Like every other failure, this error is thrown where the caller awaits
@@ -227,9 +227,9 @@ export class Informer<T> implements AsyncDisposable {
     if (revision <= this.#revision) return;
     if (this.isEnded) throw closedError();
     return withDeadline(options, this.dependencies, (signal) => {
-      const waiting = this.#revisionWaiters.wait(revision, signal);
+      const revisionReached = this.#revisionWaiters.wait(revision, signal);
       if (this.#progressTimer === undefined) this.#requestProgress();
-      return waiting;
+      return revisionReached;
     });
   }
 
@@ -281,7 +281,7 @@ export class Informer<T> implements AsyncDisposable {
     const { clock } = this.dependencies;
     const { signal } = this.#closeController;
     try {
-      await listWithRetries((keys) => this.#listOnce(keys, restoreCountAtStart), { pageKeys, clock, signal });
+      await listWithRetries((currentPageKeys) => this.#listOnce(currentPageKeys, restoreCountAtStart), { pageKeys, clock, signal });
     } catch (error) {
       this.#finish(error as Error);
     }
@@ -315,7 +315,7 @@ export class Informer<T> implements AsyncDisposable {
     this.#connection.consumed(delivery);
   }
 
-  /** Applies a revision synchronously, so that no caller sees a part of it. */
+  /** Handles one item of the watch stream. The events of a revision are collected, and then applied to the cache in one synchronous step, so that no caller sees half a transaction. */
   #handleItem(item: WatchItem, traces: RevisionTraces | undefined): void {
     switch (item.kind) {
       case "created":

@@ -11,13 +11,10 @@ export interface ListRetryOptions {
   readonly signal: AbortSignal;
 }
 
-/**
- * The minimum page size. The page size is reduced because a page of large values may take longer than the
- * timeout, or exceed the size of one message.
- */
+/** The page size is halved after each timeout, but not below this number of keys. Smaller pages help because a page of large values may take longer than the timeout, or exceed the size of one message. */
 const PAGE_KEYS_MIN = 16;
 
-/** The error codes that a retry would get again. */
+/** The error codes after which the read is not retried, because a retry would fail in the same way. */
 const NON_RETRYABLE_CODES: ReadonlySet<QuorateErrorCode> = new Set<QuorateErrorCode>([
   "CANCELLED",
   "INVALID_ARGUMENT",
@@ -37,16 +34,16 @@ export async function listWithRetries(
   { clock, signal, ...options }: ListRetryOptions,
 ): Promise<void> {
   let { pageKeys } = options;
-  const outage = new OutageWarning("An informer", clock);
-  for (let attempts = 1; ; attempts += 1) {
+  const outageWarning = new OutageWarning("An informer", clock);
+  for (let attemptNumber = 1; ; attemptNumber += 1) {
     try {
       return await list(pageKeys);
     } catch (error) {
       if (!(error instanceof QuorateError) || NON_RETRYABLE_CODES.has(error.code)) throw error;
-      outage.failed(error);
+      outageWarning.failed(error);
       const hasTimedOut = error.code === "DEADLINE_EXCEEDED";
       if (hasTimedOut && pageKeys > PAGE_KEYS_MIN) pageKeys = Math.max(PAGE_KEYS_MIN, pageKeys >> 1);
-      await delay(clock, retryDelayMs(attempts), signal);
+      await delay(clock, retryDelayMs(attemptNumber), signal);
     }
   }
 }

@@ -68,30 +68,27 @@ export async function putIf(
   const value = copyIfBytes(callerValue);
   const put = (
     leaseOptions: PutOptions,
-    hasLease: boolean | undefined,
+    keyMustHaveLease: boolean | undefined,
     attemptOptions: CallOptions = callOptions,
   ) => {
     const write = operation.put(key, value, { previous, ignoreValue, ...leaseOptions });
-    return tryConditionalWrite({ ...conditions, key, write, hasLease }, attemptOptions, client) as Promise<
+    return tryConditionalWrite({ ...conditions, key, write, hasLease: keyMustHaveLease }, attemptOptions, client) as Promise<
       PutResult | undefined
     >;
   };
-  const putWithRequestedLease = (hasLease?: false): Promise<PutResult | undefined> =>
+  const putWithRequestedLease = (keyMustHaveLease?: false): Promise<PutResult | undefined> =>
     ttlSeconds === undefined
-      ? put({ lease, ignoreLease }, hasLease)
+      ? put({ lease, ignoreLease }, keyMustHaveLease)
       : expiringLeases.write(
           { ...callOptions, lease, ttlSeconds },
           ({ lease: sharedLease, ...attemptOptions }) =>
-            put({ lease: sharedLease, ignoreLease }, hasLease, attemptOptions),
+            put({ lease: sharedLease, ignoreLease }, keyMustHaveLease, attemptOptions),
         );
-  // The expected revision shows whether the key exists, so `ignoreLease` is safe: an existing key keeps its
-  // lease, or its lack of one.
+  // This write keeps the key's current lease, by `ignoreLease`. That flag fails for a missing key, so it is set only if the expected revision shows that the key exists.
   if (conditions.revision !== undefined && ttlSeconds === undefined && lease === undefined)
     return (await put({ ignoreLease: conditions.revision > 0 && keepTtl !== false }, undefined))!;
   if (keepTtl !== true) return (await putWithRequestedLease())!;
-  // The key either has a lease, which it keeps, or has none and gets the requested lease. Try the two cases
-  // in separate transactions, because a transaction with both branches would carry the value twice. The loop
-  // is needed because another client may attach a lease between the two transactions.
+  // With `keepTtl`, a key that has a lease keeps it, and a key without one gets the requested lease. Try each case in its own transaction, because one transaction with both branches would carry the value twice. Both may fail if another client attaches a lease between them, so repeat until one succeeds.
   options[ORDERED_WRITE]!.mayShareMessage = false;
   for (;;) {
     const result = (await put({ ignoreLease: true }, true)) ?? (await putWithRequestedLease(false));

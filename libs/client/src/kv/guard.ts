@@ -49,7 +49,7 @@ export function bindGuardToNamespace(keySpace: KeySpace | undefined, guard: Cond
 /**
  * Returns the guard with its full key, including the namespace prefix.
  *
- * @param keySpace The namespace to use for a condition that the application built itself.
+ * @param keySpace The namespace to use if the guard isn't bound to one, because the application built the condition itself.
  */
 export function absoluteGuard(guard: Condition | undefined, keySpace: KeySpace): Condition | undefined {
   if (guard === undefined) return undefined;
@@ -83,7 +83,7 @@ export async function checkGuard(
   options: CallOptions,
   client: { txn(): TransactionBuilder<CallOptions, TransactionResult> },
 ): Promise<void> {
-  // The read makes the transaction linearizable.
+  // The transaction includes a read only because that makes it linearizable.
   const read = { ...operation.get(guard.message.key!, { countOnly: true }), isOutsideNamespace: true };
   if (!(await client.txn().if(guard).then(read).commit(options)).succeeded) throw new GuardError(guard);
 }

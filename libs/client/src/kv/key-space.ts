@@ -35,6 +35,7 @@ interface MessageWithKeyValues {
 export class KeySpace {
   /** All keys of the cluster. */
   static readonly whole = new KeySpace(new Uint8Array(0));
+  /** The range end of the prefix: the lowest key above all keys of this namespace. */
   readonly #prefixEnd: Uint8Array;
 
   private constructor(readonly prefix: Uint8Array) {
@@ -47,8 +48,7 @@ export class KeySpace {
    * @throws {QuorateError} INVALID_ARGUMENT: the namespace would hold every key, or those of its neighbours.
    */
   within(nestedPrefix: Bytes): KeySpace {
-    // Only strings are checked, because a prefix of bytes may be an id of a fixed length, which needs no
-    // separator.
+    // A string prefix must end with a separator, or `app1` would include the keys of `app10`. A prefix of bytes isn't checked, because it may be an id of a fixed length, which needs no separator.
     if (typeof nestedPrefix === "string" && /[\p{L}\p{M}\p{N}]$/u.test(nestedPrefix)) {
       const quoted = JSON.stringify(nestedPrefix);
       const neighbour = JSON.stringify(`${nestedPrefix}0`);
@@ -101,7 +101,7 @@ export class KeySpace {
   /** Adds the prefix to the keys of a request or of a condition. */
   request<T extends KeyFields>(request: T): T {
     const { key, rangeEnd } = request;
-    // The cluster refuses a request without a key, whatever the prefix.
+    // An empty key gets no prefix, so that the cluster refuses the request as it would outside a namespace.
     if (this.prefix.length === 0 || key == null || key.length === 0) return request;
     const prefixed = { ...request, key: this.#addPrefix(key) };
     return rangeEnd == null ? prefixed : { ...prefixed, rangeEnd: this.#prefixRangeEnd(rangeEnd) };
@@ -113,8 +113,8 @@ export class KeySpace {
    */
   plan(plan: TransactionPlan): TransactionPlan {
     if (this.prefix.length === 0) return plan;
-    const prefixOperations = (steps: TransactionPlan["then"]): TransactionPlan["then"] =>
-      steps.map((step) =>
+    const prefixOperations = (operations: TransactionPlan["then"]): TransactionPlan["then"] =>
+      operations.map((step) =>
         step.isOutsideNamespace === true ? step : { ...step, message: this.#prefixOperation(step.message) },
       );
     return {
@@ -149,12 +149,12 @@ export class KeySpace {
     return withJson({ ...lease, keys });
   }
 
-  #prefixOperation(step: etcdserverpb.RequestOp.$Properties): etcdserverpb.RequestOp.$Properties {
-    const { requestRange, requestPut, requestDeleteRange, requestTxn } = step;
+  #prefixOperation(requestOperation: etcdserverpb.RequestOp.$Properties): etcdserverpb.RequestOp.$Properties {
+    const { requestRange, requestPut, requestDeleteRange, requestTxn } = requestOperation;
     if (requestRange != null) return { requestRange: this.request(requestRange) };
     if (requestPut != null) return { requestPut: this.request(requestPut) };
     if (requestDeleteRange != null) return { requestDeleteRange: this.request(requestDeleteRange) };
-    if (requestTxn == null) return step;
+    if (requestTxn == null) return requestOperation;
     return {
       requestTxn: {
         compare: (requestTxn.compare ?? []).map((condition) => this.request(condition)),

@@ -30,7 +30,7 @@ export class LeaseLostError extends JsonError {
 }
 
 /** The maximum delay before a failed renewal is retried. */
-const RETRY_MS_MAX = 500;
+const RENEWAL_RETRY_DELAY_MS_MAX = 500;
 
 /**
  * A lease that is renewed every third of its TTL until it is disposed of. Disposing of the lease revokes it
@@ -47,6 +47,7 @@ export class Lease implements AsyncDisposable {
   readonly #lostController = new AbortController();
   readonly #clock: Clock;
   readonly #calls: LeaseCalls;
+  /** The time until which the lease certainly exists, on the client's clock. */
   #aliveUntil: number;
   #renewalTimer: Timer | undefined;
   #expiryTimer: Timer | undefined;
@@ -126,7 +127,7 @@ export class Lease implements AsyncDisposable {
     }
     if (this.#hasEnded) return;
     if (renewal === undefined)
-      return this.#scheduleRenewal(Math.min(RETRY_MS_MAX, this.#renewalIntervalMs / 3));
+      return this.#scheduleRenewal(Math.min(RENEWAL_RETRY_DELAY_MS_MAX, this.#renewalIntervalMs / 3));
     if (renewal.ttlSeconds === 0) return this.#markLost("it has expired or was revoked");
     this.#aliveUntil = Math.max(this.#aliveUntil, sentAt + renewal.ttlSeconds * 1000);
     this.#scheduleRenewal(sentAt + this.#renewalIntervalMs - this.#clock.now());

@@ -12,12 +12,14 @@ import { adviceFor, POSITIVE_INTEGER, BOOLEAN, REVISION, type OptionsOf } from "
 export const LIST_OPTIONS = {
   /** Reads the state at this revision. Default: the current one, the same for all pages. */
   revision: REVISION,
+  /** Returns only the keys, without their values. */
   keysOnly: BOOLEAN,
   /** The maximum number of keys per page. Default: as many as fill about 1 MiB, up to 1000. */
   pageKeys: POSITIVE_INTEGER,
 };
 export type ListOptions = OptionsOf<typeof LIST_OPTIONS>;
 
+/** Hints for the error message when `list` is given an option that it doesn't have. */
 export const LIST_ADVICE = {
   ...READ_ADVICE,
   ...adviceFor(["order", "sortBy", "countOnly", "serializable"], "Call range, which has it."),
@@ -29,7 +31,7 @@ export type RangeCall = (range: KeyRange, options: RangeOptions & CallOptions) =
 /** The size of the first page. It is small, because the size of the values isn't known yet. */
 const FIRST_PAGE_KEYS = 32;
 const PAGE_KEYS_MAX = 1000;
-const PAGE_BYTES = 1024 * 1024;
+const TARGET_PAGE_BYTES = 1024 * 1024;
 
 /**
  * Reads a range in pages, all at one revision. By default this is the revision of the first page, which is a
@@ -66,9 +68,9 @@ export async function* rangePages(
 }
 
 /**
- * Catches the mistake of passing a prefix as a key. Called if a string has matched no key.
+ * Catches the mistake of passing a prefix where a key is expected. Call it after a read of `key` has found nothing.
  *
- * @throws {QuorateError} INVALID_ARGUMENT: it is the prefix of some keys.
+ * @throws {QuorateError} INVALID_ARGUMENT: `key` is the prefix of some existing keys.
  */
 export async function rejectIfPrefix(
   key: string,
@@ -84,5 +86,5 @@ export async function rejectIfPrefix(
 /** Returns how many keys of this average size fill a page. */
 function estimatePageKeys(keyValues: readonly KeyValue[]): number {
   const bytes = keyValues.reduce((sum, { key, value }) => sum + key.length + value.length, 1);
-  return Math.max(1, Math.min(PAGE_KEYS_MAX, Math.floor((PAGE_BYTES * keyValues.length) / bytes)));
+  return Math.max(1, Math.min(PAGE_KEYS_MAX, Math.floor((TARGET_PAGE_BYTES * keyValues.length) / bytes)));
 }

@@ -15,6 +15,7 @@ import {
 
 export type SortTarget = "key" | "version" | "create" | "mod" | "value";
 
+/** An option for the revision that a key must have for a write to happen. */
 export const EXPECTED_REVISION: Option<number> = {
   ...REVISION,
   ifUndefined: "give a whole number, or leave it out to delete any version",
@@ -32,7 +33,9 @@ export const RANGE_OPTIONS = {
   ...READ_OPTIONS,
   /** The maximum number of key-values to return. Default: no limit. */
   limit: LIMIT,
+  /** Returns only the keys, without their values. */
   keysOnly: BOOLEAN,
+  /** Returns only the number of keys. */
   countOnly: BOOLEAN,
   /** The field to sort by. Default: by key, ascending. */
   sortBy: oneOf<SortTarget>("key", "version", "create", "mod", "value"),
@@ -48,11 +51,7 @@ export const RANGE_OPTIONS = {
 };
 export type RangeOptions = ReadOptions & OptionsOf<typeof RANGE_OPTIONS>;
 
-/**
- * The key of an internal option that marks a range request as a queue worker's request for jobs, so that the
- * server offers different jobs to different workers. The key is a symbol, so that applications can't set this
- * option.
- */
+/** The key of an internal option of a range request. It marks the request as a queue worker's search for jobs, so that the leader offers different jobs to different workers. The key is a symbol, so that applications can't set this option. */
 export const OFFER = Symbol("offer");
 
 export interface OfferOptions {
@@ -104,6 +103,7 @@ export const WRITE_ADVICE = {
   ),
   prefix: "Give prefix(p) to deleteRange.",
 };
+/** Hints for the error message when a read is given an option that it doesn't have. */
 export const READ_ADVICE = { prefix: "Give prefix(p) in place of a key, to range, list or watch." };
 
 export type RangeRequest = etcdserverpb.RangeRequest.$Properties;
@@ -163,7 +163,7 @@ export function toKeyFields(range: Bytes | KeyRange): { key: Uint8Array; rangeEn
 
 function sortOrderOf(options: RangeOptions): etcdserverpb.RangeRequest.SortOrder {
   if (options.order === "descending") return SortOrder.DESCEND;
-  // Without an order, etcd applies the limit first and sorts by version, revision or value afterwards.
+  // Sorting by another field than the key needs an explicit order. Without one, etcd would apply the limit first, and sort only the keys that remain.
   if (options.order === "ascending" || (options.sortBy ?? "key") !== "key") return SortOrder.ASCEND;
   return SortOrder.NONE;
 }

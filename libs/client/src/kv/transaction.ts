@@ -27,6 +27,7 @@ export type CompareOperator = "=" | "!=" | "<" | ">";
  * and the lease are 0, and every comparison of the value fails.
  */
 export interface Condition {
+  /** The condition as etcd's protobuf message. */
   readonly message: etcdserverpb.Compare.$Properties;
   /** @internal True if the key is absolute, so that no namespace prefix is added. */
   readonly isOutsideNamespace?: boolean;
@@ -34,7 +35,9 @@ export interface Condition {
 
 /** One operation of a transaction. */
 export interface Operation {
+  /** The operation as etcd's protobuf message. */
   readonly message: etcdserverpb.RequestOp.$Properties;
+  /** True if the operation may change data. */
   readonly writes: boolean;
   /** @internal True if the key is absolute, so that no namespace prefix is added. */
   readonly isOutsideNamespace?: boolean;
@@ -89,7 +92,7 @@ export const compare = {
   missing: (key: Bytes): Condition => compare.createRevision(toExactKey(key), "=", 0),
 } as const;
 
-/** Hints for wrong options of a call that is only a part of a transaction, or has conditions of its own. */
+/** Hints for the error message when an operation of a transaction, or its `commit`, is given an option that it doesn't have. */
 export const TXN_PART_ADVICE = { ...WRITE_ADVICE, guard: "Give the guard to transact, or to txn().if." };
 const PUT_DECLARATION = new CallDeclaration("operation.put", PUT_OPTIONS, {
   ...TXN_PART_ADVICE,
@@ -214,11 +217,11 @@ function toExactKey(key: Bytes): Bytes | KeyRange {
 function buildCondition(
   keys: Bytes | KeyRange,
   operator: CompareOperator,
-  target: etcdserverpb.Compare.$Properties,
+  targetFields: etcdserverpb.Compare.$Properties,
 ): Condition {
   if (!Object.hasOwn(OPERATORS, operator))
     throw invalidArgument(`Cannot compare with ${JSON.stringify(operator)}: use "=", "!=", "<" or ">"`);
-  return { message: { ...toKeyFields(keys), result: OPERATORS[operator], ...target } };
+  return { message: { ...toKeyFields(keys), result: OPERATORS[operator], ...targetFields } };
 }
 
 /** Returns whether the transaction may change something. If not, it is safe to repeat. */

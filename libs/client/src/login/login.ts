@@ -41,12 +41,7 @@ export type CredentialsSource = Credentials | (() => Credentials | Promise<Crede
 /** A valid token: printable ASCII, because it is sent in a header line. */
 const TOKEN_PATTERN = /^[ -~]+$/;
 
-/**
- * How many times in a row a request may renew its token. An operator often makes several changes in a row
- * that each invalidate all tokens, such as a new password and a new token key. With JSON Web Tokens, every
- * change of a user or role invalidates all tokens. So a new token can become invalid before its first use,
- * and that must not end a watch or a worker.
- */
+/** How many times in a row a request may renew its token. One renewal is not enough, because a new token may become invalid before its first use. An operator often makes several changes that each invalidate all tokens, such as a new password and a new token key. With JSON Web Tokens, every change of a user or role does so. Such a series of changes must not end a watch or a worker. */
 const TOKEN_RENEWALS_MAX = 10;
 
 function hasToken(credentials: Credentials): credentials is { readonly token: string } {
@@ -120,6 +115,7 @@ export class Login implements RequestLogin {
     private readonly options: LoginOptions,
     private readonly transport: Pick<ClientTransport, "request">,
     private readonly clock: Clock,
+    /** Returns an error if other clients of the broker could read a password or token at the moment. */
     private readonly secrecy?: () => QuorateError | undefined,
   ) {}
 
@@ -223,9 +219,9 @@ export class Login implements RequestLogin {
       },
       {
         clock: this.clock,
-        transmit: (pending) => {
-          const message = { subject, payload, timeoutMs: pending.remainingMs, headers };
-          sendAttempt(this.transport, message, (result) => pending.settle(result));
+        transmit: (pendingCall) => {
+          const message = { subject, payload, timeoutMs: pendingCall.remainingMs, headers };
+          sendAttempt(this.transport, message, (result) => pendingCall.settle(result));
         },
         finished: () => undefined,
       },

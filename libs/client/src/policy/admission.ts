@@ -1,30 +1,21 @@
 /**
  * Admission control: limits how many transactions run at once.
  *
- * A transaction reads and then commits. If all started at once under overload, the cluster would spend its
- * time on reads whose commits are never served. So a new transaction waits for a permit until earlier ones
- * have ended.
+ * A transaction reads and then commits. If all started at once under overload, the cluster would spend its time on reads whose commits are never served. So a new transaction waits for a permit until earlier ones have ended.
  *
- * The function of a transaction may take any time, and may wait for another transaction. So permits are
- * reclaimed while their holders leave the concurrency limiters (`Lane`) idle. That doesn't apply to the adds
- * of a queue: they wait only for the cluster, and many share one call.
+ * The application's code in a transaction may take any time, and may even wait for another transaction. So a permit is taken back from its holder if few calls are in flight, which shows that the holders aren't using the cluster. A transaction that adds a job to a queue always keeps its permit: it waits only for the cluster, and many such transactions share one call.
  */
 import type { Clock, Timer } from "@quorate/base";
 import { cancelledError, QuorateError, unsentTimeoutError } from "../errors";
 import type { Lane } from "./lane";
 
-/**
- * The key of an internal option with which a caller passes `transact` an admission control permit that the
- * caller has already acquired. The key is a symbol, so that applications can't set this option.
- */
+/** The key of an internal option of `transact`. Its value is an admission control permit that the caller has already acquired. The key is a symbol, so that applications can't set this option. */
 export const PLACE = Symbol("place");
 
 export interface AdmissionRequest {
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
-  /**
-   * True if the transaction runs no application code. The permit of such a transaction is never reclaimed.
-   */
+  /** True if the transaction's permit must never be taken back. Set it only for a transaction that runs no application code. */
   readonly keepsPlace?: boolean;
 }
 
@@ -47,11 +38,12 @@ export class Admission {
   readonly #permits = new Map<Disposable, number>();
   /** The permits that are never reclaimed. */
   readonly #pinnedPermits = new Set<Disposable>();
-  #timer: Timer | undefined;
+  #admitTimer: Timer | undefined;
   #isUnlimited = false;
 
   constructor(
     private readonly waitersMax: number,
+    /** The concurrency limiters for writes and reads. */
     private readonly lanes: { readonly writes: Lane; readonly reads: Lane },
     private readonly clock: Clock,
   ) {}
@@ -113,25 +105,21 @@ export class Admission {
     return ROUND_TRIPS_PER_TRANSACTION * (this.lanes.reads.latencyMs + this.lanes.writes.latencyMs);
   }
 
-  /**
-   * Returns whether a permit is free. If none is, the oldest permit is reclaimed if its holder is idle. A
-   * transaction has about two calls in flight, so the number of permits is half the concurrency limit for
-   * calls.
-   */
+  /** Returns whether a new transaction may have a permit. If all permits are taken, the oldest is taken back if its holder seems idle. The number of permits is half the concurrency limit for calls, because a transaction has about two calls in flight. */
   #tryFreePermit(): boolean {
     const { reads, writes } = this.lanes;
-    const limit = Math.min(reads.limit, writes.limit) / 2;
+    const permitsMax = Math.min(reads.limit, writes.limit) / 2;
     if (this.#isUnlimited) return true;
     const internalCallCount = reads.steps + writes.steps;
-    if (internalCallCount >= 2 * limit) return false;
-    if (this.#permits.size + this.#pinnedPermits.size < limit) return true;
-    if (this.#pinnedPermits.size >= limit) return false;
+    if (internalCallCount >= 2 * permitsMax) return false;
+    if (this.#permits.size + this.#pinnedPermits.size < permitsMax) return true;
+    if (this.#pinnedPermits.size >= permitsMax) return false;
     const [oldestPermit, takenAt] = this.#permits.entries().next().value!;
     // Many transactions may be waiting for one internal call, such as the grant of a lease that they share.
     // So while any internal call is pending, a permit may be held for longer.
     const holdMs = Math.max(PERMIT_HOLD_MS_MIN, internalCallCount === 0 ? 0 : this.#typicalDurationMs);
     return (
-      2 * internalCallCount < limit &&
+      2 * internalCallCount < permitsMax &&
       this.clock.now() - takenAt >= holdMs &&
       this.#permits.delete(oldestPermit)
     );
@@ -148,10 +136,7 @@ export class Admission {
     return permit;
   }
 
-  /**
-   * Admits waiting transactions while permits are free. Transactions with too little time left fail at once,
-   * as in the concurrency limiter (`Lane`). Otherwise no transaction would succeed under lasting overload.
-   */
+  /** Admits waiting transactions while permits are free. A transaction with too little time left to finish fails at once. Without that rule, lasting overload would admit only transactions that are about to time out, and none would succeed. */
   #admitWaiting(): void {
     for (const waiter of this.#waiters) {
       const neededMs = Math.min(this.#typicalDurationMs, waiter.timeoutMs / 2);
@@ -162,8 +147,8 @@ export class Admission {
   }
 
   #scheduleTick(): void {
-    this.#timer ??= this.clock.setTimer(PERMIT_HOLD_MS_MIN, () => {
-      this.#timer = undefined;
+    this.#admitTimer ??= this.clock.setTimer(PERMIT_HOLD_MS_MIN, () => {
+      this.#admitTimer = undefined;
       this.#admitWaiting();
       if (this.#waiters.size > 0) this.#scheduleTick();
     });

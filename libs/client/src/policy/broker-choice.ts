@@ -1,14 +1,9 @@
 /**
  * Decides to which broker the client is connected.
  *
- * A broker that responds to pings may still be useless: its member is partitioned from the quorum. And an
- * unresponsive broker may only be paused, so that a reconnect would turn calls that are about to succeed into
- * unknown outcomes. One connection can't tell these cases apart. So the client never drops a connection on
- * suspicion. It opens others beside it, and moves only to one that proves to be better.
+ * A broker that responds to pings may still be useless, because its member is partitioned from the quorum. A broker that doesn't respond may only be paused. Leaving it would give an unknown outcome to calls that are about to succeed. From one connection, the client can't tell which case it is in. So it never drops a connection on suspicion. It opens connections to other brokers, and moves only to one that proves to be better.
  *
- * The proof is an end-to-end health check, to which only a leader with a quorum responds. Checks are sent
- * only while calls go without a response, and one at a time on each connection. So their number doesn't
- * depend on the load.
+ * The proof is an end-to-end health check, to which only a leader with a quorum responds. Checks are sent only while calls get no responses, and one at a time on each connection. So their number doesn't depend on the load.
  */
 import { backOffMs, type Clock, type Timer } from "@quorate/base";
 import type { Transport } from "@quorate/transport";
@@ -59,13 +54,17 @@ export type HealthCheck = (
  */
 export interface Health {
   readonly check: HealthCheck;
+  /** Called when a leader has responded through the current broker. */
   readonly served: () => void;
+  /** Called after the client has moved to another broker. */
   readonly moved: () => void;
 }
 
+/** Another broker that the client may move to. */
 interface Candidate<Connection> {
   /** `undefined` while the connection is being opened. */
   connection?: Connection;
+  /** When the client began to connect to this broker. */
   readonly since: number;
 }
 
@@ -74,17 +73,16 @@ interface Candidate<Connection> {
  * ends when a leader responds again, or when no call is waiting any more.
  */
 interface Search<Connection> {
-  /** When a call last needed the search. */
+  /** When a call that needs a leader was last made, or the broker was last suspected. An idle search ends. */
   lastNeededAt: number;
-  /**
-   * When the current broker responded to a ping. Until then, a pending health check may only be stuck behind
-   * large messages.
-   */
+  /** When the current broker responded to a ping. The wait for the health check counts only from then, because before that the check may just be stuck behind large messages. */
   pongAt?: number;
   isPinging: boolean;
+  /** True while the current broker doesn't respond to pings. */
   isUnresponsive: boolean;
   /** The connections to other brokers that are being evaluated, by address. */
   readonly candidates: Map<string, Candidate<Connection>>;
+  /** For each address that has failed as a candidate: how often, and when it may be tried again. */
   readonly failures: Map<string, { readonly count: number; readonly retryAt: number }>;
   /** The connections with a health check in flight. */
   readonly checksInFlight: Set<Connection>;
@@ -98,27 +96,18 @@ const SEARCH_AFTER_MS = 1000;
 const HEALTH_CHECK_TIMEOUT_MS = 1500;
 /** The interval of the steps of a broker search. Each step dials at most one more broker. */
 const SEARCH_TICK_MS = 250;
-/**
- * The head start of the current broker over a candidate. After an outage all brokers respond at about the
- * same time, and the clients must not all move to the fastest.
- */
+/** How long the client waits before it moves to a better broker, so that the current broker can still recover. After an outage all brokers respond at about the same time. Without this delay, all clients would move to the fastest one. */
 const MOVE_DELAY_MS = 100;
-/**
- * How long a candidate connection is kept before it is dialled again, because its address may lead to a
- * better broker.
- */
+/** How long a connection to a candidate broker is kept. The time grows with each failure. Afterwards the address is dialled again, because a load balancer may then pick a better broker. */
 const CANDIDATE_LIFETIME = { firstMs: 5000, maxMs: 60_000 };
 const REDIAL_BACKOFF = { firstMs: 250, maxMs: 5000 };
-/**
- * A broker search ends when no call has needed it for this long. This time is longer than a gateway works on
- * a call, so a call that is still waiting has renewed the search by then.
- */
+/** A broker search ends when no call has needed it for this long. A gateway gives up on a call sooner. So a call that is still waiting has been retried within this time, which keeps the search going. */
 const SEARCH_IDLE_MS = 10_000;
 /**
  * After a move to another broker, the former broker has this long to pass a health check. If it passes, the
  * writes in flight there may still get their responses.
  */
-const DRAIN_MS = 2000;
+const FORMER_BROKER_CHECK_TIMEOUT_MS = 2000;
 
 export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection> {
   readonly transport: MovingTransport;
@@ -129,7 +118,7 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
   health: Health | undefined;
   #current: Connection;
   #search: Search<Connection> | undefined;
-  /** Since when calls have waited for a leader, without a response to any of them. */
+  /** The time since which calls have been waiting for a leader without any response. `undefined` if none is waiting. */
   #waitingSince: number | undefined;
   #suspicionTimer: Timer | undefined;
 
@@ -167,7 +156,7 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     this.health?.served();
   }
 
-  /** Called when the present broker may not reach a leader. */
+  /** Starts a search for a better broker. Called when there is a sign that the current broker can't reach a leader. */
   doubt(): void {
     if (this.health !== undefined) this.#beginSearch();
   }
@@ -273,21 +262,21 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
    * one, because serializable reads and diagnostics need no leader.
    */
   #evaluateCandidate(search: Search<Connection>, address: string, connection: Connection): void {
-    const moveIf = (isBetter: () => boolean): void =>
+    const moveAfterDelayIf = (isBetter: () => boolean): void =>
       this.#setSearchTimer(search, MOVE_DELAY_MS, () => {
         const isStillCandidate = search.candidates.get(address)?.connection === connection;
         if (isStillCandidate && connection.transport.status === "connected" && isBetter())
           this.#move(search, address);
       });
-    if (search.isUnresponsive) moveIf(() => search.isUnresponsive);
-    else this.#checkOnce(search, connection, () => moveIf(() => true));
+    if (search.isUnresponsive) moveAfterDelayIf(() => search.isUnresponsive);
+    else this.#checkOnce(search, connection, () => moveAfterDelayIf(() => true));
   }
 
   #dropCandidate(search: Search<Connection>, address: string): void {
     void search.candidates.get(address)?.connection?.transport[Symbol.asyncDispose]();
     search.candidates.delete(address);
-    const count = (search.failures.get(address)?.count ?? 0) + 1;
-    search.failures.set(address, { count, retryAt: this.clock.now() + backOffMs(REDIAL_BACKOFF, count) });
+    const failureCount = (search.failures.get(address)?.count ?? 0) + 1;
+    search.failures.set(address, { count: failureCount, retryAt: this.clock.now() + backOffMs(REDIAL_BACKOFF, failureCount) });
   }
 
   #move(search: Search<Connection>, address: string): void {
@@ -300,7 +289,7 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     if (oldConnection.isClosed || this.health === undefined) return oldConnection.giveUp();
     // If the former broker reaches a leader after all, its connection stays open until the writes in flight
     // there have ended or timed out.
-    this.health.check(formerConnection, { timeoutMs: DRAIN_MS, waitsForLeader: false }, (isServing) => {
+    this.health.check(formerConnection, { timeoutMs: FORMER_BROKER_CHECK_TIMEOUT_MS, waitsForLeader: false }, (isServing) => {
       if (!isServing) oldConnection.giveUp();
     });
   }

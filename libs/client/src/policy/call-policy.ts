@@ -32,10 +32,7 @@ export type WatchThrottles = Readonly<Record<"open" | "heartbeat", RequestThrott
 
 /** How the policy treats a call. */
 export interface CallKind {
-  /**
-   * Selects the concurrency limiter. Default: none, so the call never queues, like a lease renewal or an
-   * operator's request.
-   */
+  /** What the call waits for in the cluster, which selects its concurrency limiter. If omitted, no limiter applies and the call never queues. That suits a lease renewal or an operator's request. */
   readonly waitsFor?: WaitsFor | undefined;
   readonly needsLeader?: boolean | undefined;
 }
@@ -67,9 +64,7 @@ export class CallPolicy {
    */
   readonly #limiters: Readonly<Record<Exclude<WaitsFor, "itself">, Lane>>;
 
-  /**
-   * @param choice `undefined` if the client can't choose its broker, or must stay with its current broker.
-   */
+  /** @param choice Moves the client to a better broker. `undefined` if the client can't choose its broker, or must stay with its current broker. */
   constructor(
     options: CallPolicyOptions,
     private readonly choice: LeaderSearch | undefined,
@@ -104,10 +99,10 @@ export class CallPolicy {
     if (needsLeader === true) this.choice?.expectLeader();
   }
 
-  attemptEnded(call: LaneCall, kind: CallKind, attemptEnd: AttemptEnd): void {
-    this.limiterFor(kind)?.ended(call, attemptEnd);
+  attemptEnded(call: LaneCall, callKind: CallKind, attemptEnd: AttemptEnd): void {
+    this.limiterFor(callKind)?.ended(call, attemptEnd);
     if (attemptEnd === "no-leader") this.choice?.doubt();
-    else if (attemptEnd === "answered" && kind.needsLeader === true) this.choice?.served();
+    else if (attemptEnd === "answered" && callKind.needsLeader === true) this.choice?.served();
   }
 
   /** Called when a watch finds no fan-out that serves it. */

@@ -1,15 +1,9 @@
 /**
  * An adaptive concurrency limiter for one kind of call.
  *
- * Calls that a cluster can't take yet have to wait somewhere. If they wait in the cluster, they time out
- * there: the work is wasted, and the outcome of each write is unknown. So they wait here, where a timeout is
- * definite and costs the cluster nothing. The limit falls while responses are slow, and rises while they are
- * fast.
+ * Calls that a cluster can't take yet have to wait somewhere. If they wait in the cluster, they time out there: the work is wasted, and the outcome of each write is unknown. So they wait here, where a call that times out certainly had no effect, and costs the cluster nothing. The limit falls while responses are slow, and rises while they are fast.
  *
- * The limiter also tells a lost call from a slow one, as TCP does: a call is lost if a later one has received
- * its response. Without such evidence only one call a second is abandoned or sent beyond the limit, as a
- * probe whose response is the evidence for the others. So a cluster that stalls gets hardly any more
- * requests.
+ * The limiter also tells a lost call from a slow one, as TCP does: a call is lost if a later call has received its response. While no responses arrive, there is no such evidence. The limiter then abandons only one call a second, or sends one beyond the limit. That call is a probe: if it gets a response, the earlier calls are lost. So a stalled cluster gets hardly any more requests.
  */
 import { Deque, type Clock, type Timer } from "@quorate/base";
 import { LOST_AFTER_MS_MIN } from "./retries";
@@ -25,6 +19,7 @@ export interface LaneCall {
 
 export interface LaneEntry {
   readonly call: LaneCall;
+  /** The size of the call's request. */
   readonly bytes: number;
   /**
    * True for a "step": an internal call that the library makes within a larger operation, such as a
@@ -42,6 +37,7 @@ export interface LaneEntry {
 export type AttemptEnd = "answered" | "overloaded" | "aborted" | "no-leader" | "stale" | "other";
 
 interface InFlightCall {
+  /** Numbers the calls in the order in which they were sent. */
   readonly sequence: number;
   readonly sentAt: number;
   readonly bytes: number;
@@ -56,10 +52,7 @@ const BYTES_IN_FLIGHT_MAX = 16 * 1024 * 1024;
  * response that takes more than a third of the call's timeout always counts as slow.
  */
 const SLOW_RESPONSE_MS = 500;
-/**
- * The upper bound for the estimate of the best (unloaded) latency. No network link is slower than this, so a
- * longer latency must come from the load of other clients.
- */
+/** The upper bound for the estimate of the best latency, which is the latency without load. No network link is assumed to be slower than this, so any excess must come from the load of other clients. */
 const BEST_LATENCY_MS_MAX = 400;
 /** With at most this many calls in flight, this client causes no queueing in the cluster. */
 const LIGHT_LOAD_CALLS_MAX = 8;
@@ -70,11 +63,12 @@ const LIGHT_LOAD_CALLS_MAX = 8;
 const LIMIT_INCREMENT = 1 / 4;
 /** The weight of one response in the moving average of the latency. */
 const LATENCY_WEIGHT = 1 / 8;
-/** The upper bound on how long high latency can postpone declaring a call lost. */
+/** The higher the average latency, the longer a call may wait before it counts as lost. This caps that wait. */
 const LOSS_DELAY_MS_MAX = 5000;
 /** The interval of the probe calls that test whether a stalled cluster responds again. */
 const PROBE_INTERVAL_MS = 1000;
-const TICK_MS = 250;
+const QUEUE_CHECK_INTERVAL_MS = 250;
+/** Ended calls are removed from the queues when the queues have grown by at least this many calls since the last removal. */
 const PRUNE_THRESHOLD = 1024;
 
 /** The adaptive concurrency limiter for one kind of call. Calls beyond the limit are queued. */
@@ -87,10 +81,11 @@ export class Lane {
   readonly #applicationQueue = new Deque<LaneEntry>();
   /** The calls in flight, in the order in which they were sent. */
   readonly #inFlight = new Map<LaneCall, InFlightCall>();
-  readonly #waitingSteps = new Set<LaneCall>();
-  #limit = CONCURRENCY_LIMIT_MAX;
+  readonly #queuedSteps = new Set<LaneCall>();
+  #concurrencyLimit = CONCURRENCY_LIMIT_MAX;
   #bytesInFlight = 0;
   #stepsInFlight = 0;
+  /** The two queues take turns. True if it is the step queue's turn. */
   #prefersStepNext = true;
   #lastSequence = 0;
   #lastSentAt = -Infinity;
@@ -100,6 +95,7 @@ export class Lane {
    * to this number says nothing about the new limit.
    */
   #lastSequenceBeforeReduction = 0;
+  /** When a call was last given up as lost without evidence, to serve as a probe. */
   #lastAbandonedAt = -Infinity;
   #latencyMs: number | undefined;
   #bestLatencyMs = BEST_LATENCY_MS_MAX;
@@ -107,12 +103,12 @@ export class Lane {
   #isUnlimited = false;
   #isSending = false;
   #pruneThreshold = PRUNE_THRESHOLD;
-  #timer: Timer | undefined;
+  #queueCheckTimer: Timer | undefined;
 
   constructor(private readonly clock: Clock) {}
 
   get limit(): number {
-    return this.#limit;
+    return this.#concurrencyLimit;
   }
 
   /** The moving average of the response latency. */
@@ -127,7 +123,7 @@ export class Lane {
 
   /** The number of steps (the library's internal calls) that are queued or in flight. */
   get steps(): number {
-    return this.#waitingSteps.size + this.#stepsInFlight;
+    return this.#queuedSteps.size + this.#stepsInFlight;
   }
 
   /**
@@ -140,7 +136,7 @@ export class Lane {
       return false;
     }
     (queuedCall.isStep ? this.#stepQueue : this.#applicationQueue).push(queuedCall);
-    if (queuedCall.isStep) this.#waitingSteps.add(queuedCall.call);
+    if (queuedCall.isStep) this.#queuedSteps.add(queuedCall.call);
     if (this.#queuedCount > this.#pruneThreshold) this.#prune();
     this.#scheduleTick();
     return true;
@@ -148,7 +144,7 @@ export class Lane {
 
   /** Called when an attempt of a call is over, whether or not it was sent. */
   ended(call: LaneCall, attemptEnd: AttemptEnd): void {
-    this.#waitingSteps.delete(call);
+    this.#queuedSteps.delete(call);
     const inFlightCall = this.#inFlight.get(call);
     if (inFlightCall === undefined) return;
     const isLate =
@@ -169,15 +165,14 @@ export class Lane {
    */
   isLost(call: LaneCall, lostAfterMs: number): boolean {
     const inFlightCall = this.#inFlight.get(call);
-    if (inFlightCall === undefined) return this.#isPaused || !this.#waitingSteps.has(call);
+    if (inFlightCall === undefined) return this.#isPaused || !this.#queuedSteps.has(call);
     const now = this.clock.now();
     if (now - inFlightCall.sentAt < Math.max(lostAfterMs, Math.min(3 * this.latencyMs, LOSS_DELAY_MS_MAX)))
       return false;
     if (inFlightCall.sequence < this.#highestRespondedSequence) return true;
     if (now - this.#lastAbandonedAt < PROBE_INTERVAL_MS) return false;
     this.#lastAbandonedAt = now;
-    // Raise the latency estimate now. If the cluster is only slow, every call would be abandoned before its
-    // response could show that.
+    // Raise the latency estimate without waiting for a response. Otherwise, if the cluster is merely slow, every call would be abandoned before its response arrives, and the estimate would never rise.
     this.#latencyMs = Math.max(this.latencyMs, (now - inFlightCall.sentAt) / 2);
     return true;
   }
@@ -219,7 +214,7 @@ export class Lane {
   get #hasCapacity(): boolean {
     return (
       this.#isUnlimited ||
-      (!this.#isPaused && this.#inFlight.size < this.#limit && this.#bytesInFlight < BYTES_IN_FLIGHT_MAX)
+      (!this.#isPaused && this.#inFlight.size < this.#concurrencyLimit && this.#bytesInFlight < BYTES_IN_FLIGHT_MAX)
     );
   }
 
@@ -249,8 +244,8 @@ export class Lane {
     while (this.#hasCapacity && this.#sendNext());
     this.#isSending = false;
     if (this.#queuedCount > 0) return;
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#queueCheckTimer?.cancel();
+    this.#queueCheckTimer = undefined;
   }
 
   /**
@@ -265,7 +260,7 @@ export class Lane {
     this.#prefersStepNext = !this.#prefersStepNext;
     for (let queuedCall; (queuedCall = preferredQueue.shift() ?? otherQueue.shift()) !== undefined;) {
       const { call } = queuedCall;
-      this.#waitingSteps.delete(call);
+      this.#queuedSteps.delete(call);
       if (call.isDone) continue;
       if (this.hasTimeFor(call)) {
         this.#send(queuedCall);
@@ -287,22 +282,21 @@ export class Lane {
     // Latency under light load is not caused by this client: the cluster is far away, or has slow disks.
     if (!isOverloaded && (isLightLoad || latencyMs < this.#bestLatencyMs))
       this.#bestLatencyMs = Math.min(latencyMs, BEST_LATENCY_MS_MAX);
-    const slowMs = Math.min(Math.max(SLOW_RESPONSE_MS, 2 * this.#bestLatencyMs), timeoutMs / 3);
-    if (!isOverloaded && latencyMs <= slowMs)
-      this.#limit = Math.min(CONCURRENCY_LIMIT_MAX, this.#limit + LIMIT_INCREMENT);
+    const slowThresholdMs = Math.min(Math.max(SLOW_RESPONSE_MS, 2 * this.#bestLatencyMs), timeoutMs / 3);
+    if (!isOverloaded && latencyMs <= slowThresholdMs)
+      this.#concurrencyLimit = Math.min(CONCURRENCY_LIMIT_MAX, this.#concurrencyLimit + LIMIT_INCREMENT);
     else if (sequence > this.#lastSequenceBeforeReduction && !isLightLoad) {
-      const factor = isOverloaded ? 0.5 : Math.max(0.5, (0.9 * slowMs) / latencyMs);
-      this.#limit = Math.max(CONCURRENCY_LIMIT_MIN, Math.min(this.#limit, 2 * inFlightCount) * factor);
+      const reductionFactor = isOverloaded ? 0.5 : Math.max(0.5, (0.9 * slowThresholdMs) / latencyMs);
+      this.#concurrencyLimit = Math.max(CONCURRENCY_LIMIT_MIN, Math.min(this.#concurrencyLimit, 2 * inFlightCount) * reductionFactor);
       this.#lastSequenceBeforeReduction = this.#lastSequence;
-    } else if (isOverloaded) this.#limit = Math.max(CONCURRENCY_LIMIT_MIN, this.#limit - 1); // the cluster may still be working on the timed-out call
+    } else if (isOverloaded) this.#concurrencyLimit = Math.max(CONCURRENCY_LIMIT_MIN, this.#concurrencyLimit - 1); // the cluster may still be working on the timed-out call
   }
 
   #scheduleTick(): void {
-    this.#timer ??= this.clock.setTimer(TICK_MS, () => {
-      this.#timer = undefined;
+    this.#queueCheckTimer ??= this.clock.setTimer(QUEUE_CHECK_INTERVAL_MS, () => {
+      this.#queueCheckTimer = undefined;
       const now = this.clock.now();
-      // Lost calls stay pending until their deadlines, but must not use up the limit while other gateways
-      // work.
+      // Stop counting lost calls as in flight. They stay pending until their deadlines, and would otherwise use up the concurrency limit although other gateways still respond.
       for (const [call, inFlightCall] of this.#inFlight) {
         if (
           inFlightCall.sequence > this.#highestRespondedSequence ||

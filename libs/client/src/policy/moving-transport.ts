@@ -77,7 +77,7 @@ export class MovingTransport implements Transport {
   #currentConnection: TrackedConnection;
   #drainingConnections: TrackedConnection[] = [];
   #statusSubscription: Subscription;
-  /** Set while the listeners are told of a move. */
+  /** True while the listeners are told of a switch to another connection. The status is "disconnected" during that time. */
   #isMoving = false;
   readonly #listeners = new Set<(status: TransportStatus) => void>();
 
@@ -99,24 +99,24 @@ export class MovingTransport implements Transport {
   }
 
   /**
-   * Sends all further messages over the transport `next`. Reads in flight fail at once, so that their callers
+   * Sends all further messages over the transport `newTransport`. Reads in flight fail at once, so that their callers
    * retry them over the new transport.
    */
-  moveTo(next: Transport): LeftConnection {
+  moveTo(newTransport: Transport): LeftConnection {
     const oldConnection = this.#currentConnection;
     this.#statusSubscription.unsubscribe();
     this.#isMoving = true;
     if (oldConnection.transport.status === "connected") this.#notifyListeners("disconnected");
     this.#isMoving = false;
-    this.#currentConnection = new TrackedConnection(next);
+    this.#currentConnection = new TrackedConnection(newTransport);
     this.#drainingConnections = [
       ...this.#drainingConnections.filter(({ isClosed }) => !isClosed),
       oldConnection,
     ];
-    this.#statusSubscription = next.onStatus(this.#notifyListeners);
+    this.#statusSubscription = newTransport.onStatus(this.#notifyListeners);
     this.moves += 1;
     oldConnection.leave();
-    if (next.status === "connected") this.#notifyListeners("connected");
+    if (newTransport.status === "connected") this.#notifyListeners("connected");
     return oldConnection;
   }
 
@@ -146,29 +146,29 @@ export class MovingTransport implements Transport {
   }
 
   onStatus(listener: (status: TransportStatus) => void): Subscription {
-    const wrapper = (status: TransportStatus): void => listener(status);
-    this.#listeners.add(wrapper);
-    return { unsubscribe: () => void this.#listeners.delete(wrapper) };
+    const uniqueListener = (status: TransportStatus): void => listener(status);
+    this.#listeners.add(uniqueListener);
+    return { unsubscribe: () => void this.#listeners.delete(uniqueListener) };
   }
 
   isDirect(subject: string): boolean {
     return this.#currentTransport.isDirect(subject);
   }
 
-  publish(...message: Parameters<Transport["publish"]>): boolean {
-    return this.#currentTransport.publish(...message);
+  publish(...publishArguments: Parameters<Transport["publish"]>): boolean {
+    return this.#currentTransport.publish(...publishArguments);
   }
 
-  subscribe(...subscription: Parameters<Transport["subscribe"]>): Subscription {
-    return this.#currentTransport.subscribe(...subscription);
+  subscribe(...subscribeArguments: Parameters<Transport["subscribe"]>): Subscription {
+    return this.#currentTransport.subscribe(...subscribeArguments);
   }
 
-  openInbox(...inbox: Parameters<Transport["openInbox"]>): Inbox {
-    return this.#currentTransport.openInbox(...inbox);
+  openInbox(...inboxArguments: Parameters<Transport["openInbox"]>): Inbox {
+    return this.#currentTransport.openInbox(...inboxArguments);
   }
 
-  serve(...service: Parameters<Transport["serve"]>): ReturnType<Transport["serve"]> {
-    return this.#currentTransport.serve(...service);
+  serve(...serveArguments: Parameters<Transport["serve"]>): ReturnType<Transport["serve"]> {
+    return this.#currentTransport.serve(...serveArguments);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,10 +1,7 @@
 import { Deque, type Clock, type Timer } from "@quorate/base";
 
-const IN_FLIGHT_MAX = 128;
-/**
- * Pending requests lose their slots after this time. Otherwise a hanging server would block the requests to
- * all other servers.
- */
+const REQUESTS_IN_FLIGHT_MAX = 128;
+/** While requests are queued, all requests in flight stop counting against the limit after this time. Otherwise a hanging server would block the requests to all other servers. */
 const SLOT_TIMEOUT_MS = 50;
 
 /**
@@ -14,6 +11,7 @@ const SLOT_TIMEOUT_MS = 50;
  */
 export class RequestThrottle {
   readonly #queuedRequests = new Deque<{ readonly send: () => void; readonly dueAt: number }>();
+  /** One token object for each request in flight. */
   readonly #slots = new Set<object>();
   #timer: Timer | undefined;
 
@@ -23,10 +21,7 @@ export class RequestThrottle {
     private readonly waitMsMax = Infinity,
   ) {}
 
-  /**
-   * Calls `send` when a slot is free, possibly at once. `send` calls {@link acquireSlot} if it sends a
-   * request.
-   */
+  /** Calls `send` when fewer than the maximum number of requests are in flight, possibly at once. If `send` sends a request, it must call {@link take}. */
   whenFree(send: () => void): void {
     this.#queuedRequests.push({ send, dueAt: this.clock.now() + this.waitMsMax });
     this.#sendWaiting();
@@ -47,7 +42,7 @@ export class RequestThrottle {
 
   #sendWaiting(): void {
     for (let next = this.#queuedRequests.peek(); next !== undefined; next = this.#queuedRequests.peek()) {
-      if (this.#slots.size >= IN_FLIGHT_MAX && this.clock.now() < next.dueAt) break;
+      if (this.#slots.size >= REQUESTS_IN_FLIGHT_MAX && this.clock.now() < next.dueAt) break;
       this.#queuedRequests.shift()!.send();
     }
     if (this.#queuedRequests.size === 0) return;

@@ -1,4 +1,4 @@
-// Returns the jobs of dead workers to their queue.
+// Finds the jobs whose workers have died, and puts them back into their queue.
 import { findAbandonedJobs, type Found, type Read, type StoredKey } from "@quorate/queue";
 import type { TransactionPlan } from "../kv/transaction";
 import { commitPlan } from "../recipes/retrying-store";
@@ -35,9 +35,9 @@ export async function requeueAbandonedJobs(
   }
 
   async function requeueJob(job: StoredKey): Promise<void> {
-    const take = { id: keys.idOf("jobs", job)!, revision: job.modRevision };
-    const traceparent = asTraceparent((await readReadyKeyBeforeTake(take, keys, commit))?.text);
-    await endTake({ kind: "crashed" }, { ...take, traceparent }, { commit }, context);
+    const abandonedTake = { id: keys.idOf("jobs", job)!, revision: job.modRevision };
+    const traceparent = asTraceparent((await readReadyKeyBeforeTake(abandonedTake, keys, commit))?.text);
+    await endTake({ kind: "crashed" }, { ...abandonedTake, traceparent }, { commit }, context);
   }
 
   for await (const jobs of findAbandonedJobs({ hasNested: hasNestedQueue }, keys, read))

@@ -18,7 +18,7 @@ import type { StoredJobs } from "./stored-jobs";
 import { describeValue } from "../values/bytes";
 import { BOOLEAN, DELAY, option, type Option, type OptionsOf } from "../calls/options";
 
-const JOB_ID: Option<string> = {
+const JOB_ID_OPTION: Option<string> = {
   ...option("a text of 1 to 256 characters", (id) => describeInvalidId(id) === undefined),
   describe: (id) => describeInvalidId(id)!,
 };
@@ -30,16 +30,9 @@ function describeInvalidId(id: unknown): string | undefined {
 }
 
 export const JOB_OPTIONS = {
-  /**
-   * The job's id. Until the job is finished or dead, and for at least an hour, a second `add` with the same
-   * id adds nothing. So an `add` with an id is safe to repeat. Default: a generated id.
-   */
-  id: JOB_ID,
-  /**
-   * Makes the `id` available again as soon as a worker has taken the job, for example to keep one waiting job
-   * per user. The next job with that id starts when this job is finished or dead. A repeated `add` may then
-   * add the job again. Default: false.
-   */
+  /** The job's id. A second `add` with the same id adds nothing while the id is reserved. It is reserved until the job is finished or dead, and for at least an hour. So an `add` with an id is safe to repeat. Default: a generated id. */
+  id: JOB_ID_OPTION,
+  /** Frees the `id` as soon as a worker has taken the job. Use this, for example, to keep one waiting job per user. The next job with that id doesn't start before this job is finished or dead. With this option, a repeated `add` may add the job twice. Default: false. */
   reuseId: BOOLEAN,
   /** Milliseconds before which no worker takes the job. A negative delay means now. */
   delayMs: DELAY,
@@ -72,7 +65,7 @@ interface NewJob extends JobOptions {
   readonly value: Uint8Array;
   /** The job's internal id, which its keys contain. */
   readonly storedId: string;
-  /** The lease of the key in `ids`, which remembers a caller-chosen id for deduplication. */
+  /** The lease for the job's key under `ids/`. That key remembers a caller-chosen id until the lease expires, so that duplicates are not added. */
   readonly lease: bigint | undefined;
   readonly span: ClientSpan | undefined;
 }
@@ -82,13 +75,13 @@ const ID_RETENTION_SECONDS = 3600;
 
 /** Adds the jobs of one queue object, alone or in a transaction of the caller. */
 export class JobAdder {
-  readonly #ids: JobIdGenerator;
+  readonly #idGenerator: JobIdGenerator;
 
   constructor(
     private readonly storedJobs: StoredJobs,
     private readonly context: QueueContext,
   ) {
-    this.#ids = new JobIdGenerator(context);
+    this.#idGenerator = new JobIdGenerator(context);
   }
 
   /**
@@ -104,9 +97,8 @@ export class JobAdder {
     const { client, clock, admission, expiring, commits, markers } = this.context;
     const { timeoutMs = DEFAULT_ADD_TIMEOUT_MS, id, guard } = options;
     const deadline = clock.now() + timeoutMs;
-    // Under overload most calls never get a permit from admission control. So all expensive work is done
-    // after the wait for a permit. Only the job's position in the queue is reserved before.
-    using ticket = this.#ids.ticket(size);
+    // Under overload, most calls time out while they wait for a permit from admission control. So the expensive work is done only after that wait. The ticket is taken before, because it reserves the job's position in the queue.
+    using ticket = this.#idGenerator.ticket(size);
     // Validate the payload before taking a permit: a schema is the application's code, which may itself wait
     // for a permit.
     const value =
@@ -128,11 +120,11 @@ export class JobAdder {
       signal: AbortSignal | undefined,
     ): Promise<boolean> => {
       storedId = withChosenId(generatedId, id);
-      const limits = { timeoutMs, signal, ...(guard && { guard }), attemptsMax: isIdGuessed ? 1 : undefined };
-      const transactOptions = { ...limits, [PLACE]: permit, [SHARING]: { commits, ownConditionsMax: 0 } };
+      const callOptions = { timeoutMs, signal, ...(guard && { guard }), attemptsMax: isIdGuessed ? 1 : undefined };
+      const transactOptions = { ...callOptions, [PLACE]: permit, [SHARING]: { commits, ownConditionsMax: 0 } };
       const commit = (lease?: bigint): Promise<boolean> =>
         client.transact((tx) => {
-          if (isIdGuessed) assume(tx, () => this.#ids.conditionsOfGuess(generatedId));
+          if (isIdGuessed) assume(tx, () => this.#idGenerator.conditionsOfGuess(generatedId));
           return this.#write(tx, { ...options, value, storedId, lease, span });
         }, transactOptions);
       if (!isIdRemembered(options)) return commit();
@@ -141,8 +133,8 @@ export class JobAdder {
       );
     };
     try {
-      const limits = { timeoutMs: remainingMs(), signal: options.signal };
-      const added = await withDeadline(limits, this.context, async (signal) => {
+      const deadlineOptions = { timeoutMs: remainingMs(), signal: options.signal };
+      const added = await withDeadline(deadlineOptions, this.context, async (signal) => {
         const guessedId = ticket.guessedId();
         const addedWithGuessedId =
           guessedId === undefined
@@ -164,7 +156,7 @@ export class JobAdder {
     options: JobOptions,
     span: ClientSpan | undefined,
   ): Promise<AddResult> {
-    const storedId = withChosenId(await this.#ids.next(size), options.id);
+    const storedId = withChosenId(await this.#idGenerator.next(size), options.id);
     const value = await bytes;
     const lease = isIdRemembered(options) ? await this.#leaseForId(options) : undefined;
     const added = await this.#write(tx, { ...options, value, storedId, lease, span });
@@ -200,7 +192,7 @@ export class JobAdder {
     let precedingJobId: string | undefined;
     if (id !== undefined) {
       const nameKey = keys.nameOf(storedId)!;
-      // Another call in this transaction may add or cancel the id while this one reads.
+      // Another call in this transaction may add or cancel a job with this id during the reads below. If so, read again.
       for (let isReadCurrent = false; !isReadCurrent;) {
         const valueBeforeRead = writtenValue(tx, nameKey);
         const idHolder = await this.storedJobs.findIdHolder(
@@ -228,8 +220,7 @@ export class JobAdder {
 }
 
 /**
- * Handles the failure of an add whose job id was based on a guessed revision. A permission denial is retried,
- * because only a guess needs permission to read the dead jobs.
+ * Handles the failure of an `add` that guessed the store's revision for its job id, instead of reading it. A permission denial may be due to the guess, because checking a guess needs permission to read the dead jobs.
  *
  * @returns `undefined` if the add should be retried without a guess.
  * @throws Any failure that an add without a guess would get too.

@@ -6,10 +6,7 @@ import { commitPlan } from "../recipes/retrying-store";
 import type { QueueContext } from "./queue-context";
 import { toReadResult, rangeOperation } from "./queue-keys";
 
-/**
- * Adapts the client to a `QueueStore`, for one call of a queue. Its transactions take effect once, even if a
- * response is lost.
- */
+/** Returns the `QueueStore` through which one queue call reads and writes, using the client. Each of its transactions takes effect only once, even if a response is lost. */
 export function createQueueStore(
   { client, keys, keySpace }: QueueContext,
   { guard: relativeGuard, ...options }: WaitOptions & GuardOptions,
@@ -31,8 +28,7 @@ export function createQueueStore(
       const plan = keys.copy(from, to);
       const conditions = [...plan.conditions, ...(guard ? [guard] : [])];
       const { succeeded } = await commitPlan(client, { ...plan, conditions }, options);
-      // The copy of the payload is the commit point of the change. So the guard isn't checked again in the
-      // step that completes the change.
+      // Moving a large job takes two transactions, and this copy of its payload is the first. Once the copy has succeeded, the move must be completed. So the second transaction doesn't check the guard again.
       if (succeeded) guard = undefined;
       if (guard) await checkGuard(guard, options, client);
       return succeeded;

@@ -2,10 +2,7 @@ import { parseCause, toPublicId } from "@quorate/queue";
 import type { KeyValue } from "../values/key-value";
 import { StoredJob } from "./job";
 
-/**
- * A job that was given up: a dead letter. The fields below are missing if no cause was stored, for example by
- * a worker that had reached its quota.
- */
+/** A job that was given up: a dead letter. The fields that describe its failure are missing if the worker could not store them, for example because it had reached its quota. */
 export class DeadJob extends StoredJob {
   /** Why the job's last attempt failed. */
   declare readonly reason?: string;
@@ -15,6 +12,7 @@ export class DeadJob extends StoredJob {
   declare readonly stack?: string;
   /** When the job was given up, by the clock of the worker that gave it up. */
   declare readonly time?: Date;
+  /** The number of attempts that the job has used. */
   declare readonly attempts?: number;
 
   readonly #uniqueId: string;

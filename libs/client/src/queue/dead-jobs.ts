@@ -18,7 +18,7 @@ export interface AllDeadOptions {
    */
   readonly signal?: AbortSignal;
   /** Called with the number of jobs that each batch has changed. */
-  readonly onChanged: (jobs: number) => void;
+  readonly onChanged: (jobCount: number) => void;
 }
 
 /**
@@ -37,13 +37,13 @@ const RETRY_WHILE_BUSY_MS = 30_000;
 export async function* readDeadJobPages(
   keys: QueueKeys,
   options: CallOptions & { readonly keysOnly?: boolean },
-  range: RangeCall,
+  readRange: RangeCall,
 ): AsyncGenerator<{ readonly jobs: readonly DeadKeys[]; readonly revision: number }, undefined> {
-  for await (const { keyValues, revision } of rangePages(keys.all("dead"), options, range)) {
+  for await (const { keyValues, revision } of rangePages(keys.all("dead"), options, readRange)) {
     const ids = keyValues.map((stored) => keys.idOf("dead", stored)!);
     if (ids.length === 0) return;
     const causesRange = between(keys.of("causes", ids[0]), keys.of("causes", `${ids.at(-1)}\0`));
-    const causesResult = await range(causesRange, { ...options, revision });
+    const causesResult = await readRange(causesRange, { ...options, revision });
     const causes = new Map(causesResult.keyValues.map((cause) => [keys.idOf("causes", cause), cause]));
     yield {
       jobs: ids.map((id, index) => ({ id, dead: keyValues[index]!, causes: causes.get(id) })),
@@ -83,9 +83,9 @@ export async function changeAllDead(
         onChanged(1);
   };
   // Read each page at the current revision, because a compaction may come before the last page.
-  const range: RangeCall = (keyRange, options) =>
+  const readRange: RangeCall = (keyRange, options) =>
     retryWhileBusy(() => client.range(keyRange, { ...options, revision: 0 }));
-  const pages = readDeadJobPages(keys, { timeoutMs, keysOnly: change === "deleteDead" }, range);
+  const pages = readDeadJobPages(keys, { timeoutMs, keysOnly: change === "deleteDead" }, readRange);
   for await (const { jobs, revision } of pages) {
     if (isStopped()) return;
     const deadAtStart = jobs.filter(({ dead }) => dead.modRevision <= revision);
@@ -96,12 +96,12 @@ export async function changeAllDead(
 
 function splitIntoBatches(jobs: readonly DeadKeys[]): DeadKeys[][] {
   const batches: DeadKeys[][] = [];
-  let bytes = Infinity;
+  let batchBytes = Infinity;
   for (const job of jobs) {
-    bytes += job.dead.value.length;
-    if (bytes > BATCH_BYTES_MAX || batches.at(-1)!.length === BATCH_JOBS_MAX) {
+    batchBytes += job.dead.value.length;
+    if (batchBytes > BATCH_BYTES_MAX || batches.at(-1)!.length === BATCH_JOBS_MAX) {
       batches.push([]);
-      bytes = job.dead.value.length;
+      batchBytes = job.dead.value.length;
     }
     batches.at(-1)!.push(job);
   }

@@ -9,7 +9,7 @@ export const DELAYED_PAGE_JOBS = 32;
 /**
  * Moves the delayed jobs that are due to `ready`.
  *
- * @param delayedKeys The first keys of `delayedKeys`, which are in the order of time.
+ * @param delayedKeys The queue's first keys under `delayed/`, earliest due time first.
  * @returns Whether any job was due.
  */
 export async function wakeDueJobs(
@@ -22,8 +22,7 @@ export async function wakeDueJobs(
   const wake = (key: KeyValue): Promise<unknown> => {
     const { id } = keys.delayOf(key);
     const deleteDelay = operation.delete(key.key);
-    // The job's keys in `delayedKeys` and `taken` were written together. If their revisions differ, another
-    // worker has woken the job first, or somebody has deleted a part of the job.
+    // A delayed job has a key in `delayed` and a key in `taken`, written at the same revision. If their revisions differ, another worker has woken the job first, or somebody has deleted one of the job's keys.
     const conditions = [keys.isTaken(id, key.modRevision)];
     const deleteIfStale = {
       conditions: [compare.modRevision(key.key, "=", key.modRevision)],

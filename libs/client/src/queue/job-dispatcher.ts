@@ -29,15 +29,9 @@ import { TakeBatchSize } from "./take-batch-size";
 import { takeJob } from "./take-job";
 import { WorkerLease } from "./worker-lease";
 
-/**
- * A read of the ready jobs fetches this many more jobs than the worker wants to take, so that a few surplus
- * jobs don't look like a backlog.
- */
+/** A read of the ready jobs fetches this many more jobs than the worker wants to take. A read that doesn't get all ready jobs counts as a backlog, and a few surplus jobs should not cause that. */
 const SPARE_JOBS = 8;
-/**
- * After losing a race for a job, a worker asks the leader to offer it jobs that no other worker is about to
- * take. The worker does so for this many rounds, even if it already knows the ready jobs.
- */
+/** After another worker has taken a job first, this worker asks the leader to offer it jobs that no other worker is about to take. It does so for this many rounds of taking jobs, even if it already knows which jobs are ready. */
 const CONTENDED_ROUNDS = 16;
 /** How long a worker pauses when the leader has offered all ready jobs to other workers. */
 const ALL_OFFERED_PAUSE_MS = 20;
@@ -47,18 +41,13 @@ const ALL_OFFERED_PAUSE_MS = 20;
  * result of another job.
  */
 const SUSPECT_ISOLATION_MS = 60_000;
-/**
- * The grace period after an outage. During it, other workers can release their jobs without losing an
- * attempt, before those jobs count as abandoned.
- */
+/** For this long after an outage, jobs whose leases have expired don't count as abandoned. Their workers may be alive, and get time to release the jobs without losing an attempt. */
 const OUTAGE_GRACE_MS = 5000;
 
 /** The backoff for a job that must wait because an earlier job with the same id has not ended yet. */
 const SAME_ID_BACK_OFF = { firstMs: 100, maxMs: 10_000 };
 
-/**
- * The kind of call that waits for a job. "work" waits like "take", and also reports when its handler is done.
- */
+/** The `Queue` method that asks for a job. "work" waits for a job like "take", and later tells the dispatcher when its handler is done. */
 export type TakeKind = "take" | "tryTake" | "work";
 
 interface TakeRequest extends PromiseWithResolvers<Job | undefined> {
@@ -67,11 +56,9 @@ interface TakeRequest extends PromiseWithResolvers<Job | undefined> {
 }
 
 /**
- * Dispatches jobs to the waiting `take`, `tryTake` and `work` calls of one `Queue` object. These calls share
- * reads, a watch and a lease, and are served in order.
+ * Dispatches jobs to the waiting `take`, `tryTake` and `work` calls of one `Queue` object. These calls share reads, a watch and a lease, and are served in order.
  *
- * Each round takes jobs that the leader has offered to this worker alone. A worker that has just read or
- * watched the ready jobs doesn't request offers, as long as no other worker competes with it.
+ * The dispatcher takes jobs in rounds. To avoid races with other workers, a round normally asks the leader for offers: ready jobs that are offered to this worker alone. It skips that request if it has just read or watched the ready jobs, and no other worker competes for them.
  */
 export class JobDispatcher {
   readonly #takeRequests = new Set<TakeRequest>();
@@ -79,7 +66,7 @@ export class JobDispatcher {
   #lease: WorkerLease | undefined;
   /** Interrupts the current round of taking or waiting for jobs. `undefined` while no caller wants a job. */
   #roundController: AbortController | undefined;
-  #isIdle = false;
+  #isWaitingForJobs = false;
   /** Whether the last wait ended because a job was ready. */
   #expectsJob = false;
   /**
@@ -92,9 +79,11 @@ export class JobDispatcher {
    * other ready jobs.
    */
   #readySuspectCount = 0;
+  /** True while the only ready jobs are crash suspects, which must wait because another suspect is running. */
   #waitsForSuspect = false;
   readonly #offers: OfferedJobs;
   readonly #batchSize = new TakeBatchSize();
+  /** The number of further rounds in which this worker asks the leader for offers, because it has lost a race for a job. */
   #contendedRoundsLeft = 0;
   readonly #starvationGuard = new StarvationGuard();
   /** When the cluster was last out of reach. */
@@ -131,10 +120,10 @@ export class JobDispatcher {
   async #requeueIfPredecessorExists(job: Job, signal: AbortSignal | undefined): Promise<boolean> {
     const { client, clock, keys, spans } = this.context;
     const { id, waits: requeueCount } = job.predecessor!;
-    const read = spans.inBackground(() =>
+    const predecessorRead = spans.inBackground(() =>
       client.range(exactly(keys.of("jobs", id)), { countOnly: true, signal }),
     );
-    if ((await read.catch(() => undefined))?.count === 0) return false;
+    if ((await predecessorRead.catch(() => undefined))?.count === 0) return false;
     const delayMs = backOffMs(SAME_ID_BACK_OFF, requeueCount + 1);
     if (await job.excuse(delayMs)) return true;
     // A quota leaves no space to store the delay, so the worker holds the job for that time.
@@ -152,7 +141,7 @@ export class JobDispatcher {
     }
     // Watch events lag a little. A caller must see the jobs that were ready before its call, so force a read.
     // The loops of `work` need no such guarantee.
-    if (kind !== "work" && !(this.#isIdle && kind === "take")) this.#readyWatch.invalidate();
+    if (kind !== "work" && !(this.#isWaitingForJobs && kind === "take")) this.#readyWatch.invalidate();
     const mayWait = kind !== "tryTake";
     const request = { ...Promise.withResolvers<Job | undefined>(), kind, mayWait };
     const abort = (): void => {
@@ -166,7 +155,7 @@ export class JobDispatcher {
     this.#takeRequests.add(request);
     if (this.#roundController === undefined)
       void this.context.spans.inBackground(() => this.#serveTakeRequests());
-    else if ((this.#isIdle && !mayWait) || (this.#waitsForSuspect && kind !== "work"))
+    else if ((this.#isWaitingForJobs && !mayWait) || (this.#waitsForSuspect && kind !== "work"))
       this.#roundController.abort();
     try {
       return await request.promise;
@@ -185,23 +174,23 @@ export class JobDispatcher {
   readonly #recordOutage = (): void => void (this.#lastOutageAt = this.context.clock.now());
 
   async #serveTakeRequests(): Promise<void> {
-    const outage = new OutageWarning(`The queue ${this.context.keys.name}`, this.context.clock);
-    for (let failures = 0; this.#takeRequests.size > 0;) {
+    const outageWarning = new OutageWarning(`The queue ${this.context.keys.name}`, this.context.clock);
+    for (let failureCount = 0; this.#takeRequests.size > 0;) {
       this.#roundController = new AbortController();
       const { signal } = this.#roundController;
       setMaxListeners(0, signal); // each job that is requeued or woken adds a listener
       try {
-        // The `await` also lets the calls of one event loop turn share the first read.
-        await (failures === 0 ? undefined : delay(this.context.clock, retryDelayMs(failures), signal));
+        // This `await` runs even without a delay. It lets all calls of one event loop turn arrive, so that they share the first read.
+        await (failureCount === 0 ? undefined : delay(this.context.clock, retryDelayMs(failureCount), signal));
         await this.#takeOrWait(signal);
-        failures = 0;
-        outage.succeeded();
+        failureCount = 0;
+        outageWarning.succeeded();
       } catch (error) {
         this.#readyWatch.invalidate();
         this.#offers.withdraw();
         if (signal.aborted) continue;
-        failures += 1;
-        outage.failed(error);
+        failureCount += 1;
+        outageWarning.failed(error);
         if (isTemporary(error)) this.#recordOutage();
         for (const request of this.#takeRequests) {
           if (request.mayWait && (isTemporary(error) || isExhausted(error))) continue;
@@ -216,8 +205,7 @@ export class JobDispatcher {
   }
 
   async #takeOrWait(signal: AbortSignal): Promise<void> {
-    // Snapshot the waiting calls. A call that arrives later must not be told, on the basis of this read, that
-    // the queue is empty.
+    // Copy the list of waiting calls. Only these may be told that the queue is empty, because the read below may be older than a call that arrives later.
     const requests = [...this.#takeRequests];
     const takeCount = Math.min(this.#batchSize.jobsMax, requests.length);
     const readyJobsView =
@@ -251,7 +239,7 @@ export class JobDispatcher {
     if (this.#expectsJob) this.#readyWatch.recordLostRace();
     this.#expectsJob = false;
     if (!this.#resolveTryTakes(requests)) return;
-    this.#isIdle = true;
+    this.#isWaitingForJobs = true;
     this.#waitsForSuspect = ready.length > 0;
     const waitMs = this.#waitsForSuspect ? Math.min(dueInMs, msUntilNextSuspect) : dueInMs;
     // Get the lease now, so that the next job doesn't have to wait for it. A failure is ignored here, because
@@ -260,7 +248,7 @@ export class JobDispatcher {
     using _leaseUse = (await this.#ensureLease(signal).catch(() => undefined))?.use();
     this.#expectsJob = await this.#readyWatch
       .wait({ ...readyJobsView, dueInMs: waitMs }, signal)
-      .finally(() => (this.#isIdle = this.#waitsForSuspect = false));
+      .finally(() => (this.#isWaitingForJobs = this.#waitsForSuspect = false));
   }
 
   /**
@@ -288,14 +276,13 @@ export class JobDispatcher {
     this.#offers.withdraw();
     this.#expectsJob = false;
     if (!this.#resolveTryTakes(requests)) return;
-    this.#isIdle = true;
-    await waitForResume(pausedRevision, this.context, signal).finally(() => (this.#isIdle = false));
+    this.#isWaitingForJobs = true;
+    await waitForResume(pausedRevision, this.context, signal).finally(() => (this.#isWaitingForJobs = false));
   }
 
   #needsOffers(readyJobsView: ReadyJobs | "backlog", takeableCount: number): boolean {
     if (readyJobsView === "backlog") return true;
-    // With a backlog, this worker may compete with others without ever losing a race. So request offers even
-    // if no race was lost.
+    // With a backlog, several workers may get in each other's way although this one has lost no race. So request offers anyway.
     if (!readyJobsView.isComplete && !this.#hasTakeCaller) return takeableCount > 0;
     return this.#contendedRoundsLeft > 0 && takeableCount > 1;
   }
@@ -326,7 +313,7 @@ export class JobDispatcher {
         response = await this.#readQueueState(limit, signal);
       }
     } catch (error) {
-      // A quota may leave no space for the key in `ready`. Finishing the other jobs frees space.
+      // A full quota may prevent the requeueing of a job. If other jobs are ready, ignore the error: finishing them frees space.
       if (!isExhausted(error) || keysRead(response.results[1]).length === 0) throw error;
     }
     const [firstDelayedKey] = keysRead(response.results[3]);
@@ -346,9 +333,9 @@ export class JobDispatcher {
   }
 
   /**
-   * Puts the jobs that the starvation guard prefers in front of `ready`.
+   * Puts other jobs in front of `ready` if the oldest jobs keep being released, so that they don't starve the rest. `StarvationGuard` chooses these jobs.
    *
-   * @returns `undefined` if the guard prefers no job, so that the oldest jobs are next.
+   * @returns `undefined` if the order stays unchanged, so that the oldest jobs are next.
    */
   async #reorderAgainstStarvation(
     ready: readonly ReadyJob[],
@@ -362,16 +349,13 @@ export class JobDispatcher {
       if (keyValues.length === 0) continue;
       const preferredJobs = keyValues.map((key) => keys.readyJobOf(key));
       const ids = new Set(preferredJobs.map(({ id }) => id));
-      this.#readyWatch.close(); // the watch may learn of these jobs only after they are taken
+      this.#readyWatch.close(); // Close the watch, because its cache may lag: it could report these jobs as ready after they have been taken.
       return [...preferredJobs, ...ready.filter(({ id }) => !ids.has(id))];
     }
     return undefined;
   }
 
-  /**
-   * Reads the state of the queue. If all the ready jobs that were read may have crashed an earlier worker,
-   * the read is repeated with a higher limit, so that these jobs don't hide the others.
-   */
+  /** Reads the state of the queue. Crash suspects (jobs that may have crashed an earlier worker) may have to wait. So if the read returns only such jobs, it is repeated with a higher limit, to find the ready jobs behind them. */
   async #readQueueState(limit: number, signal: AbortSignal): Promise<TransactionResult> {
     const { client, clock, keys, ttlSeconds } = this.context;
     const readDelayed = operation.range(keys.delays, { limit: DELAYED_PAGE_JOBS });
@@ -411,11 +395,7 @@ export class JobDispatcher {
     return abandonedCount > 0;
   }
 
-  /**
-   * Returns the jobs that may be taken. Crash suspects (jobs that may have crashed a worker) run one at a
-   * time, because the crashes of one suspect could use up all attempts of another. Only `work` follows this
-   * rule, because callers of `take` may hold jobs while they wait for more.
-   */
+  /** Returns the jobs that may be taken. Crash suspects (jobs that may have crashed a worker) run one at a time. Otherwise one suspect's crashes would also use up the attempts of another. Only `work` follows this rule, because callers of `take` may hold jobs while they wait for more. */
   #filterTakeable(ready: readonly ReadyJob[], isSuspectRunning: boolean): ReadyJob[] {
     const hasTakeCaller = this.#hasTakeCaller;
     const nextSuspect = isSuspectRunning ? undefined : ready.find(isSuspect);

@@ -1,13 +1,9 @@
 /**
- * Generates the ids of new jobs, which define the order of the queue: `REVISION-PRODUCER-COUNT`, where the
- * store's revision was read just before. A job that is added after another has a higher revision. So
- * producers need no clock, and no counter on which they would conflict.
+ * Generates the ids of new jobs. The ids define the order of the queue, and have the form `REVISION-PRODUCER-COUNT`. `REVISION` is the store's revision, read just before the job is added. So a job that is added later has a higher id. Producers need neither a clock nor a shared counter, on which they would conflict.
  *
- * An `add` with no concurrent ones skips that read. It guesses with an earlier revision, on the condition
- * that no job of the queue has a higher id.
+ * An `add` that runs alone saves that read by guessing: it uses a revision that it has seen earlier. It then commits only if no job of the queue has a higher id.
  *
- * The last digit encodes the size of the payload, so that workers know what a take will cost. Unlike a value
- * or a key of its own, the id survives whatever workers in other languages do with the job.
+ * The id's last digit encodes the size of the payload, so that a worker knows how large a job is before it takes it. The size is in the id because workers in other languages might drop a separate value or key.
  */
 import { retryWithBackoff } from "../calls/retry-with-backoff";
 import { compare, type Condition } from "../kv/transaction";
@@ -20,11 +16,8 @@ const REVISION_DIGITS = 16;
 /** The length of the producer part. An id whose producer part has another length encodes no payload size. */
 const PRODUCER_DIGITS = 14;
 const COUNT_DIGITS = 8;
-const READ_RETRY_MS = 10_000;
-/**
- * The cap of the backoff after a wrongly guessed revision: at most this many adds read the revision before an
- * add guesses again.
- */
+const REVISION_READ_RETRY_FOR_MS = 10_000;
+/** After a wrong guess of the store's revision, some adds read the revision before one guesses again. Their number doubles with each wrong guess, up to this limit. */
 const READS_BEFORE_GUESS_MAX = 64;
 
 /**
@@ -34,26 +27,22 @@ const READS_BEFORE_GUESS_MAX = 64;
 export interface JobTicket extends Disposable {
   /** Returns an id based on a cached revision, or `undefined` if this call must not guess. */
   guessedId(): string | undefined;
-  /**
-   * Returns an id based on a freshly read revision. After `guessedId`, the call also records that the guess
-   * failed.
-   */
+  /** Returns an id based on a freshly read revision. Calling this after `guessedId` has returned an id also records that the guess was wrong. */
   id(): Promise<string>;
 }
 
 export class JobIdGenerator {
   /** The read of the store's revision that hasn't been sent yet. Further calls can still share this read. */
   #unsentRevisionRead: Promise<number> | undefined;
-  #lastRead: Promise<unknown> = Promise.resolve();
+  #lastRevisionRead: Promise<unknown> = Promise.resolve();
   #producerId: string | undefined;
   #generatedIdCount = 0;
-  #openTickets = 0;
-  /**
-   * The `add` call that may guess the revision instead of reading it. If the guess fails, the call uses the
-   * first read that was sent after the call began. So its job stays ahead of the jobs of later calls.
-   */
+  #openTicketCount = 0;
+  /** The one `add` call that may guess the revision instead of reading it. `read` is the first read of the revision that was started after this call began. If the guess fails, the call uses that read, so that its job stays ahead of the jobs of later calls. */
   #guessingCall: { read?: Promise<number> } | undefined;
+  /** How many more adds must read the revision before one may guess it. */
   #readsUntilNextGuess = 0;
+  /** The number of adds that had to read the revision after the last wrong guess. It doubles with each wrong guess. */
   #readsAfterWrongGuess = 1;
 
   constructor(private readonly context: QueueContext) {}
@@ -66,7 +55,7 @@ export class JobIdGenerator {
   ticket(payloadBytes: number): JobTicket {
     const makeId = this.#idMaker(payloadBytes);
     const call: { read?: Promise<number> } = {};
-    const mayGuess = (this.#openTickets += 1) === 1 && (this.#readsUntilNextGuess -= 1) < 0;
+    const mayGuess = (this.#openTicketCount += 1) === 1 && (this.#readsUntilNextGuess -= 1) < 0;
     if (mayGuess) this.#guessingCall = call;
     else call.read = this.#sharedRead();
     let isGuessed = false;
@@ -86,7 +75,7 @@ export class JobIdGenerator {
         return (call.read ?? this.#sharedRead()).then(makeId);
       },
       [Symbol.dispose]: () => {
-        this.#openTickets -= 1;
+        this.#openTicketCount -= 1;
         if (mayGuess) this.#guessingCall = undefined;
         if (isGuessed) this.#readsAfterWrongGuess = 1;
       },
@@ -123,13 +112,13 @@ export class JobIdGenerator {
    */
   #readRevision(): Promise<number> {
     const { client, clock, keys } = this.context;
-    const read = this.#lastRead.then(async () => {
+    const read = this.#lastRevisionRead.then(async () => {
       this.#unsentRevisionRead = undefined;
       const attempt = (attempts: number): Promise<RangeResult> =>
         client.range(exactly(keys.of("jobs")), stepOptions(attempts));
-      return (await retryWithBackoff(attempt, { clock, retryForMs: READ_RETRY_MS })).revision;
+      return (await retryWithBackoff(attempt, { clock, retryForMs: REVISION_READ_RETRY_FOR_MS })).revision;
     });
-    this.#lastRead = read.catch(() => undefined);
+    this.#lastRevisionRead = read.catch(() => undefined);
     return read;
   }
 }

@@ -72,11 +72,14 @@ inspectWithGetters(StoredJob.prototype);
  */
 export const JOB_KEY_BY_FINISH_TX = new WeakMap<Transaction, string>();
 
+/** The default function of `finish`, which writes nothing. */
 const WRITE_NO_RESULT = (): undefined => undefined;
 
 /** The job's keys, as the transaction that took it has read them. */
 export interface TakenKeys {
+  /** The job's key in `jobs`, which holds the payload. */
   readonly job: KeyValue;
+  /** The job's key in `excused`, which counts the takes that used up no attempt. */
   readonly excused: KeyValue | undefined;
   /**
    * The job's key in `names`, which maps a caller-chosen id to the stored id. Missing if the job has no
@@ -124,34 +127,29 @@ export class Job extends StoredJob implements AsyncDisposable {
   readonly #addTraceparent: string | undefined;
   /** The span of this attempt. */
   #span: ClientSpan | undefined;
-  /** True if this object ends the tracing span. False if `work` ends the span, after the handler. */
+  /** True if this object must end the attempt's span when the job is no longer held. False if `work` ends the span, after the handler. */
   #endsSpan = false;
   readonly #isCrashSuspect: boolean;
   readonly #lease: WorkerLease;
-  readonly #leaseUse: Disposable;
+  readonly #leaseReference: Disposable;
   readonly #context: QueueContext;
   readonly #lostController = new AbortController();
   readonly #timedOut = Promise.withResolvers<void>();
   #state: "held" | "finished" | "given back" | "lost" = "held";
-  /**
-   * True once `finish` was called. A handler may catch a failure of `finish`, and `work` must then not finish
-   * the job without the handler's result.
-   */
+  /** True once `finish` was called. If that call fails and the handler catches the error, `work` must not finish the job by itself, because the handler's result would be missing. */
   #hasTriedToFinish = false;
   /** The error of the last `finish`, if an outage has caused it. */
   #outageError: QuorateError | undefined;
   /** True once the application has got the job. */
   #isHandedOut = false;
-  #isReleased = false;
-  /** The outcome of an attempt that has failed while the job is still held. */
+  #wasReleaseCalled = false;
+  /** The outcome of this attempt, if it has failed. It is kept so that the failure is still recorded if the job is lost. */
   #failure: TakeOutcome | undefined;
   /** Aborted when the `work` loop that runs this job is stopped. See {@link workUntil}. */
   #stopSignal: AbortSignal | undefined;
+  /** True while a write of this job is being retried because the store is full or a rate limit is reached. */
   #waitsForSpace = false;
-  /**
-   * What `finish` is waiting for: its transaction while the caller's function runs, otherwise "cluster".
-   * `undefined` outside `finish`.
-   */
+  /** What `finish` is doing. While the caller's function runs, this is the transaction of that function. At other times in `finish` it is "cluster". `undefined` outside `finish`. */
   #finishWaitsFor: Transaction | "cluster" | undefined;
   /**
    * The last call of `finish`, `fail` or a similar method. These calls run one after the other, so that no
@@ -176,16 +174,13 @@ export class Job extends StoredJob implements AsyncDisposable {
     this.#addTraceparent = asTraceparent(readyValue) ?? asTraceparent(this.#excusedRecord.traceparent);
     if (isSampled(this.#addTraceparent)) this.traceparent = this.#addTraceparent;
     this.#lease = lease;
-    this.#leaseUse = lease.use();
+    this.#leaseReference = lease.use();
     this.#context = context;
     lease.over.addEventListener("abort", this.#onLeaseEnded);
     if (lease.over.aborted) this.#onLeaseEnded();
   }
 
-  /**
-   * Aborted with a {@link ClaimLostError} when the job is lost or its time is over, so that another worker
-   * gets it. Stop the work then.
-   */
+  /** A signal that is aborted with a {@link ClaimLostError} when this worker loses the job, or when the handler's timeout has passed. Another worker will then get the job, so stop working on it. */
   get lost(): AbortSignal {
     return this.#lostController.signal;
   }
@@ -225,14 +220,12 @@ export class Job extends StoredJob implements AsyncDisposable {
     if (options !== undefined) TRANSACT.check(options);
     const { client, keys, commits } = this.#context;
     const takenKey = keys.of("taken", this.#storedId);
-    // Only a rejected commit waits for space. An error of `run` goes to the caller, even if its cause is a
-    // full store.
+    // If the store is full, only a rejected commit is retried. An error that `run` throws goes to the caller, even if its cause is a full store.
     let isCommitting = true;
     const nameKey = keys.nameOf(this.#storedId);
     const metadataKeys = [keys.of("excused", this.#storedId), nameKey ?? []].flat();
     const sharing = { commits, ownConditionsMax: 1 };
-    // The value of the key in `names` may be assumed instead of read. A wrong assumption costs an attempt of
-    // the transaction, so assume it only if the caller has set no `attemptsMax`.
+    // The key in `names` maps a caller-chosen id to its job. To save a read, the transaction may assume that the key still points to this job. A wrong assumption costs one retry, so it is made only if the caller has set no `attemptsMax`.
     let isNameKeyAssumed = this.#ownedNameKey && options?.attemptsMax === undefined;
     let deletesMetadata = true;
     let isCallerFunctionRunning = false;
@@ -315,7 +308,7 @@ export class Job extends StoredJob implements AsyncDisposable {
   async release(options: { readonly delayMs?: number | undefined } = {}): Promise<void> {
     RELEASE_CALL.check(options);
     if (this.#isTimedOut) return;
-    this.#isReleased = true;
+    this.#wasReleaseCalled = true;
     if (!(await this.excuse(options.delayMs ?? 0)))
       throw new QuorateError(
         "RESOURCE_EXHAUSTED",
@@ -344,10 +337,7 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#isCrashSuspect;
   }
 
-  /**
-   * @internal The earlier job with the same id that must end before this job starts, and how often this job
-   *   was requeued without using an attempt.
-   */
+  /** @internal `id` is the earlier job with the same caller-chosen id, which must end before this job starts. `waits` is how often this job was requeued without using an attempt. */
   get predecessor(): { readonly id: string; readonly waits: number } | undefined {
     const { after: precedingJobId, takes } = this.#excusedRecord;
     return precedingJobId === undefined ? undefined : { id: precedingJobId, waits: Math.max(0, takes) };
@@ -360,7 +350,7 @@ export class Job extends StoredJob implements AsyncDisposable {
 
   /** @internal The stored id, if the caller has released the job. */
   get releasedId(): string | undefined {
-    return this.#isReleased ? this.#storedId : undefined;
+    return this.#wasReleaseCalled ? this.#storedId : undefined;
   }
 
   /** @internal Starts the span of this attempt. */
@@ -405,10 +395,7 @@ export class Job extends StoredJob implements AsyncDisposable {
     return error !== undefined && error === this.#outageError;
   }
 
-  /**
-   * @internal True while a write waits for space in the store. The value stays true if the stop signal has
-   *   ended that wait.
-   */
+  /** @internal True while a write waits for space in the store. It stays true if the wait was ended because `work` is being stopped. */
   get waitsForRoom(): boolean {
     return this.#waitsForSpace;
   }
@@ -584,14 +571,9 @@ export class Job extends StoredJob implements AsyncDisposable {
     return error;
   }
 
-  /**
-   * True if this job may be the reason why the client was closed. A program closes its client at a shutdown,
-   * but also after an exception. If a close never used up an attempt, a job that causes the exception would
-   * be retried forever. So only the first close is free for a job, unless `work` was stopped before the
-   * close.
-   */
+  /** True if this job may be the reason why the client was closed. A program closes its client at a shutdown, but also after an exception. A job that causes such an exception must use up attempts, or it would be retried forever. So a job is excused for only one close. A close after `work` was stopped is never blamed on the job. */
   get #mayHaveCausedClose(): boolean {
-    return this.#lease.hasEndedWithClient && !this.#isReleased && this.#stopSignal?.aborted !== true;
+    return this.#lease.hasEndedWithClient && !this.#wasReleaseCalled && this.#stopSignal?.aborted !== true;
   }
 
   #end(state: "finished" | "given back" | "lost"): void {
@@ -600,7 +582,7 @@ export class Job extends StoredJob implements AsyncDisposable {
     if (wasLost) return;
     if (this.#endsSpan) this.#span?.end(this.errorType);
     this.#lease.over.removeEventListener("abort", this.#onLeaseEnded);
-    this.#leaseUse[Symbol.dispose]();
+    this.#leaseReference[Symbol.dispose]();
   }
 }
 

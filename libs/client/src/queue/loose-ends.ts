@@ -3,7 +3,9 @@ import type { Clock } from "@quorate/base";
 
 interface PendingJobOperationsDependencies {
   readonly clock: Clock;
+  /** Registers a resource that must be disposed of when the client is closed. */
   readonly opened: (resource: AsyncDisposable) => void;
+  /** Unregisters such a resource. */
   readonly ended: (resource: AsyncDisposable) => void;
 }
 
@@ -33,11 +35,11 @@ export class LooseEnds implements AsyncDisposable {
   add<T>(start: () => Promise<T>): Promise<T> {
     this.dependencies.opened(this);
     const operation = start();
-    const settled: Promise<unknown> = Promise.allSettled([operation]).then(() => {
-      this.#pendingOperations.delete(settled);
+    const settledOperation: Promise<unknown> = Promise.allSettled([operation]).then(() => {
+      this.#pendingOperations.delete(settledOperation);
       if (this.#pendingOperations.size === 0) this.dependencies.ended(this);
     });
-    this.#pendingOperations.add(settled);
+    this.#pendingOperations.add(settledOperation);
     return operation;
   }
 

@@ -9,12 +9,11 @@ import type { QueueContext } from "./queue-context";
 import { CRASH_SUSPECT, type ReadyJob } from "./queue-keys";
 
 export interface OfferQuery {
+  /** The maximum number of jobs to offer. */
   readonly count: number;
-  /**
-   * Whether the worker needs the oldest ready jobs. If false, the leader may skip a job that has become ready
-   * in the last 100 ms and is older than the jobs that the leader offered last.
-   */
+  /** Whether the worker needs the oldest ready jobs. If false, the leader may continue after the jobs that it offered last. It may then miss an older job that has become ready in the last 100 ms. */
   readonly needsOldest: boolean;
+  /** Whether the leader may offer jobs that are suspected of having crashed a worker. */
   readonly takesSuspects: boolean;
 }
 

@@ -14,12 +14,12 @@ export async function waitForResume(
   { client, keys }: QueueContext,
   signal: AbortSignal,
 ): Promise<void> {
-  const interrupted = new AbortController();
-  using combinedSignal = new CombinedSignal([signal, interrupted.signal]);
+  const interruptionController = new AbortController();
+  using combinedSignal = new CombinedSignal([signal, interruptionController.signal]);
   const options = {
     fromRevision: pausedRevision + 1,
     signal: combinedSignal.signal,
-    onInterrupted: () => interrupted.abort(),
+    onInterrupted: () => interruptionController.abort(),
   };
   try {
     for await (const { type } of client.watch(exactly(keys.pauseKey), options)) if (type === "delete") return;

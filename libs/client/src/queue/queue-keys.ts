@@ -14,9 +14,9 @@ import type { KeyValue } from "../values/key-value";
 import type { OperationResult } from "../values/results";
 
 /**
- * Matches a queue name whose keys would lie among the keys of another queue, such as `app/ready` among those
- * of `app`. Names such as `app/jobs` are too common to reject. Their keys sort after all job ids of `app`,
- * which begin with digits, so the queue `app` can skip them.
+ * Matches a queue name that must be rejected, because its keys would lie among the keys of another queue. For example, the keys of `app/ready` would lie among the ready keys of `app`.
+ *
+ * A name such as `app/jobs` is allowed, because it is too common to reject. The queue `app` can skip its keys: they sort after all job ids, which begin with digits.
  */
 const NESTED_QUEUE_NAME_PATTERN =
   /\/(?:(?:ready|taken|dead|causes|delayed|excused|names|ids)(?:\/|$)|jobs\/(?:[\0-9]|$))/;
@@ -35,7 +35,7 @@ export interface ReadyJob {
  */
 export const CRASH_SUSPECT = "alone";
 
-const REASON_CHARACTERS_MAX = 1000;
+const FAILURE_REASON_CHARACTERS_MAX = 1000;
 const STACK_CHARACTERS_MAX = 4000;
 
 /**
@@ -120,15 +120,11 @@ export class QueueKeys extends QueueLayout {
   }
 
   toDelayed(id: string, dueTimeMs: number, value = ""): Operation[] {
-    const time = formatDueTime(dueTimeMs);
-    return [operation.put(this.of("taken", id), time), operation.put(this.delayedUntil(time, id), value)];
+    const dueTimeText = formatDueTime(dueTimeMs);
+    return [operation.put(this.of("taken", id), dueTimeText), operation.put(this.delayedUntil(dueTimeText, id), value)];
   }
 
-  /**
-   * Returns the transaction that copies a payload between `jobs` and `dead`. If a job is just below the size
-   * limit of requests, its payload doesn't fit into one transaction with the other writes that move the job.
-   * So the payload is copied first. This request is smaller than the request that added the job.
-   */
+  /** Returns the transaction that copies a payload between `jobs` and `dead`. A job just below the request size limit can't be moved in one transaction, because the other writes of the move would exceed the limit. So its payload is copied first. The copy fits, because it is smaller than the request that added the job. */
   copy(from: StoredKey, to: string): TransactionPlan {
     const conditions = [compare.modRevision(from.key, "=", from.modRevision)];
     return { conditions, then: [operation.put(to, from.value)], otherwise: [] };
@@ -146,7 +142,7 @@ export class QueueKeys extends QueueLayout {
       operation.put(this.of("dead", id), payload ?? "", { ignoreValue: payload === undefined }),
     ];
     if (cause === undefined) return operations;
-    const reason = cause.reason.slice(0, REASON_CHARACTERS_MAX).toWellFormed();
+    const reason = cause.reason.slice(0, FAILURE_REASON_CHARACTERS_MAX).toWellFormed();
     const stack = cause.stack?.slice(0, STACK_CHARACTERS_MAX).toWellFormed();
     return [...operations, operation.put(this.of("causes", id), JSON.stringify({ ...cause, reason, stack }))];
   }

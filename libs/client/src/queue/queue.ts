@@ -50,7 +50,7 @@ export const QUEUE_OPTIONS = {
   attemptsMax: POSITIVE_INTEGER,
   /** Called when this client has given a job up as dead. Default: a process warning. */
   onDead: callback<(id: string, attempts: number) => void>(),
-  /** Has no effect: the cluster offers each worker different jobs, in queue order. */
+  /** Accepted, but has no effect: the cluster already offers each worker different jobs, in queue order. */
   skipAhead: BOOLEAN,
 };
 export type QueueOptions = OptionsOf<typeof QUEUE_OPTIONS>;
@@ -74,7 +74,7 @@ export interface QueueCounts {
 }
 
 export const JOB_LIST_OPTIONS = {
-  /** The cursor from the field `nextJob` of the previous page. Default: the first page. */
+  /** The cursor from the field `next` of the previous page. Default: the first page. */
   after: STRING,
   /**
    * The maximum number of jobs in the page, up to 1,000. A page also ends after 4 MiB of payloads. Default: 100.
@@ -195,8 +195,8 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     options: AddOptions & GuardOptions & WaitOptions = {},
   ): Promise<string | AddResult> {
     ADD_CALL.check(options);
-    const encoded = encodePayload(payload, this.#context);
-    return toAddResult(await this.#traceAdd((span) => this.#adder.add(encoded, options, span)), options);
+    const encodedPayload = encodePayload(payload, this.#context);
+    return toAddResult(await this.#traceAdd((span) => this.#adder.add(encodedPayload, options, span)), options);
   }
 
   /**
@@ -245,15 +245,14 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
       throw invalidArgument(`list needs one of the states ${JOB_STATES.join(", ")}, not ${shownState}`);
     }
     const { after, limit, ...waitOptions } = LIST_CALL.check(options);
-    const problem = cursorProblem(state, after);
-    if (problem !== undefined) throw invalidArgument(problem);
+    const cursorError = cursorProblem(state, after);
+    if (cursorError !== undefined) throw invalidArgument(cursorError);
     const page = await this.#storedJobs.jobs(waitOptions).list(state, { after, limit });
     return { ...page, jobs: page.jobs.map(toFoundJob) };
   }
 
   /**
-   * Stops all workers from taking jobs, until `resume`. Running jobs finish, and jobs can still be added.
-   * Workers of Quorate 0.4.0, and programs whose take doesn't check for a pause, still take jobs.
+   * Stops all workers from taking jobs, until `resume`. Running jobs finish, and jobs can still be added. Some workers ignore a pause: those of Quorate 0.4.0, and programs that take jobs with their own transactions and don't check for it.
    *
    * @returns False if the queue was paused already.
    */

@@ -1,15 +1,16 @@
 /**
  * Prevents jobs that are released again and again from starving the other jobs.
  *
- * A released job keeps its position and its attempts, so a worker that always takes the first ready job could
- * cycle among a few released jobs forever. Moving such jobs to the end would change their ids, which define
- * their position. So the worker alternates instead: after a job is released a second time, the worker takes
- * one job that it has never released. Then the worker continues after the job that it released last.
+ * A released job keeps its position in the queue, and uses up no attempt. So a worker that always takes the first ready job could cycle among a few released jobs forever. They can't be moved to the end, because a job's position is its id.
+ *
+ * So the worker alternates. After it has released a job a second time, it takes one job that it has never released. Then it continues with the job that follows the one that it released last.
  */
 export class StarvationGuard {
   /** The highest id that was released. */
   #highestReleasedId = "";
+  /** True if the next job to take should be one that this worker has never released. */
   #isNewJobDue = false;
+  /** The highest id that was released again. After a new job, the worker continues behind this id. */
   #resumeAfterId: string | undefined;
 
   released(id: string): void {

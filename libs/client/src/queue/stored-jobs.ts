@@ -11,13 +11,15 @@ import type { QueueContext } from "./queue-context";
 export interface DeadKeys {
   /** The job's internal id, which these keys contain. */
   readonly id: string;
+  /** The job's key in `dead`, which holds the payload. */
   readonly dead: KeyValue;
+  /** The job's key in `causes`, which says why the job was given up. */
   readonly causes: KeyValue | undefined;
 }
 
 export type DeadChange = "retry" | "deleteDead";
 
-const NO_KEYS = {
+const NO_LIVE_JOB_KEYS = {
   jobs: undefined,
   ready: undefined,
   taken: undefined,
@@ -32,10 +34,7 @@ interface NewJob {
   readonly after?: string | undefined;
 }
 
-/**
- * The job or key that keeps a caller-chosen id in use. `liveId` is the stored id of the job. It is missing if
- * the chosen id is only remembered in `ids`, or is the unique id of a job.
- */
+/** Says that a caller-chosen id is in use. If a live job has that id, `liveId` is the job's internal id. `liveId` is missing if the id is only remembered under `ids/`, or is itself the unique id of a job. */
 interface IdHolder {
   readonly liveId?: string;
 }
@@ -83,9 +82,7 @@ export class StoredJobs {
   }
 
   /**
-   * Finds what keeps a job id in use: a live job that has the id, or any job that had it recently. A dead job
-   * holds a caller-chosen id no longer than a finished job does. Otherwise a nightly job that has died once
-   * would never run again.
+   * Finds what keeps a job id in use: a live job that has the id, or any job that had it recently. A dead job frees its caller-chosen id just as a finished job does. Otherwise a nightly job that has died once would never run again.
    *
    * @param finishingJobKey The key in `jobs` of the job that this transaction finishes. That job doesn't
    *   count as a holder.
@@ -130,7 +127,7 @@ export class StoredJobs {
     const changeOne = (tx: Transaction, job: DeadKeys): Promise<boolean> => {
       assume(tx, compare.modRevision(job.dead.key, "=", job.dead.modRevision));
       assume(tx, compare.missing(keys.of("jobs", job.id)));
-      return this.#changes[change](tx, { ...NO_KEYS, ...job });
+      return this.#changes[change](tx, { ...NO_LIVE_JOB_KEYS, ...job });
     };
     await client.transact((tx) => Promise.all(jobs.map((job) => changeOne(tx, job))), {
       timeoutMs,

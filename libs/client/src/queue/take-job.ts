@@ -1,9 +1,7 @@
 /**
  * Takes one job. Each take is a transaction of its own, because its revision is the job's fencing token.
  *
- * A take needs no commit marker. It compares the revision of the job's key in `readyKey`, and that revision
- * never comes back. So if its response is lost, the worker rewrites that key, which fences the take. Then it
- * checks whether its own lease has got the job.
+ * If the response to a take is lost, the worker must find out whether it holds the job. A take succeeds only while the job's key in `ready` has the revision that the worker has read. So the worker rewrites that key, which stops a delayed take from succeeding later. Then it checks whether the job's key in `taken` has the worker's lease. Unlike other transactions, a take therefore needs no commit marker (a key that records its commit).
  */
 import { hasHadNoEffect, isBusy, isExhausted } from "../calls/refusals";
 import { isTemporary, retryWithBackoff } from "../calls/retry-with-backoff";
@@ -20,7 +18,7 @@ import type { WorkerLease } from "./worker-lease";
 
 export interface TakeResult {
   readonly job?: Job;
-  /** True if the job's key in `readyKey` no longer has the revision that was read. */
+  /** True if the job's key in `ready` no longer has the revision that was read. */
   readonly isNoLongerReady: boolean;
   /** True if the take's response was lost. If the job is still ready, it then has a new revision. */
   readonly wasResponseLost?: true;
@@ -35,10 +33,7 @@ type CommitOperations = (
   ...operations: Operation[]
 ) => Promise<{ revision: number; results: readonly OperationResult[] }>;
 
-/**
- * Takes a job if it is still ready. The call waits for the outcome even after the lease has ended, because
- * the worker can refund the job's attempt only if it knows that it took the job.
- */
+/** Takes a job if it is still ready. The call waits for the outcome even after the worker's lease has ended. A take uses up one of the job's attempts, and the worker can give that attempt back only if it knows that the take succeeded. */
 export async function takeJob(
   readyJob: ReadyJob,
   lease: WorkerLease,
@@ -100,7 +95,7 @@ async function handleRejectedTake(
   if (error.code === "NOT_FOUND") lease.end(error);
   if (lease.over.aborted) return { isNoLongerReady: false };
   if (isTemporary(error) || isExhausted(error)) return { isNoLongerReady: false, error };
-  // Somebody may have deleted the job's payload and left its other keys. If so, delete the key in `readyKey`
+  // Somebody may have deleted the job's payload and left its other keys. If so, delete the key in `ready`
   // too.
   const conditions = [compare.missing(keys.of("jobs", id))];
   const plan = { conditions, then: [operation.delete(keys.of("ready", id))], otherwise: [] };
@@ -134,13 +129,13 @@ async function resolveLostTake(
     operation.txn({ conditions: [keys.isReady(job)], then, otherwise }),
   );
   let [taken] = keysRead(results[0]);
-  let revision = 0;
+  let readRevision = 0;
   const readPart = (part: "jobs" | "taken" | "excused"): Operation =>
-    operation.get(keys.of(part, job.id), { revision });
+    operation.get(keys.of(part, job.id), { revision: readRevision });
   // When the lease ended, its keys in `taken` were deleted. So read them at the revision at which the job was
   // taken.
   if (!lease.isAlive && !hasSucceeded(results[0])) {
-    revision = await findFirstChange(readyKey, job.revision, currentRevision, commit);
+    readRevision = await findFirstChange(readyKey, job.revision, currentRevision, commit);
     [taken] = keysRead((await commit(readPart("taken"))).results[0]);
   }
   if (taken?.lease !== lease.id) return undefined;
@@ -150,10 +145,7 @@ async function resolveLostTake(
   return stored?.modRevision === taken.modRevision ? { job: stored, excused, mark: job.mark } : undefined;
 }
 
-/**
- * Returns the first uncompacted revision, up to `currentRevision`, at which the key's mod revision was no
- * longer `writtenRevision`. Uses binary search.
- */
+/** Finds the revision at which a key was first changed or deleted after `writtenRevision`, by binary search up to `currentRevision`. If that revision has been compacted, returns the first revision that can still be read. */
 async function findFirstChange(
   key: string,
   writtenRevision: number,

@@ -1,10 +1,8 @@
 // Decides what happens to a job when a take (one worker's hold on it) ends without `finish`.
 //
-// Only the job's own failure may use up an attempt. But a partitioned worker looks like one that has crashed,
-// and nobody can wait for it. So every take counts as an attempt at first, and a surviving worker *excuses*
-// its take afterwards, which gives the attempt back. It does so even if another worker has requeued the job
-// meanwhile, has taken it, or has given it up. Counting only proven failures would let a job that kills its
-// workers run forever.
+// Only the job's own failure should use up an attempt. But a crashed worker can't report a failure. If only reported failures counted, a job that kills its workers would run forever. And a partitioned worker looks the same as a crashed one.
+//
+// So every take counts as an attempt at first. A worker that survives *excuses* its take afterwards, which gives the attempt back. That works even if another worker has meanwhile requeued the job, taken it, or given it up.
 import {
   countAttempts,
   parseCause,
@@ -63,11 +61,7 @@ export interface TakeOutcomeWrites {
 }
 
 const CRASH_REASON = "its worker ended or froze";
-/**
- * A job remembers the revisions of its excused attempts (those that don't count against it), to detect
- * duplicates. This is the maximum number of remembered revisions. A worker resends an excuse only until it
- * gets a response, so few excuses are in flight for one job.
- */
+/** The maximum number of revisions in a job's record of excused attempts (attempts that don't count against it). The revisions keep one attempt from being excused twice. A few are enough, because a worker resends an excuse only until it gets a response. */
 const EXCUSED_REVISIONS_MAX = 16;
 
 /**
@@ -80,12 +74,12 @@ export function planTakeOutcome(
   outcome: TakeOutcome,
   take: Take,
   jobKeys: JobKeys,
-  input: TakeOutcomeInput,
+  planInput: TakeOutcomeInput,
 ): TakeOutcomeWrites | undefined {
   const { jobs: job, ready, taken } = jobKeys;
-  const { keys, attemptsMax, now, isQuotaFull } = input;
+  const { keys, attemptsMax, now, isQuotaFull } = planInput;
   if (job === undefined)
-    return outcome.kind === "excused" ? planRevival(take, outcome.isClientClose, jobKeys, input) : undefined;
+    return outcome.kind === "excused" ? planRevival(take, outcome.isClientClose, jobKeys, planInput) : undefined;
   const excusedRecord = parseExcused(job, jobKeys.excused);
   const isLatestTake = job.modRevision === take.revision;
   const isAbandoned = isLatestTake && ready === undefined && taken === undefined;
@@ -104,7 +98,7 @@ export function planTakeOutcome(
 
   if (outcome.kind === "excused") {
     const updatedExcusedRecord = withExcuse(excusedRecord, take, outcome.isClientClose);
-    // After the store was restored from a backup, it may have no record that the job was taken.
+    // Write nothing if the attempt is excused already, or if the store has no record of this take. The latter happens after a restore from a backup.
     if (
       updatedExcusedRecord === undefined ||
       job.modRevision < take.revision ||
@@ -147,10 +141,7 @@ export function planTakeOutcome(
   };
 }
 
-/**
- * Requeues a dead job that ran out of attempts only because an attempt was counted that is now excused. The
- * job's other attempts still count.
- */
+/** Handles an excuse that arrives after the job has died. The job ran out of attempts only because the excused attempt was counted, so it is requeued. Its other attempts still count. */
 function planRevival(
   take: Take,
   isClientClose: boolean | undefined,

@@ -8,6 +8,6 @@ const epochOffsetByClock = new WeakMap<Clock, number>();
  */
 export function createWallClock(clock: Clock | undefined): () => number {
   if (clock === undefined) return Date.now;
-  const offset = epochOffsetByClock.getOrInsert(clock, Date.now() - clock.now());
-  return () => offset + clock.now();
+  const epochOffsetMs = epochOffsetByClock.getOrInsert(clock, Date.now() - clock.now());
+  return () => epochOffsetMs + clock.now();
 }

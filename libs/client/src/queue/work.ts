@@ -32,10 +32,7 @@ export const WORK_OPTIONS = {
    * failed. Default: no limit.
    */
   timeoutMs: POSITIVE_MILLISECONDS,
-  /**
-   * The delay in milliseconds before a job whose handler threw is retried. A given delay doubles with each
-   * attempt, up to a minute. Default: 1 s, and four times as long with each attempt, up to 15 minutes.
-   */
+  /** The delay in milliseconds before a job whose handler threw is retried. If you give a delay, it doubles with each attempt, up to a minute. By default the delay starts at 1 s and quadruples with each attempt, up to 15 minutes. */
   retryDelayMs: DELAY,
   /**
    * Called with what a handler has thrown, or with the reason why its job could not be finished. Default: a
@@ -82,10 +79,10 @@ export async function work(
       ? DEFAULT_BACK_OFF
       : { firstMs: Math.max(0, retryDelayMs), maxMs: CUSTOM_RETRY_DELAY_MS_MAX };
   const failureController = new AbortController();
-  using stopping = new CombinedSignal(
+  using stopSignal = new CombinedSignal(
     signal === undefined ? [failureController.signal] : [failureController.signal, signal],
   );
-  setMaxListeners(0, stopping.signal);
+  setMaxListeners(0, stopSignal.signal);
   const pendingRetries = new Set<Promise<void>>();
 
   async function retryLater(job: Job, error: unknown): Promise<void> {
@@ -93,8 +90,8 @@ export async function work(
     const endAttempt = (retryDelayMs: number): Promise<boolean> =>
       job.isOutage(error) ? job.excuse(retryDelayMs) : job.fail(error, retryDelayMs);
     if (await endAttempt(delayMs)) return;
-    using interrupted = new CombinedSignal([stopping.signal, job.lost]);
-    await delay(clock, delayMs, interrupted.signal).catch(() => undefined);
+    using stoppedOrLost = new CombinedSignal([stopSignal.signal, job.lost]);
+    await delay(clock, delayMs, stoppedOrLost.signal).catch(() => undefined);
     await endAttempt(0);
   }
 
@@ -104,10 +101,10 @@ export async function work(
    */
   async function handleWithTimeout(job: Job): Promise<void> {
     let timer: Timer | undefined;
-    // A handler that waits for the cluster, or for space in the store, isn't slow, so its timeout restarts.
+    // Time spent waiting for the cluster, or for space in the store, is not the handler's fault. If the handler is in such a wait when its timeout expires, the timeout starts again.
     const startTimer = (handlerTimeoutMs: number): void => {
       timer = clock.setTimer(handlerTimeoutMs, () =>
-        job.waitsForCluster || (job.waitsForRoom && !stopping.signal.aborted)
+        job.waitsForCluster || (job.waitsForRoom && !stopSignal.signal.aborted)
           ? startTimer(handlerTimeoutMs)
           : job.timeOut(handlerTimeoutMs),
       );
@@ -121,15 +118,15 @@ export async function work(
   }
 
   async function workOn(job: Job, span?: ClientSpan): Promise<void> {
-    if (stopping.signal.aborted) return void (await job.excuse(0));
-    job.workUntil(stopping.signal);
+    if (stopSignal.signal.aborted) return void (await job.excuse(0));
+    job.workUntil(stopSignal.signal);
     try {
       await handleWithTimeout(job);
       await job.finishIfOpen();
     } catch (error) {
       // If `work` is being stopped, and that has interrupted the handler or a wait for space in the store,
       // the attempt doesn't count as a failure.
-      if (stopping.signal.aborted && (job.waitsForRoom || isCausedBy(stopping.signal, error)))
+      if (stopSignal.signal.aborted && (job.waitsForRoom || isCausedBy(stopSignal.signal, error)))
         return void (await job.excuse(0));
       span?.recordError(error);
       span?.fail(error);
@@ -145,7 +142,7 @@ export async function work(
   async function runWorkerLoop(): Promise<void> {
     try {
       for (;;) {
-        const job = (await dispatcher.take("work", stopping.signal))!;
+        const job = (await dispatcher.take("work", stopSignal.signal))!;
         await inCallersContext(() => {
           const span = job.startRun();
           return (span?.around(() => workOn(job, span)) ?? workOn(job)).finally(() => {
