@@ -1,4 +1,4 @@
-/** eslint-disable quorate/no-blocking-calls -- /proc and /sys are virtual file systems, so reads never wait for a disk */
+/* eslint-disable quorate/no-blocking-calls -- /proc and /sys are virtual file systems, so reads never wait for a disk */
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { dirname, join } from "node:path";
