@@ -23,26 +23,21 @@ export interface BrokerTlsSettings {
   readonly brokerTrustedCaFile?: string | undefined;
   /** This client's certificate, for brokers that require one. */
   readonly brokerCertFile?: string | undefined;
+  /** The private key of `brokerCertFile`. */
   readonly brokerKeyFile?: string | undefined;
   /** Requires TLS even if no certificate file is set and no address begins with `tls://`. */
   readonly needsTls?: boolean | undefined;
 }
 
+/** The command-line flags that name the TLS files, for error messages. */
 const TLS_FLAGS = {
   cert: "--broker-cert-file",
   key: "--broker-key-file",
   trustedCa: "--broker-trusted-ca-file",
 };
-/**
- * How long to wait for a broker's plaintext INFO before trying a TLS handshake first (NATS's
- * `handshake_first`). The handshake isn't tried earlier, because ordinary brokers log it as an error.
- */
+/** How long to wait for a broker's plaintext INFO. If none arrives, the client tries a TLS handshake, which a broker with `handshake_first` expects before its INFO. The handshake isn't tried earlier, because ordinary brokers log it as an error. */
 const INFO_WAIT_MS = 200;
-/**
- * How long a reconnect waits for a plaintext INFO before trying a TLS handshake first, if the brokers
- * previously sent their INFO first. The wait is longer because brokers are busy after a failure, and needless
- * handshakes add to their load.
- */
+/** Replaces `INFO_WAIT_MS` during a reconnect to brokers that have so far sent their INFO before the TLS handshake. This wait is longer, because brokers are busy after a failure, and needless handshakes add to their load. */
 const RECONNECT_INFO_WAIT_MS = 1000;
 /** Matches OpenSSL's error codes for a peer that sends plain text instead of TLS. */
 const PLAINTEXT_ERROR_CODE = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)/;
@@ -61,7 +56,7 @@ export class BrokerTls {
   readonly #trustedCas: RotatingSecret<Certificates>;
   #isHandshakeFirst = false;
   /** The number of handshakes that have followed a plaintext INFO. */
-  #plainInfoCount = 0;
+  #handshakesAfterInfoCount = 0;
 
   private constructor(
     private readonly servers: readonly string[],
@@ -121,22 +116,20 @@ export class BrokerTls {
    */
   get problem(): string | undefined {
     const { cert } = this.#clientCertificate.newest;
-    const expiry = cert === undefined ? Infinity : Date.parse(new X509Certificate(cert).validTo);
+    const expiresAtMs = cert === undefined ? Infinity : Date.parse(new X509Certificate(cert).validTo);
     const expiryMessage =
-      expiry < Date.now()
-        ? `the certificate of ${TLS_FLAGS.cert} (tls.certFile) expired at ${new Date(expiry).toISOString()}`
+      expiresAtMs < Date.now()
+        ? `the certificate of ${TLS_FLAGS.cert} (tls.certFile) expired at ${new Date(expiresAtMs).toISOString()}`
         : undefined;
     return this.#clientCertificate.problem ?? this.#trustedCas.problem ?? expiryMessage;
   }
 
-  /**
-   * A TLS context with only this client's certificate, for probing handshakes that don't verify the broker.
-   */
+  /** A TLS context with this client's certificate but no CA. It serves for test connections, which don't verify the broker's certificate. */
   get ownContext(): SecureContext {
     return createEtcdSecureContext(this.#clientCertificate.newest);
   }
 
-  /** Records that the last attempt to connect has succeeded. */
+  /** Records that the last attempt to connect has succeeded, so the brokers accept the client certificate that it used. */
   accept(): void {
     this.#clientCertificate.accept();
   }
@@ -151,19 +144,19 @@ export class BrokerTls {
   }
 
   /**
-   * Detects whether the brokers have `handshake_first` (TLS handshake before INFO), in parallel with a
-   * connection attempt. If only some brokers have it, this client starts with the handshake. The other
-   * brokers refuse such an attempt at once, whereas the opposite mistake costs a timeout.
+   * Detects whether the brokers have `handshake_first` (TLS handshake before INFO). Runs in parallel with a connection attempt.
+   *
+   * If only some brokers have that setting, this client starts with the handshake. A broker without the setting refuses an early handshake at once. In contrast, waiting for an INFO that never comes costs a timeout.
    *
    * @returns True if the running attempt uses the wrong order of handshake and INFO. Later attempts use the
    *   right one. Never rejects.
    */
   async detectHandshakeOrder(timeoutMs: number, signal: AbortSignal, isReconnect: boolean): Promise<boolean> {
     const wasHandshakeFirst = this.#isHandshakeFirst;
-    const plainInfoCount = this.#plainInfoCount;
+    const initialHandshakeCount = this.#handshakesAfterInfoCount;
     try {
       await abortableDelay(isReconnect && !wasHandshakeFirst ? RECONNECT_INFO_WAIT_MS : INFO_WAIT_MS, signal);
-      if (this.#plainInfoCount > plainInfoCount) return false;
+      if (this.#handshakesAfterInfoCount > initialHandshakeCount) return false;
       this.#clientCertificate.refresh();
       const options = { timeoutMs, signal, secureContext: this.ownContext };
       setMaxListeners(this.servers.length + 1, signal);
@@ -180,12 +173,9 @@ export class BrokerTls {
   }
 
   /**
-   * Decides between handshake-first and INFO-first from the first line of each broker that answered a TLS
-   * handshake in plain text. An ordinary broker sends an INFO. A broker with `handshake_first` sends a
-   * plaintext error if it is at `max_connections`.
+   * Decides whether the TLS handshake or the INFO comes first. `servers` are the brokers that answered a handshake in plain text, and the first line of each tells why. An ordinary broker sends an INFO. A broker with `handshake_first` sends an error, because it is at `max_connections`.
    *
-   * Without this check a wrong guess could last forever: an attempt that waits for an INFO takes the broker's
-   * last free connection, so the broker refuses the probe of `detectHandshakeOrder`.
+   * Without this check, a wrong guess could last forever. The client's own attempt, which waits for an INFO, takes the broker's last free connection. So the broker refuses the test handshake of `detectHandshakeOrder`.
    */
   async #detectOrderFromFirstLines(servers: readonly string[], options: FirstLineOptions): Promise<void> {
     const lines = await Promise.all(
@@ -201,7 +191,7 @@ export class BrokerTls {
    * but a CA that was removed is never trusted again.
    */
   #nextContext(): SecureContext {
-    if (!this.#isHandshakeFirst) this.#plainInfoCount += 1;
+    if (!this.#isHandshakeFirst) this.#handshakesAfterInfoCount += 1;
     this.#trustedCas.refresh();
     return createEtcdSecureContext({ ...this.#clientCertificate.offer(), ...this.#trustedCas.newest });
   }
@@ -212,8 +202,8 @@ export class BrokerTls {
  * alive.
  */
 function abortableDelay(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((elapsed, reject) => {
-    const timer = startTimer(ms, elapsed);
+  return new Promise((onElapsed, reject) => {
+    const timer = startTimer(ms, onElapsed);
     signal.addEventListener("abort", () => {
       timer.cancel();
       reject(new Error("the attempt has ended"));
@@ -231,13 +221,13 @@ function createRotatingCertificates(files: CertificateFiles): RotatingSecret<Cer
  * doesn't pass a broker's IP address to Node, so Node would look for `localhost` in the certificate.
  */
 function createServerIdentityCheck(urls: readonly string[]): typeof checkServerIdentity {
-  const addresses = urls.map(hostOf).filter((host) => isIP(host) > 0);
-  return (host: string, presented: PeerCertificate) => {
-    const certificate = new X509Certificate(presented.raw);
-    const hosts = host === "localhost" ? [host, ...addresses] : [host];
+  const ipAddresses = urls.map(hostOf).filter((host) => isIP(host) > 0);
+  return (host: string, presentedCertificate: PeerCertificate) => {
+    const certificate = new X509Certificate(presentedCertificate.raw);
+    const hosts = host === "localhost" ? [host, ...ipAddresses] : [host];
     return hosts.some((candidate) => isForServer(certificate, candidate))
       ? undefined
-      : checkServerIdentity(host, presented);
+      : checkServerIdentity(host, presentedCertificate);
   };
 }
 

@@ -4,10 +4,7 @@ import { TransportConfigurationError } from "./errors";
 import type { BrokerAddress } from "./options";
 import { reserveSplitPayloads, type PayloadParser } from "./split-payload";
 
-/**
- * Non-public parts of the `nats` package that we need. Checked when connecting. Written for version 2.29.3,
- * which is pinned: read `nats-base-client/protocol.js` again before an upgrade.
- */
+/** The non-public parts of the `nats` package that Quorate needs. Their presence is checked when connecting. This code is written for version 2.29.3, which is pinned: read `nats-base-client/protocol.js` again before an upgrade. */
 export interface ClientInternals {
   /** True from a completed handshake until the socket ends. The library's public API doesn't expose this. */
   readonly connected: boolean;
@@ -22,10 +19,7 @@ export interface ClientInternals {
    * would report the event several event loop turns later.
    */
   onStatus(listener: (status: Status) => void): void;
-  /**
-   * Registers a listener for the text of each `-ERR` from the broker. The listener runs before the status
-   * event, which has only an error code that is the same for all of the broker's limits.
-   */
+  /** Registers a listener for the text of each `-ERR` from the broker. The listener runs before the library emits its status event. That event has only an error code, which doesn't tell which of the broker's limits was exceeded. */
   onError(listener: (text: string) => void): void;
   /**
    * Registers a listener for the broker's pings. The library answers pings without emitting a status event.
@@ -45,10 +39,7 @@ export interface ClientInternals {
   endAbandonedAttempts(): void;
   /** Restores servers that the library removed because they did not answer its first attempt to connect. */
   restoreServers(servers: readonly string[]): void;
-  /**
-   * Sets the TLS server name for the brokers that were learned by gossip. The library knows a server name
-   * only if it has itself connected by that name.
-   */
+  /** Copies the TLS server name of `first`, the broker of the initial connection, to the brokers that were learned by gossip. By itself, the library knows a server name only if it has connected by that name. */
   setTlsServerNames(first: BrokerAddress): void;
   /** The brokers that the library may connect to, including those that a broker announced. */
   readonly servers: readonly BrokerAddress[];
@@ -90,6 +81,7 @@ interface ConnectionAttempt {
   socket?: BrokerSocket | undefined;
 }
 
+/** The library's internal `ProtocolHandler`, reduced to the members that this file uses. */
 interface NatsProtocolHandler {
   readonly connected: boolean;
   disconnect(): void;
@@ -98,13 +90,16 @@ interface NatsProtocolHandler {
   processError(line: Uint8Array): void;
   /** The library creates a new parser for each socket. */
   parser: PayloadParser;
+  /** The receivers of the library's status events. */
   readonly listeners: { push(status: Status): void; stop(): void }[];
   /** The library creates a new transport for each attempt to connect. */
   transport: ConnectionAttempt | undefined;
   readonly servers: {
     /** `lastConnect`: the time of the last attempt, in milliseconds since 1970; 0 means never. */
     getServers(): {
+      /** The URL as it was configured or announced. */
       readonly src: string;
+      /** The address as `host:port`. */
       readonly listen: string;
       readonly gossiped: boolean;
       tlsName: string;
@@ -250,11 +245,11 @@ interface EndpointStats {
  * Returns the statistics of a service's endpoint. The library itself counts only the errors that a handler
  * throws, but our handlers respond asynchronously.
  */
-export function endpointStatsOf(service: Service, endpoint: string): EndpointStats | undefined {
+export function endpointStatsOf(service: Service, endpointName: string): EndpointStats | undefined {
   const { handlers } = service as Service & {
     readonly handlers?: readonly { readonly name: string; readonly stats: EndpointStats }[];
   };
-  return handlers?.find(({ name }) => name === endpoint)?.stats;
+  return handlers?.find(({ name }) => name === endpointName)?.stats;
 }
 
 interface DiscoveryHandler {
@@ -275,8 +270,9 @@ export function guardDiscovery(service: Service, accepts: (request: Msg) => bool
 }
 
 interface RawMessage {
-  /** `hdr`: the position where the headers end, or -1 if there are none. */
+  /** The parsed `MSG` or `HMSG` line. `hdr` is the offset in `_rdata` at which the headers end, or -1 if there are none. */
   readonly _msg: { readonly hdr: number };
+  /** The message's raw bytes: the headers, then the payload. */
   readonly _rdata: Uint8Array;
 }
 

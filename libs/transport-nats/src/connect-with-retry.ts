@@ -6,7 +6,7 @@ import type { TransportNotice } from "./notice";
 import type { NatsTransportOptions } from "./options";
 
 export interface RetryingTransportOptions extends Omit<NatsTransportOptions, "onNotice"> {
-  /** Permissions that the process needs. By default, denials are only logged. */
+  /** The broker permissions that the process needs. If unset, all permission denials are only logged. */
   readonly needs?: BrokerNeeds;
 }
 
@@ -79,6 +79,7 @@ class PermissionMonitor {
    * probe.
    */
   denied: ((error: BrokerDeniedError) => void) | undefined;
+  /** Collects the denials of needed permissions while `probe` runs. `undefined` at all other times. */
   #denialsDuringProbe: BrokerDeniedError[] | undefined;
 
   constructor(
@@ -99,10 +100,7 @@ class PermissionMonitor {
     else this.denied?.(error);
   };
 
-  /**
-   * Publishes to the probe subjects, and throws if one is denied. The broker reports a denial before it
-   * answers the `flush` that follows.
-   */
+  /** Tests this process's permissions: publishes an empty message to each subject in `needs.probes`, and throws if the broker denies one. The broker reports a denial before it answers the `flush` that follows. */
   async probe(transport: Transport): Promise<void> {
     if (this.needs === undefined) return;
     this.#denialsDuringProbe = [];
@@ -124,7 +122,7 @@ class PermissionMonitor {
 
 /** The permissions that a process needs. Subjects may have wildcards. */
 export interface BrokerNeeds {
-  /** The subjects to which the process publishes. They must not match a subject that a client can choose. */
+  /** The subjects to which the process publishes. A denial on them stops the process, so they must not match a reply subject that a client can choose. */
   readonly publish: readonly string[];
   /** The subjects to which the process subscribes, each either exactly or as a wider pattern. */
   readonly subscribe: readonly string[];
@@ -135,10 +133,7 @@ export interface BrokerNeeds {
   readonly probes: readonly string[];
 }
 
-/**
- * Matches the subject of the process's inbox subscription, for any user. After the credentials were renewed,
- * the inbox may belong to a different user than the one in `needs`.
- */
+/** Matches the subject of the process's inbox subscription, for any broker user. An inbox subject identifies its user, and renewed credentials may belong to another user than the one for which `BrokerNeeds` was built. */
 const OWN_INBOX_SUBSCRIPTION = /\.inbox\.[^.]+\.[^.]+\.\*\.\*$/;
 
 type Denial = Extract<TransportNotice, { readonly kind: "permission-denied" }>;

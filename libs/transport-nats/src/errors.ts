@@ -22,6 +22,7 @@ export class BrokerUnreachableError extends Error {
 
   constructor(
     readonly servers: readonly string[],
+    /** How long the client has tried to connect, in milliseconds. */
     readonly withinMs: number,
     options: { readonly cause: unknown },
   ) {
@@ -60,6 +61,7 @@ export class TransportConfigurationError extends Error {
 
   constructor(
     message: string,
+    /** The values that caused the error, such as the broker's payload limit. */
     readonly facts: Readonly<Record<string, number | string>>,
   ) {
     super(message);
@@ -88,7 +90,7 @@ export class BrokerDeniedError extends Error {
   }
 }
 
-/** A subject or reply subject isn't allowed in a line of the broker's protocol. */
+/** A subject or reply subject can't be sent in the NATS protocol: it is empty, too long, or contains a space. */
 export class UnsendableSubjectError extends Error {
   override readonly name = "UnsendableSubjectError";
   readonly code = "unsendable-subject";

@@ -21,21 +21,21 @@ const STATUS_LINE = /^NATS\/1\.0 +(\d{3})(?: |$)/;
  */
 export function readHeaderBlock(block: Uint8Array): HeaderBlock {
   const text = Buffer.from(block.buffer, block.byteOffset, block.byteLength).toString("utf8");
-  const firstLineEnd = lineEnd(text, 0);
+  const firstLineEnd = findLineEnd(text, 0);
   const status = Number(STATUS_LINE.exec(text.slice(0, firstLineEnd))?.[1] ?? 0);
-  const values = new Map<string, string>();
+  const valuesByName = new Map<string, string>();
   let lineCount = 0;
   for (let offset = firstLineEnd + 2; offset < text.length && lineCount < HEADERS_MAX; lineCount += 1) {
-    const end = lineEnd(text, offset);
+    const end = findLineEnd(text, offset);
     const line = text.slice(offset, end);
     const colonIndex = line.indexOf(":");
     if (colonIndex > 0) {
       const name = line.slice(0, colonIndex);
-      if (!values.has(name)) values.set(name, line.slice(colonIndex + 1).trim());
+      if (!valuesByName.has(name)) valuesByName.set(name, line.slice(colonIndex + 1).trim());
     }
     offset = end + 2;
   }
-  return { status, headers: Object.fromEntries(values) };
+  return { status, headers: Object.fromEntries(valuesByName) };
 }
 
 /** Encodes the headers of a message. Names and values must have no line breaks. */
@@ -44,7 +44,7 @@ export function writeHeaderBlock(headers: Headers): Uint8Array {
   return Buffer.from(`NATS/1.0\r\n${lines.join("")}\r\n`);
 }
 
-function lineEnd(text: string, from: number): number {
+function findLineEnd(text: string, from: number): number {
   const end = text.indexOf("\r\n", from);
   return end === -1 ? text.length : end;
 }

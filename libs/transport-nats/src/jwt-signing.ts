@@ -16,7 +16,9 @@ export interface NatsClaims {
   readonly name: string;
   /** The public key that the JWT describes. */
   readonly sub: string;
+  /** The time of issue, in seconds since 1970. */
   readonly iat?: number;
+  /** The claims that are specific to NATS, such as permissions. */
   readonly nats: object;
 }
 
@@ -32,11 +34,11 @@ export function publicKeyOfSeed(seed: string): string {
 /** Signs a JWT for a broker in operator mode. Equal claims give an equal JWT. */
 export function signNatsJwt(issuerSeed: string, claims: NatsClaims): string {
   const issuer = (nkeys as Nkeys).fromSeed(Buffer.from(issuerSeed));
-  const text = [
+  const unsignedJwt = [
     { typ: "JWT", alg: "ed25519-nkey" },
     { ...claims, iss: issuer.getPublicKey() },
   ]
     .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
     .join(".");
-  return `${text}.${Buffer.from(issuer.sign(Buffer.from(text))).toString("base64url")}`;
+  return `${unsignedJwt}.${Buffer.from(issuer.sign(Buffer.from(unsignedJwt))).toString("base64url")}`;
 }

@@ -25,10 +25,7 @@ const TOLERATED_REFUSALS = 3;
  * each refusal.
  */
 const RETRY_AFTER_REFUSAL_MS = 500;
-/**
- * The minimum interval between extra checks of the credential files, or of whether the brokers expect the TLS
- * handshake first. Login attempts themselves are not limited by it.
- */
+/** The minimum interval between rechecks. A recheck reads the credential files again, or probes whether the brokers expect the TLS handshake first. This interval doesn't limit the login attempts themselves. */
 const RECHECK_INTERVAL_MS = 1000;
 
 /**
@@ -41,11 +38,12 @@ export class LoginAttempts {
   #refusedLoginCount = 0;
   #lastReportedReason: string | undefined;
   #lastRecheckAt = -Infinity;
+  /** Aborts the running check of whether the brokers expect the TLS handshake before their INFO. `undefined` if no check runs. */
   #handshakeOrderDetection: AbortController | undefined;
   /** The TLS options that were given to the library, which reads them again for each attempt. */
   #tlsOptions: { servername?: string } | undefined;
-  #inboxPrefix: string | undefined;
-  #changedInboxPrefix: string | undefined;
+  #latestLoginInboxPrefix: string | undefined;
+  #inboxPrefixOverride: string | undefined;
 
   constructor(
     private readonly options: NatsTransportOptions,
@@ -57,7 +55,7 @@ export class LoginAttempts {
       const loginFields = this.options.authenticator?.(nonce);
       // Remember this attempt's inbox prefix now. Other connections may share the credentials file, and
       // switch it to another secret.
-      this.#inboxPrefix = this.#offeredInboxPrefix;
+      this.#latestLoginInboxPrefix = this.#offeredInboxPrefix;
       this.onAttempt();
       return this.options.onUnresponsive === undefined
         ? loginFields
@@ -75,22 +73,24 @@ export class LoginAttempts {
 
   /** The inbox prefix that belongs to the user of the latest login attempt. */
   get inboxPrefix(): string {
-    return this.#inboxPrefix ?? this.#offeredInboxPrefix;
+    return this.#latestLoginInboxPrefix ?? this.#offeredInboxPrefix;
   }
 
+  /** The inbox prefix that belongs to the user whom the credentials currently name. */
   get #offeredInboxPrefix(): string {
-    const inboxPrefix = this.#changedInboxPrefix ?? this.options.inboxPrefix ?? "_INBOX";
+    const inboxPrefix = this.#inboxPrefixOverride ?? this.options.inboxPrefix ?? "_INBOX";
     return this.options.credentialsFile?.inboxPrefix(inboxPrefix) ?? inboxPrefix;
   }
 
   /** Replaces the option `inboxPrefix`. Call it before anything subscribes. */
   changeInboxPrefix(inboxPrefix: string): void {
-    this.#changedInboxPrefix = inboxPrefix;
-    this.#inboxPrefix = this.#offeredInboxPrefix;
+    this.#inboxPrefixOverride = inboxPrefix;
+    this.#latestLoginInboxPrefix = this.#offeredInboxPrefix;
   }
 
+  /** Records that a login has succeeded, and resets the tracking of failures. */
   succeeded(): void {
-    delete this.#tlsOptions?.servername; // the server name applied only to the first broker
+    delete this.#tlsOptions?.servername; // the TLS server name applied only to the broker of the initial connection
     this.options.credentialsFile?.accept();
     this.options.tls?.accept();
     this.#refusedLoginCount = 0;
@@ -155,6 +155,7 @@ export class LoginAttempts {
     return isOrderWrong;
   }
 
+  /** Returns true, and records the time, if `RECHECK_INTERVAL_MS` has passed since the credential files or the handshake order were last checked. */
   #tryStartRecheck(): boolean {
     const now = this.clock.now();
     if (now - this.#lastRecheckAt < RECHECK_INTERVAL_MS) return false;

@@ -30,13 +30,17 @@ const LARGE_PAYLOAD_BYTES = 64 * 1024;
 export interface NatsLinkOptions extends Pick<NatsTransportOptions, "onAddresses" | "onUnresponsive"> {
   readonly logins: LoginAttempts;
   readonly tls: BrokerTls | undefined;
+  /** Text that is put before the random id in the inbox subject. */
   readonly inboxTag?: string | undefined;
   readonly onServerInfo?: ((info: ServerInfo) => void) | undefined;
   readonly drainTimeoutMs: number;
+  /** The smallest `max_payload` that a broker must have. */
   readonly neededPayloadBytes: number;
   readonly onNotice: (notice: TransportNotice) => void;
+  /** If true, a request to a subject that the broker denies fails at once, instead of timing out. */
   readonly endsDeniedRequests: boolean;
   readonly lameDuck: LameDuckOptions;
+  /** Pings the broker, to detect a connection that no longer responds. */
   readonly pings: BrokerPings;
 }
 
@@ -50,6 +54,7 @@ export interface NatsLinkOptions extends Pick<NatsTransportOptions, "onAddresses
  *   exception ends the process.
  */
 export class NatsLink implements BrokerLink {
+  /** The prefix of this client's private subjects. It changes if the link logs in as another user. */
   inbox: string;
   readonly #connection: NatsConnection;
   readonly #internals: ClientInternals;
@@ -70,10 +75,10 @@ export class NatsLink implements BrokerLink {
     this.#connection = connection;
     this.#internals = internals;
     const { logins } = options;
-    const inboxName = createInbox().replace(/^.*\./, options.inboxTag ?? "");
-    this.inbox = `${logins.inboxPrefix}.${inboxName}`;
+    const inboxId = createInbox().replace(/^.*\./, options.inboxTag ?? "");
+    this.inbox = `${logins.inboxPrefix}.${inboxId}`;
     logins.onAttempt = () => {
-      const inbox = `${logins.inboxPrefix}.${inboxName}`;
+      const inbox = `${logins.inboxPrefix}.${inboxId}`;
       if (inbox === this.inbox || this.#isUnusable) return;
       this.inbox = inbox;
       this.#onStatusChanged("disconnected");
@@ -90,14 +95,14 @@ export class NatsLink implements BrokerLink {
       if (logins.hasNewSecret()) internals.destroySocket();
     };
     options.onAddresses?.(internals.servers);
-    let errorText = "";
-    internals.onError((text) => (errorText = text));
+    let lastErrorText = "";
+    internals.onError((text) => (lastErrorText = text));
     internals.onStatus((status) => {
       if (status.type === Events.Update) options.onAddresses?.(internals.servers);
       if (logins.handleStatus(status)) return;
       reportStatus(
         status,
-        { ...options, onNotice, errorText },
+        { ...options, onNotice, errorText: lastErrorText },
         { connection, internals, changed: this.#setStatus },
       );
     });
@@ -266,10 +271,10 @@ export class NatsLink implements BrokerLink {
     if (this.connected) {
       const drained = this.#connection.drain().catch(() => {});
       let timer: Timer | undefined;
-      const timeLimit = new Promise<void>((resolve) => {
+      const drainTimeout = new Promise<void>((resolve) => {
         timer = this.#clock.setTimer(this.options.drainTimeoutMs, resolve);
       });
-      await Promise.race([drained, timeLimit]);
+      await Promise.race([drained, drainTimeout]);
       timer?.cancel();
     }
     const closed = this.#connection.close(); // harmless if the drain has already closed it
@@ -288,7 +293,7 @@ export class NatsLink implements BrokerLink {
   readonly #setStatus = (status: TransportStatus): void => {
     if (status === this.#status || this.#status === "closed") return;
     if (status === "connected") {
-      // don't report "connected" while closing, because listeners could no longer subscribe.
+      // Don't report "connected" while closing, because listeners could no longer subscribe.
       if (this.#closePromise !== undefined) return;
       this.options.logins.succeeded();
       this.#reportServerInfo();

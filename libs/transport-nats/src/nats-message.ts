@@ -43,12 +43,9 @@ export class NatsMessage implements LinkMessage {
   }
 }
 
-/**
- * Converts headers to the header object of the `nats` package. That object encodes itself, so connections of
- * the newer NATS client packages accept it too.
- */
+/** Converts headers to the header object of the `nats` package. That object has its own `encode` method. So it also works with a connection that a newer NATS client package has created. */
 export function toNatsHeaders(headers: Headers): MsgHdrs {
-  const result = newHeaders();
-  for (const [name, value] of Object.entries(headers)) result.set(name, value);
-  return result;
+  const natsHeaders = newHeaders();
+  for (const [name, value] of Object.entries(headers)) natsHeaders.set(name, value);
+  return natsHeaders;
 }

@@ -75,13 +75,13 @@ export const NatsTransport = {
         internals,
         clock,
       );
-      const combinedLink = directLink?.wrap(link) ?? link;
-      const core = new TransportCore(options, {
+      const linkWithDirectPaths = directLink?.wrap(link) ?? link;
+      const transport = new TransportCore(options, {
         clock,
-        link: combinedLink,
+        link: linkWithDirectPaths,
         scheduler: { post: queueMicrotask },
       });
-      return Object.assign(core, {
+      return Object.assign(transport, {
         broker: () => describeBroker(connection),
         inboxPrefix: () => logins.inboxPrefix,
       });
@@ -107,26 +107,26 @@ export async function dial(
   clock: Clock,
 ): Promise<{ readonly connection: NatsConnection; readonly logins: LoginAttempts }> {
   const connectTimeoutMs = connectTimeoutMsOf(options);
-  const firstDeadline = clock.now() + connectTimeoutMs;
+  const initialDeadline = clock.now() + connectTimeoutMs;
   // The deadline is extended if the brokers turn out to expect the TLS handshake first (`handshake_first`).
-  let deadline = firstDeadline;
-  let cause: unknown = new NoResponseError("no answer");
+  let deadline = initialDeadline;
+  let lastError: unknown = new NoResponseError("no answer");
   let tlsError: BrokerTlsError | undefined;
-  let wasRefused = false;
+  let wasLoginRefused = false;
   for (;;) {
     const remainingMs = deadline - clock.now();
     if (remainingMs <= 0) {
       const knownCause =
         tlsError ?? (options.first === undefined ? await findRefusal(options.servers) : undefined);
       throw new BrokerUnreachableError(options.servers, connectTimeoutMs, {
-        cause: knownCause ?? withTlsHint(cause, options.tls !== undefined),
+        cause: knownCause ?? withTlsHint(lastError, options.tls !== undefined),
       });
     }
     const logins = new LoginAttempts(options, clock);
     const connecting = connect(logins.connectionOptions);
     const handshakeOrderCheck = logins.hasWrongHandshakeOrder().then((isOrderWrong) => {
       if (!isOrderWrong) return connecting;
-      deadline = Math.min(clock.now(), firstDeadline) + connectTimeoutMs;
+      deadline = Math.min(clock.now(), initialDeadline) + connectTimeoutMs;
       throw new NoResponseError();
     });
     try {
@@ -142,15 +142,15 @@ export async function dial(
       if (error instanceof NatsError && error.isAuthError()) {
         // A single refusal is retried, because nats-server refuses even correct logins while it reloads its
         // configuration.
-        if (wasRefused)
+        if (wasLoginRefused)
           throw new BrokerRefusedError(options.servers, {
             cause: error,
             why: options.credentialsFile?.whyRefused(),
           });
-        wasRefused = true;
+        wasLoginRefused = true;
       }
-      cause = error;
-      // The caller chose this broker, and decides when to try again.
+      lastError = error;
+      // With `first`, the caller has chosen one broker, and decides itself when to try again. So don't retry here.
       if (options.first !== undefined) deadline = 0;
       tlsError ??= toTlsError(error);
       void connecting.then((lateConnection) => lateConnection.close()).catch(() => {});
@@ -164,8 +164,8 @@ export async function dial(
  * during the first connect the library reports a timeout instead of a broker's refusal.
  */
 async function findRefusal(servers: readonly string[]): Promise<BrokerClosedError | undefined> {
-  const text = (await Promise.all(servers.map(readRefusal))).find((refusal) => refusal !== undefined);
-  return text === undefined ? undefined : new BrokerClosedError(text);
+  const refusalText = (await Promise.all(servers.map(readRefusal))).find((refusal) => refusal !== undefined);
+  return refusalText === undefined ? undefined : new BrokerClosedError(refusalText);
 }
 
 /**

@@ -14,11 +14,9 @@ export interface CredentialsFile {
   refresh(): boolean;
   /** Records that the last login has succeeded. */
   accept(): void;
-  /**
-   * Adapts an inbox prefix to rotated credentials. Takes the prefix of the user that the file contained at
-   * first, and returns the prefix of the user of the latest login.
-   */
+  /** Adapts an inbox prefix to rotated credentials, which may belong to another user. `initialPrefix` is the prefix of the file's original user. Returns the prefix of the user who logged in last. */
   inboxPrefix(initialPrefix: string): string;
+  /** Explains why the broker may have refused the credentials, for error messages. */
   whyRefused(): string;
 }
 
@@ -65,7 +63,7 @@ export interface NatsTransportOptions extends TransportCoreOptions {
   readonly inboxTag?: string;
   /** Milliseconds between pings to the broker. Default 500. */
   readonly pingIntervalMs?: number;
-  /** After this many unanswered pings, the connection is closed when the next ping is due. Default 2. */
+  /** The maximum number of unanswered pings. If this many are unanswered when the next ping is due, the connection is closed. Default 2. */
   readonly pingOutMax?: number;
   /**
    * Milliseconds between attempts to reconnect, plus a random time of up to the same length. Attempts never
@@ -89,9 +87,9 @@ export interface NatsTransportOptions extends TransportCoreOptions {
    */
   readonly onAddresses?: ((addresses: readonly BrokerAddress[]) => void) | undefined;
   /**
-   * Called instead of closing the connection when pings stay unanswered. With this option the client declares
-   * that it chooses its broker itself. So a member that has lost its quorum doesn't disconnect the client
-   * either.
+   * Called instead of closing the connection when pings stay unanswered.
+   *
+   * Setting this option also declares, at login, that the client chooses its broker itself. A member that has lost its quorum doesn't disconnect such a client.
    */
   readonly onUnresponsive?: (() => void) | undefined;
   /**
@@ -120,9 +118,9 @@ export const CHOOSES_BROKER = "quorate_chooses_broker";
 const HEADER_BYTES_MAX = 4096;
 
 /** The longest delay of Node's timers: 24.8 days. */
-const NEVER_MS = 2 ** 31 - 1;
+const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
-/** The minimum `max_payload` of the broker, including headers. */
+/** Returns the smallest `max_payload` that the broker must have: the size of one fragment of a large message, plus its headers. */
 export function neededPayloadBytes(options: NatsTransportOptions): number {
   return (options.fragmentBytes ?? DEFAULT_FRAGMENT_BYTES) + HEADER_BYTES_MAX;
 }
@@ -149,7 +147,7 @@ export function connectionOptions(options: NatsTransportOptions): ConnectionOpti
     ...(options.token === undefined ? {} : { token: options.token }),
     ...(options.tls === undefined ? {} : { tls: options.tls.options }),
     ...(options.inboxPrefix === undefined ? {} : { inboxPrefix: options.inboxPrefix }),
-    pingInterval: NEVER_MS, // disables the library's pings, because `BrokerPings` sends them
+    pingInterval: LONGEST_TIMER_MS, // disables the library's pings, because `BrokerPings` sends them
     reconnect: true,
     maxReconnectAttempts: -1,
     timeout: connectTimeoutMsOf(options),

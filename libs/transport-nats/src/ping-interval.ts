@@ -8,7 +8,7 @@ import { dial } from "./nats-transport";
 import type { NatsTransportOptions } from "./options";
 
 /** A broker sends its first ping within this time after the login, whatever its interval is. */
-const FIRST_PING_MS = 2400;
+const FIRST_PING_DELAY_MS_MAX = 2400;
 /** The time that a ping may be late on a busy machine. */
 const PING_TOLERANCE_MS = 1000;
 
@@ -22,7 +22,7 @@ export interface PingInterval {
 
 /**
  * Measures the ping interval of the broker at the one address in `options.servers`. The call takes up to
- * `intervalMsMax` plus 3.4 s (`FIRST_PING_MS` and `PING_TOLERANCE_MS`).
+ * `intervalMsMax` plus 3.4 s (`FIRST_PING_DELAY_MS_MAX` and `PING_TOLERANCE_MS`).
  *
  * @returns `undefined` if the connection has ended too early.
  * @throws As `NatsTransport.connect` does.
@@ -39,7 +39,7 @@ export async function measurePingInterval(
   try {
     return await new Promise((resolve) => {
       let firstPingAt: number | undefined;
-      timer = clock.setTimer(FIRST_PING_MS + intervalMsMax + PING_TOLERANCE_MS, () =>
+      timer = clock.setTimer(FIRST_PING_DELAY_MS_MAX + intervalMsMax + PING_TOLERANCE_MS, () =>
         // If no ping has arrived at all, the broker hangs or a proxy answers in its place, so the interval is
         // unknown.
         resolve(firstPingAt === undefined ? undefined : { broker: brokerName, intervalMs: Infinity }),

@@ -13,7 +13,7 @@ const REFUSAL_READ_TIMEOUT_MS = 250;
  * The minimum interval between two probes of the same broker, because the broker logs each connection that it
  * refuses.
  */
-const QUERY_INTERVAL_MS = 1000;
+const PROBE_INTERVAL_MS = 1000;
 
 /**
  * Returns the error message of a broker that accepts no more connections. A NATS account's connection limit
@@ -43,16 +43,16 @@ export function explainFailedReconnects(
    * error.
    */
   let attemptedServer: string | undefined;
-  const queriedAtByServer = new Map<string, number>();
-  const queryRefusal = async (server: string | undefined): Promise<void> => {
+  const probedAtByServer = new Map<string, number>();
+  const probeForRefusal = async (server: string | undefined): Promise<void> => {
     if (
       server === undefined ||
-      clock.now() - (queriedAtByServer.get(server) ?? -Infinity) < QUERY_INTERVAL_MS
+      clock.now() - (probedAtByServer.get(server) ?? -Infinity) < PROBE_INTERVAL_MS
     )
       return;
-    queriedAtByServer.set(server, clock.now());
-    const text = await readRefusal(server);
-    if (text !== undefined && !internals.connected) onRefusal(text);
+    probedAtByServer.set(server, clock.now());
+    const refusalText = await readRefusal(server);
+    if (refusalText !== undefined && !internals.connected) onRefusal(refusalText);
   };
   internals.onStatus(({ type, data }: Status) => {
     // The library emits a disconnect only for an attempt that got past the INFO and any TLS handshake. A
@@ -61,9 +61,9 @@ export function explainFailedReconnects(
     // With `handshake_first`, the library exposes no socket after a failed handshake, so `receivedBytes` is 0
     // even if the broker responded.
     const mayHaveResponded = internals.receivedBytes > 0 || tls?.isHandshakeFirst === true;
-    if (type === Events.Disconnect || (isNextAttempt && mayHaveResponded)) void queryRefusal(attemptedServer);
+    if (type === Events.Disconnect || (isNextAttempt && mayHaveResponded)) void probeForRefusal(attemptedServer);
     if (isNextAttempt) attemptedServer = data as string;
     if (type === Events.Error || type === Events.Reconnect) attemptedServer = undefined;
-    if (type === Events.Reconnect) queriedAtByServer.clear();
+    if (type === Events.Reconnect) probedAtByServer.clear();
   });
 }

@@ -7,7 +7,7 @@ import { messageOf } from "@quorate/base";
  * would only fail more requests.
  */
 export class RotatingSecret<Secret> {
-  /** Why the files couldn't be used at the last reading. */
+  /** Why the last read of the files has failed. `undefined` if it has succeeded. */
   problem: string | undefined;
   #newestSecret: Secret;
   #lastOfferedSecret: Secret;

@@ -1,4 +1,4 @@
-/** The library's buffer for a payload that hasn't arrived completely. */
+/** The `nats` library's buffer for a payload that hasn't arrived completely. */
 interface PartialPayload {
   readonly length: number;
   write(part: Uint8Array): void;
@@ -7,9 +7,9 @@ interface PartialPayload {
 
 export interface PayloadParser {
   parse(chunk: Uint8Array): void;
-  /** The message that is being read. */
+  /** The arguments, such as the payload size, of the message that is being parsed. `ma` is the library's name. */
   readonly ma?: { readonly size: number } | undefined;
-  /** Set while a payload is incomplete. */
+  /** The bytes of the payload that have arrived so far. Set only while the payload is incomplete. */
   msgBuf?: PartialPayload | undefined;
 }
 

@@ -15,6 +15,7 @@ export function reportStatus(
   dependencies: {
     readonly connection: NatsConnection;
     readonly internals: ClientInternals;
+    /** Reports the new connection status to the transport. */
     readonly changed: (status: TransportStatus) => void;
   },
 ): void {
@@ -41,7 +42,7 @@ export function reportStatus(
     case Events.Error:
       return options.onNotice(errorNotice(event, options.errorText));
     default:
-      return; // pings, and servers that the broker announced
+      return; // the other events, about pings and newly announced brokers, need no report
   }
 }
 

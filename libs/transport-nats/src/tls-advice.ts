@@ -17,8 +17,8 @@ export class BrokerTlsError extends Error {
  */
 export function toTlsError(cause: unknown): BrokerTlsError | undefined {
   const { code, message } = cause as { readonly code?: unknown; readonly message?: unknown };
-  const advice = adviceFor(typeof code === "string" ? code : "", message);
-  return advice === undefined ? undefined : new BrokerTlsError(advice, { cause });
+  const tlsAdvice = adviceFor(typeof code === "string" ? code : "", message);
+  return tlsAdvice === undefined ? undefined : new BrokerTlsError(tlsAdvice, { cause });
 }
 
 /** The broker has not responded in time. */
@@ -34,15 +34,15 @@ export class NoResponseError extends Error {
  * timeout.
  */
 export function withTlsHint(cause: unknown, hasTls: boolean): unknown {
-  const advice = hasTls
+  const likelyCause = hasTls
     ? CLIENT_CERTIFICATE_ADVICE
     : "the broker hangs, or has handshake_first and needs a tls:// address";
   if (cause instanceof NoResponseError || (cause instanceof NatsError && cause.code === ErrorCode.Timeout))
-    return new Error(`no answer in time; perhaps ${advice}; or the account is at its limit of connections`, {
+    return new Error(`no answer in time; perhaps ${likelyCause}; or the account is at its limit of connections`, {
       cause,
     });
   return wasClosedWithoutResponse(cause)
-    ? new Error(`the connection was closed without an answer; perhaps ${advice}`, { cause })
+    ? new Error(`the connection was closed without an answer; perhaps ${likelyCause}`, { cause })
     : cause;
 }
 

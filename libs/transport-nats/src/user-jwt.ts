@@ -1,6 +1,8 @@
 import { subjectMatches } from "@quorate/transport";
 
+/** Matches the tag in a user's JWT that specifies the user's token in inbox subjects. */
 const INBOX_TAG = /^quorate-inbox:([\w-]{1,64})$/;
+/** Matches a permission to subscribe to a user's inboxes. Captures the prefix of all inboxes, and the user's token. */
 const INBOX_PERMISSION = /^((?:q|quorate)\.[^.]+\.inbox)\.([\w%-]+)\.>$/;
 
 interface UserClaims {
@@ -24,8 +26,8 @@ export function inboxTokenForJwt(jwt: string, keyToken: string): string {
   const inboxPermissions = allowedSubjects
     .map((subject) => INBOX_PERMISSION.exec(subject))
     .filter((match) => match !== null);
-  const allowsKeyToken = inboxPermissions.some(([, root = ""]) =>
-    allowedSubjects.some((pattern) => subjectMatches(pattern, `${root}.${keyToken}.name.r.0`)),
+  const allowsKeyToken = inboxPermissions.some(([, inboxRoot = ""]) =>
+    allowedSubjects.some((pattern) => subjectMatches(pattern, `${inboxRoot}.${keyToken}.name.r.0`)),
   );
   return allowsKeyToken ? keyToken : (inboxPermissions[0]?.[2] ?? keyToken);
 }

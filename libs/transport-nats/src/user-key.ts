@@ -1,11 +1,13 @@
 import { createPrivateKey, createPublicKey, randomBytes, sign, type KeyObject } from "node:crypto";
 
-/** The prefixes in an encoded key. In base32, a user's public key starts with U, and a seed with SU. */
+/** The type byte of a user's nkey. It makes the public key start with U in base32. */
 const USER_PREFIX = 20 << 3;
+/** The type byte of a seed. Together with `USER_PREFIX`, it makes the seed start with SU in base32. */
 const SEED_PREFIX = 18 << 3;
 /** The bytes before the 32 bytes of an Ed25519 key in PKCS #8 (RFC 8410). */
 const PKCS8_PREFIX = Buffer.from("302e020100300506032b657004220420", "hex");
 const BASE32_ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
+/** The size of a decoded seed: 2 bytes of prefix, 32 of private key, and 2 of checksum. */
 const SEED_BYTES = 36;
 
 /**
@@ -24,8 +26,8 @@ export class UserKey {
       format: "der",
       type: "pkcs8",
     });
-    const spki = createPublicKey(this.#privateKey).export({ format: "der", type: "spki" });
-    this.publicKey = encodeNkey([USER_PREFIX], spki.subarray(-32));
+    const publicKeyDer = createPublicKey(this.#privateKey).export({ format: "der", type: "spki" });
+    this.publicKey = encodeNkey([USER_PREFIX], publicKeyDer.subarray(-32));
   }
 
   /** @returns `undefined` if `seed` isn't a valid seed of a user. */
@@ -37,9 +39,9 @@ export class UserKey {
       bytes[1] !== (USER_PREFIX & 31) << 3
     )
       return undefined;
-    const content = bytes.subarray(0, -2);
-    return bytes.readUInt16LE(SEED_BYTES - 2) === crc16(content)
-      ? new UserKey(content.subarray(2))
+    const prefixAndKey = bytes.subarray(0, -2);
+    return bytes.readUInt16LE(SEED_BYTES - 2) === crc16(prefixAndKey)
+      ? new UserKey(prefixAndKey.subarray(2))
       : undefined;
   }
 
@@ -55,9 +57,9 @@ export class UserKey {
 }
 
 function encodeNkey(prefix: readonly number[], rawKey: Uint8Array): string {
-  const content = Buffer.from([...prefix, ...rawKey]);
-  const checksum = crc16(content);
-  return toBase32(Buffer.from([...content, checksum & 0xff, checksum >> 8]));
+  const prefixAndKey = Buffer.from([...prefix, ...rawKey]);
+  const checksum = crc16(prefixAndKey);
+  return toBase32(Buffer.from([...prefixAndKey, checksum & 0xff, checksum >> 8]));
 }
 
 /** CRC-16 with the polynomial 0x1021 and initial value 0 ("XMODEM"). */

@@ -16,9 +16,9 @@ import type {
  */
 export interface BrokerLink {
   /**
-   * The prefix of this client's private subjects, such as `_INBOX.x`, without a dot at the end. No other
-   * client uses this prefix. The prefix changes if the link logs in as another user, and the link then
-   * reports "disconnected" again to signal the change.
+   * The prefix of this client's private subjects, such as `_INBOX.x`, without a dot at the end. No other client uses this prefix.
+   *
+   * The prefix changes if the link logs in as another user. To signal the change, the link reports the status "disconnected" once more.
    */
   readonly inbox: string;
   readonly connected: boolean;
@@ -45,9 +45,7 @@ export interface BrokerLink {
    * broker's limit.
    */
   canSendUnfragmented?(subject: string, bytes: number): boolean;
-  /**
-   * Returns how many bytes are buffered in this process, still unread by the client that receives `subject`.
-   */
+  /** Returns the number of bytes that wait in this process for the receiver of `subject` to read them. */
   unreadBytes?(subject: string): number;
   /**
    * Sends one message. The caller may reuse `payload` afterwards, because the link copies it if necessary.
@@ -79,10 +77,11 @@ export interface BrokerLink {
    * @throws {TransportClosedError}
    */
   subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription;
+  /** Registers a NATS service, and subscribes to its endpoints. */
   serve(definition: LinkServiceDefinition): Promise<LinkServiceHandle>;
   /** @throws {NotConnectedError} */
   flush(): Promise<void>;
-  /** Delivers the messages that have arrived, sends the accepted ones, and then closes. Idempotent. */
+  /** Delivers the messages that have arrived, writes those that `send` has accepted, and then closes. Idempotent. */
   close(): Promise<void>;
 }
 
@@ -108,10 +107,7 @@ export interface LinkMessage extends InboundMessage {
 
 export interface LinkServiceDefinition extends Omit<ServiceDefinition, "endpoints"> {
   readonly endpoints: readonly LinkEndpoint[];
-  /**
-   * Decides whether a discovery request, to which the link responds itself, may use this reply subject. See
-   * `TransportCoreOptions`.
-   */
+  /** Decides whether the link may respond to a NATS service discovery request (`$SRV.*`) on the reply subject `reply`. The link answers these requests itself. See `TransportCoreOptions`. */
   readonly acceptsReply?: (reply: string, subject: string) => boolean;
 }
 

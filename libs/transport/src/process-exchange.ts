@@ -26,17 +26,14 @@ interface Registration {
 }
 
 /**
- * Connects services that run in the same process. Messages to subjects that only this process subscribes to
- * bypass the broker, and so do their responses. This saves both network hops and the copies. A parcel (a
- * message passed as an object) is not even encoded.
+ * Connects services that run in the same process. Messages to subjects that only this process subscribes to bypass the broker, and so do their responses. This saves the hops to and from the broker, and the copies. A parcel (a message passed as an object) is not even encoded.
  *
- * A service that has lost its broker connection can't send through the exchange either. So a service is
- * connected either to all other services or to none.
+ * A service that has lost its broker connection can't send through this class either. So a service can reach either all other services or none.
  */
 export class ProcessExchange implements DirectLinkProvider {
-  readonly #localSubjects = new Map<string, Registration>();
+  readonly #receiversBySubject = new Map<string, Registration>();
   /** The receivers of inboxes. The key is the subject without its last two tokens. */
-  readonly #inboxes = new Map<string, Registration>();
+  readonly #receiversByInbox = new Map<string, Registration>();
   /** The messages to deliver in the scheduler's next turn, in order. */
   #pendingDeliveries: { readonly registration: Registration; readonly message: LinkMessage }[] = [];
 
@@ -55,22 +52,22 @@ export class ProcessExchange implements DirectLinkProvider {
    * @returns `undefined` if the subject may have subscribers elsewhere, and so must use the broker.
    */
   registerOwn(subject: string, receive: LinkReceiver): Subscription | undefined {
-    return this.options.isOwn(subject) ? register(this.#localSubjects, subject, receive) : undefined;
+    return this.options.isOwn(subject) ? register(this.#receiversBySubject, subject, receive) : undefined;
   }
 
   registerInbox(inbox: string, receive: LinkReceiver): Subscription {
-    return register(this.#inboxes, inbox, receive);
+    return register(this.#receiversByInbox, inbox, receive);
   }
 
   /** Returns the receiver of the subject, if it is in this process. */
   find(subject: string): Registration | undefined {
-    const localReceiver = this.#localSubjects.get(subject);
+    const localReceiver = this.#receiversBySubject.get(subject);
     if (localReceiver !== undefined) return localReceiver;
     // A process has few inboxes. So comparing the subject with each inbox is cheaper than slicing the inbox
     // prefix out of the subject for a map lookup.
-    for (const inbox of this.#inboxes.keys())
+    for (const inbox of this.#receiversByInbox.keys())
       if (subject.startsWith(inbox) && inboxOf(subject).length === inbox.length)
-        return this.#inboxes.get(inbox);
+        return this.#receiversByInbox.get(inbox);
     return undefined;
   }
 
@@ -93,8 +90,8 @@ function register(
   subject: string,
   receive: LinkReceiver,
 ): Subscription {
-  const replaced = receivers.get(subject);
-  if (replaced !== undefined) replaced.receive = undefined;
+  const replacedRegistration = receivers.get(subject);
+  if (replacedRegistration !== undefined) replacedRegistration.receive = undefined;
   const registration: Registration = { receive };
   receivers.set(subject, registration);
   return {
@@ -105,6 +102,7 @@ function register(
   };
 }
 
+/** A link that delivers messages in memory if their receiver is in the same process, and uses the wrapped link otherwise. */
 class ColocatedLink extends LinkLayer implements BrokerLink {
   readonly #localSubscriptions = new Set<Subscription>();
 

@@ -1,21 +1,20 @@
-const DOT = 46;
-const STAR = 42;
-const GREATER_THAN = 62;
+const DOT_CODE = 46;
+const STAR_CODE = 42;
+const GREATER_THAN_CODE = 62;
 
 /** True if `pattern` has wildcards, so that comparing for equality isn't enough. */
 export function hasWildcard(pattern: string): boolean {
   return pattern.split(".").some((token) => token === "*" || token === ">");
 }
 
-/** The maximum size of a protocol line without its subjects. The broker limits a line to 4096 bytes. */
+/** The maximum size of a NATS protocol line, not counting its subject and reply subject. */
 const LINE_OVERHEAD_BYTES = 96;
+/** The maximum size of subject and reply subject together. The broker limits a protocol line to 4096 bytes. */
 const SUBJECTS_BYTES_MAX = 4096 - LINE_OVERHEAD_BYTES;
 const MALFORMED_SUBJECT_PATTERN = /[\s\0]|^\.|\.\.|\.$/;
 
 /**
- * True if a message can be sent to `subject`. The subject becomes a word in a line of the broker's protocol.
- * After a space or a line break in it, the broker would read the rest as commands of this client. If it is
- * too long, the broker closes the connection. If a token is empty, the broker denies the message.
+ * True if a message can be sent to `subject`, which becomes a word in a line of the NATS protocol. A subject with a space or a line break would inject commands: the broker would read the rest as coming from this client. A subject that is too long makes the broker close the connection. A subject with an empty token is denied.
  *
  * @param reply The reply subject, which is in the same line.
  */
@@ -36,15 +35,15 @@ export function subjectMatches(pattern: string, subject: string): boolean {
   let subjectIndex = 0;
   while (patternIndex < pattern.length) {
     if (subjectIndex >= subject.length) return false;
-    const wildcard =
+    const singleCharacterCode =
       findTokenEnd(pattern, patternIndex) === patternIndex + 1 ? pattern.charCodeAt(patternIndex) : 0;
-    if (wildcard === GREATER_THAN) return true;
-    const subjectEnd = findTokenEnd(subject, subjectIndex);
-    if (wildcard === STAR) {
+    if (singleCharacterCode === GREATER_THAN_CODE) return true;
+    const subjectTokenEnd = findTokenEnd(subject, subjectIndex);
+    if (singleCharacterCode === STAR_CODE) {
       patternIndex += 1;
-      subjectIndex = subjectEnd;
+      subjectIndex = subjectTokenEnd;
     } else {
-      while (subjectIndex < subjectEnd) {
+      while (subjectIndex < subjectTokenEnd) {
         if (pattern.charCodeAt(patternIndex) !== subject.charCodeAt(subjectIndex)) return false;
         patternIndex += 1;
         subjectIndex += 1;
@@ -53,7 +52,7 @@ export function subjectMatches(pattern: string, subject: string): boolean {
     // The pattern and the subject are both at the end of a token. They can match only if both have another
     // token, or neither has.
     const patternHasMoreTokens = patternIndex < pattern.length;
-    if (patternHasMoreTokens && pattern.charCodeAt(patternIndex) !== DOT) return false;
+    if (patternHasMoreTokens && pattern.charCodeAt(patternIndex) !== DOT_CODE) return false;
     if (patternHasMoreTokens !== subjectIndex < subject.length) return false;
     patternIndex += 1;
     subjectIndex += 1;

@@ -1,16 +1,13 @@
 import type { Clock } from "@quorate/base";
 import type { RequestResult } from "./transport";
 
-/**
- * The flow-control window of a multi-part transfer is sized so that all parts in flight cross the link within
- * this time. Parts in flight delay all other messages on the link.
- */
+/** The target for the time that all in-flight parts of a large transfer need to cross the network link. The flow-control window is sized to meet it, because parts in flight delay all other messages on the link. */
 const WINDOW_TRANSIT_TARGET_MS = 500;
 /**
  * The maximum timeout of a request for one part. The sender forgets a transfer if it gets no request for a
  * part for this long.
  */
-const TIMEOUT_MS_MAX = 30_000;
+const PART_TIMEOUT_MS_MAX = 30_000;
 
 export interface TransferWindowOptions {
   /** The maximum number of parts in flight at once. */
@@ -51,10 +48,9 @@ export class TransferWindow {
           options.windowMax,
           Math.max(1, Math.round((window * WINDOW_TRANSIT_TARGET_MS) / tookMs)),
         );
-        // A timeout may mean an outage, and the end of an outage must be noticed soon, so a timeout alone
-        // raises the next timeout only a little. Only a late response proves that the link is slow.
+        // A request that timed out may mean an outage. The end of an outage must be noticed soon, so in this case the next timeout grows only a little. Only a late response proves that the link is slow, and allows a long timeout.
         const timeoutLimitMs =
-          result.kind === "answer" ? TIMEOUT_MS_MAX : Math.max(timeoutMs, 2 * options.timeoutMsMin);
+          result.kind === "answer" ? PART_TIMEOUT_MS_MAX : Math.max(timeoutMs, 2 * options.timeoutMsMin);
         this.timeoutMs = Math.min(timeoutLimitMs, Math.max(options.timeoutMsMin, 2 * tookMs));
       }
       callback(result);

@@ -25,10 +25,9 @@ export interface Transport extends AsyncDisposable {
   isDirect(subject: string): boolean;
 
   /**
-   * Sends a message at most once. While disconnected, the message is dropped and not sent later, because a
-   * late Raft message is worse than none. `payload` may be reused after the call. Payloads above the broker's
-   * limit are fragmented. One above `MESSAGE_BYTES_MAX` is only possible for a response and must not change
-   * any more, since the requester fetches it in parts.
+   * Sends a message at most once. While disconnected, the message is dropped and not sent later, because a late Raft message is worse than none. `payload` may be reused after the call.
+   *
+   * A payload above the broker's limit is fragmented. Only a response may be larger than `MESSAGE_BYTES_MAX`. The requester fetches such a response in parts, so its payload must not change after the call.
    *
    * @returns False if the message was certainly dropped (disconnected, or too large). True doesn't mean that
    *   it arrives.
@@ -40,20 +39,17 @@ export interface Transport extends AsyncDisposable {
    * leave this process. `payload` must not change meanwhile.
    *
    * @param sent Called once, unless this method returns false, and possibly before this method returns.
-   *   `isUnused` says whether `payload` may be reused. It is false if `payload` is larger than
+   *   `isPayloadReusable` says whether `payload` may be reused. It is false if `payload` is larger than
    *   `MESSAGE_BYTES_MAX`, because the requester has yet to fetch such a payload.
    */
   publishPaced?(
     subject: string,
     payload: ByteSource,
     options: Pick<PublishOptions, "headers" | "whole">,
-    sent: (isUnused: boolean) => void,
+    sent: (isPayloadReusable: boolean) => void,
   ): boolean;
 
-  /**
-   * Sends a response that is read from `stream` while the requester fetches it. Closes the stream in the end,
-   * unless this returns false.
-   */
+  /** Sends a response that is read from `stream` while the requester fetches it. The transport closes the stream when it is done with it. If this method returns false, the caller must close the stream. */
   publishStream?(subject: string, stream: AnswerStream, options: Pick<PublishOptions, "headers">): boolean;
 
   /** Handlers run one at a time per transport, in order of arrival. Wildcards `*` and `>` work as in NATS. */
@@ -119,6 +115,7 @@ export interface Transport extends AsyncDisposable {
 
 /** A response that is read in chunks, so that it is never entirely in memory. */
 export interface AnswerStream {
+  /** The total size of the response, in bytes. */
   readonly length: number;
   /**
    * Reads the next chunk of the response. The chunk's bytes must not change afterwards.
@@ -164,6 +161,7 @@ export interface PublishOptions {
 export interface SubscribeOptions {
   /** Each message goes to only one member of a queue group. */
   readonly queue?: string;
+  /** If set, clients can also address this subscriber directly, instead of through its queue group. */
   readonly instance?: InstanceOptions | undefined;
 }
 
@@ -171,9 +169,8 @@ export interface SubscribeOptions {
  * The state that an instance of a service reports to its clients.
  *
  * - "ready": clients should stay with this instance.
- * - "spread": it works, but has limits of its own, so the other instances should get their share of each
- *   client's requests.
- * - "unready": it runs, but lacks what most requests need. Any other instance is better.
+ * - "spread": the instance works, but its capacity is limited. Each client should spread its requests over all instances.
+ * - "unready": the instance runs, but lacks what most requests need. Any other instance is better.
  */
 export type InstanceState = "ready" | "spread" | "unready";
 
@@ -216,10 +213,7 @@ export interface RequestOptions {
   readonly lasting?: boolean;
 }
 
-/**
- * The result of a request. `brokerError` is the last error that the broker has reported on the connection,
- * which may be the cause of a failure.
- */
+/** The result of a request. Some failures have a field `brokerError`. It is the last error that the broker has reported on the connection, and may be the cause of the failure. */
 export type RequestResult =
   /** `payload` is borrowed and valid until the callback returns. */
   | {
@@ -233,15 +227,13 @@ export type RequestResult =
     }
   /** The subject has no subscribers, so nobody received the request. */
   | { readonly kind: "no-responders" }
-  /**
-   * The request was not sent, because there is no connection or too many requests are pending. `isHeld` is
-   * true if the request was queued while the client looked for a service instance.
-   */
+  /** The request was not sent, because there is no connection or too many requests are pending. */
   | {
       readonly kind: "not-sent";
       readonly reason?: string;
       /** A machine-readable name for the reason. */
       readonly name?: string;
+      /** True if the request waited in a queue while the client looked for a service instance. */
       readonly isHeld?: boolean;
       readonly brokerError?: string;
     }
@@ -261,6 +253,7 @@ export interface ServiceDefinition {
   /** Semantic version, shown by discovery. */
   readonly version: string;
   readonly description: string;
+  /** The name of the NATS queue group that the endpoints join. */
   readonly queue: string;
   /** Metadata that NATS service discovery shows for the service. */
   readonly metadata?: Readonly<Record<string, string>>;
@@ -273,10 +266,11 @@ export interface ServiceEndpoint {
   readonly subject: string;
   /** Metadata that NATS service discovery shows for the endpoint. */
   readonly metadata?: Readonly<Record<string, string>>;
-  /** True while clients that are connected to this process may bypass the queue group. Default: never. */
+  /** Returns true while this endpoint may get requests straight from the clients that are connected to this process, instead of through the queue group. Default: never. */
   readonly takesOwnClients?: (() => boolean) | undefined;
   /** Like `takesOwnClients`, but only for requests that need no quorum, such as serializable reads. */
   readonly takesOwnReads?: (() => boolean) | undefined;
+  /** If set, clients can also address this instance of the service directly, instead of through its queue group. */
   readonly instance?: InstanceOptions | undefined;
   /**
    * Handles a request to the endpoint.

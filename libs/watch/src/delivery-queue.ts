@@ -10,7 +10,7 @@ export class DeliveryQueue {
   #unsentBytes = 0;
   readonly #unacknowledgedDeliveries = new Deque<{ readonly sequence: number; readonly bytes: number }>();
   #unacknowledgedBytes = 0;
-  #sequence = 0;
+  #lastSequence = 0;
 
   constructor(private readonly options: { readonly windowBytes: number; readonly deliveriesMax: number }) {}
 
@@ -41,7 +41,7 @@ export class DeliveryQueue {
 
   /** The sequence number of the last delivery. */
   get sequence(): number {
-    return this.#sequence;
+    return this.#lastSequence;
   }
 
   push(item: WatchItem): void {
@@ -52,17 +52,17 @@ export class DeliveryQueue {
   /** Takes all items pushed since the last call as one delivery. */
   take(): readonly WatchItem[] {
     const items = this.#unsentItems;
-    // Later pushes go into `#unsentItems`, so that array must not be returned.
+    // Return a new empty array, not `items`, because later pushes would still be added to `items`.
     if (items.length === 0) return [];
-    this.#sequence += 1;
-    this.#unacknowledgedDeliveries.push({ sequence: this.#sequence, bytes: this.#unsentBytes });
+    this.#lastSequence += 1;
+    this.#unacknowledgedDeliveries.push({ sequence: this.#lastSequence, bytes: this.#unsentBytes });
     this.#unacknowledgedBytes += this.#unsentBytes;
     this.#unsentItems = [];
     this.#unsentBytes = 0;
     return items;
   }
 
-  /** Marks deliveries up to `sequence` as consumed. Returns whether that has unblocked a full queue. */
+  /** Marks the deliveries up to `sequence` as acknowledged. Returns true if the queue was full before, and has room now. */
   acknowledge(sequence: number): boolean {
     const wasFull = this.isFull;
     for (

@@ -1,15 +1,11 @@
 import { FairQueue, type Ticket } from "@quorate/fair";
 import type { HubStream } from "./watcher";
 
-/**
- * Schedules the watch streams that have items to deliver. An event is shared by all streams until their
- * deliveries are encoded, so one large value could turn into hundreds of copies at once. Therefore large
- * deliveries wait in a queue that is fair among clients, and only small deliveries are sent at once.
- */
+/** Schedules the watch streams that have items to deliver. All streams share one copy of an event, but encoding a delivery copies the event. So one large value could turn into hundreds of copies at once. To prevent that, large deliveries wait in a queue that is fair among clients. Only small deliveries are sent at once. */
 export class DeliveryScheduler {
-  readonly #smallDeliveries = new Set<HubStream>();
+  readonly #streamsWithSmallDelivery = new Set<HubStream>();
   readonly #largeDeliveries = new FairQueue<HubStream>();
-  readonly #tickets = new Map<HubStream, Ticket<HubStream>>();
+  readonly #queueTicketsByStream = new Map<HubStream, Ticket<HubStream>>();
   /** The total size of all large deliveries that `take` has returned so far. */
   takenBytes = 0;
 
@@ -25,17 +21,17 @@ export class DeliveryScheduler {
 
   /** Schedules a watch stream for delivery. Call this method after each item that is pushed to the stream. */
   add(stream: HubStream): void {
-    if (!this.isLarge(stream)) return void this.#smallDeliveries.add(stream);
-    if (this.#tickets.has(stream)) return;
-    this.#smallDeliveries.delete(stream);
-    this.#tickets.set(stream, this.#largeDeliveries.push(stream.flow, stream, stream.queue.waitingBytes));
+    if (!this.isLarge(stream)) return void this.#streamsWithSmallDelivery.add(stream);
+    if (this.#queueTicketsByStream.has(stream)) return;
+    this.#streamsWithSmallDelivery.delete(stream);
+    this.#queueTicketsByStream.set(stream, this.#largeDeliveries.push(stream.flow, stream, stream.queue.waitingBytes));
   }
 
   delete(stream: HubStream): void {
-    this.#smallDeliveries.delete(stream);
-    const ticket = this.#tickets.get(stream);
+    this.#streamsWithSmallDelivery.delete(stream);
+    const ticket = this.#queueTicketsByStream.get(stream);
     if (ticket !== undefined) this.#largeDeliveries.remove(ticket);
-    this.#tickets.delete(stream);
+    this.#queueTicketsByStream.delete(stream);
   }
 
   /**
@@ -43,17 +39,17 @@ export class DeliveryScheduler {
    * deliveries until these add up to `largeBytesBudget`.
    */
   take(largeBytesBudget: number): HubStream[] {
-    const streams = [...this.#smallDeliveries];
-    this.#smallDeliveries.clear();
+    const streams = [...this.#streamsWithSmallDelivery];
+    this.#streamsWithSmallDelivery.clear();
     for (
       const takenBytesLimit = this.takenBytes + largeBytesBudget;
       this.hasLargeDeliveries && this.takenBytes < takenBytesLimit;
     ) {
-      const { item: stream, cost } = this.#largeDeliveries.next!;
+      const { item: stream, cost: chargedBytes } = this.#largeDeliveries.next!;
       this.#largeDeliveries.shift();
       // Charges the client for the items that were added while the stream waited in the fair queue.
-      this.#largeDeliveries.charge(stream.flow, stream.queue.waitingBytes - cost);
-      this.#tickets.delete(stream);
+      this.#largeDeliveries.charge(stream.flow, stream.queue.waitingBytes - chargedBytes);
+      this.#queueTicketsByStream.delete(stream);
       this.takenBytes += stream.queue.waitingBytes;
       streams.push(stream);
     }

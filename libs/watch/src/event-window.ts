@@ -9,9 +9,10 @@ import type { WatchEvent } from "./types";
  */
 export class EventWindow {
   #events: WatchEvent[] = [];
-  /** The index of the first event in the window. Entries before it are removed in batches. */
+  /** The index in `#events` of the oldest cached event. Earlier events are already dropped, and are removed from the array in batches. */
   #headIndex = 0;
   #bytes = 0;
+  /** The memory of the dropped events that are still in `#events`. */
   #droppedBytes = 0;
   #firstRevision: Revision;
   #lastRevision: Revision;
@@ -90,29 +91,29 @@ export class EventWindow {
       else high = middle;
     }
     const windowEvents = this.#events;
-    const end =
+    const endIndex =
       low + eventsMax >= windowEvents.length
         ? windowEvents.length
         : endOfRevision(windowEvents, low + eventsMax - 1);
-    const events = windowEvents.slice(low, end);
+    const events = windowEvents.slice(low, endIndex);
     for (let index = 0; index < events.length && events[index]!.main <= compactRevision; index += 1)
       events[index] = withoutPrevKv(events[index]!);
-    return { events, next: windowEvents[end]?.main ?? ((this.#lastRevision + 1) as Revision) };
+    return { events, next: windowEvents[endIndex]?.main ?? ((this.#lastRevision + 1) as Revision) };
   }
 
   #dropOldestRevision(): void {
-    const { main } = this.#events[this.#headIndex]!;
+    const { main: oldestRevision } = this.#events[this.#headIndex]!;
     for (
       let event = this.#events[this.#headIndex];
-      event?.main === main;
+      event?.main === oldestRevision;
       event = this.#events[this.#headIndex]
     ) {
       this.#bytes -= memorySize(event);
       this.#droppedBytes += memorySize(event);
       this.#headIndex += 1;
     }
-    this.#firstRevision = (main + 1) as Revision;
-    // Dropped events keep their memory until they leave the array.
+    this.#firstRevision = (oldestRevision + 1) as Revision;
+    // A dropped event can't be garbage collected while it is in the array. So shorten the array once the dropped events take too much memory.
     if (this.#droppedBytes > this.#bytes / 8) {
       this.#events = this.#events.slice(this.#headIndex);
       this.#headIndex = this.#droppedBytes = 0;

@@ -2,11 +2,7 @@ import type { KeyRange } from "@quorate/mvcc";
 import { PackedRange, withoutOverlaps } from "./packed-range";
 import type { Watcher } from "./watcher";
 
-/**
- * If the watchers' key ranges exceed these limits, a request for past events asks for all keys instead. The
- * ranges are sent again for each chunk of history, and such a large set of ranges would filter out few
- * events.
- */
+/** The limits for the key ranges in a request for past events. If the watchers' ranges exceed a limit, the request asks for all keys instead. The ranges would be sent again for each chunk of history, and so many ranges would filter out few events. */
 const HISTORY_RANGE_LIMITS = { count: 256, keyBytes: 64 * 1024 };
 
 /** Returns the key ranges that a history request needs for these watchers, or `undefined` for all keys. */
@@ -15,9 +11,9 @@ export function rangesToRead(watchers: Iterable<Watcher>): readonly KeyRange[] |
   let keyBytes = 0;
   for (const { ranges } of watchers) {
     for (const range of ranges) {
-      const { text } = range;
-      if (distinctRanges.has(text)) continue;
-      distinctRanges.set(text, range);
+      const { text: rangeId } = range;
+      if (distinctRanges.has(rangeId)) continue;
+      distinctRanges.set(rangeId, range);
       keyBytes += range.keyBytes;
       if (distinctRanges.size > HISTORY_RANGE_LIMITS.count || keyBytes > HISTORY_RANGE_LIMITS.keyBytes)
         return undefined;

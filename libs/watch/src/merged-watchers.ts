@@ -1,9 +1,7 @@
 /**
- * Serves several ranges as one watcher.
+ * Serves several key ranges as one watcher.
  *
- * Watchers catch up independently, so the events of two ranges would come in any order. The subscriber can't
- * sort them: it would have to keep any number of events of one range while it waits for the other. So the hub
- * merges the watchers into one, with one position.
+ * Separate watchers catch up independently, so the events of two ranges would come in any order. The subscriber can't sort them: it would have to keep any number of events of one range while it waits for the other. So the server merges the watchers into one, which reads all ranges from the same revision.
  *
  * The subscriber sends a create command for each range, and marks all but the last with `mergeWithNext`.
  */
@@ -11,19 +9,15 @@ import type { WatchCommand } from "./types";
 
 export type CreateCommand = Extract<WatchCommand, { kind: "create" }>;
 
-/**
- * True if the watcher that `command` creates is merged with the watcher of the following command. A merged
- * watcher has one position and one filter. So two commands that differ in position or filter stay separate,
- * even with `mergeWithNext`.
- */
+/** True if the watcher that `command` creates is merged with the watcher of the following command. A merged watcher has one start revision and one event filter. So two commands that differ in either stay separate, even with `mergeWithNext`. */
 export function mergesWith(command: CreateCommand, followingCommand: WatchCommand | undefined): boolean {
-  const { spec, next, nextSub = 0, seen } = command;
+  const { spec, next: startRevision, nextSub: startSubRevision = 0, seen: seenRevision } = command;
   if (spec.mergeWithNext !== true || followingCommand?.kind !== "create") return false;
   const { prevKv, noPut, noDelete } = followingCommand.spec;
   if (spec.prevKv !== prevKv || spec.noPut !== noPut || spec.noDelete !== noDelete) return false;
   return (
-    next === followingCommand.next &&
-    nextSub === (followingCommand.nextSub ?? 0) &&
-    seen === followingCommand.seen
+    startRevision === followingCommand.next &&
+    startSubRevision === (followingCommand.nextSub ?? 0) &&
+    seenRevision === followingCommand.seen
   );
 }

@@ -8,6 +8,7 @@ import { NO_END, type KeyRange } from "@quorate/mvcc";
  */
 export class PackedRange implements KeyRange {
   constructor(
+    /** The first key of the range. */
     readonly from: string,
     /** The range end, with the same meaning as etcd's `range_end`. */
     readonly end: string | undefined,

@@ -3,10 +3,7 @@ import type { Watcher } from "./watcher";
 import { WatcherIndex } from "./watcher-index";
 import type { WatchEvent } from "./types";
 
-/**
- * The replay groups (watchers that get the same past events) of one watch stream, in the order in which they
- * are served.
- */
+/** The replay groups of one watch stream, in the order in which they are served. A replay group is a set of watchers that get the same past events. */
 interface StreamGroups {
   readonly groups: Map<string, ReplayGroup>;
   /** The total size of the events that were collected for these groups but not sent yet. */
@@ -26,6 +23,7 @@ export class ReplayGroup {
     readonly streamGroups: StreamGroups,
   ) {}
 
+  /** The group's first watcher. It stands for all of them, because they want the same events. */
   get first(): Watcher {
     return this.watchers[0]!;
   }
@@ -35,6 +33,7 @@ export class ReplayGroup {
 export class ReplayPart {
   readonly events: Uint8Array[] = [];
   bytes = 0;
+  /** The revision of the newest event in this part. */
   last: Revision;
 
   constructor(readonly first: Revision) {
@@ -49,21 +48,19 @@ export class ReplayPart {
 }
 
 /**
- * Sends past events to unsynced watchers.
+ * Sends past events to unsynced watchers. Watchers that need the same events form a group, and each group gets its events in batches (parts).
  *
  * @param events Complete revisions, in order.
- * @param partBytesMax A part is sent at the end of the revision in which it reaches this size.
- * @param send Sends `part` to the group. Returns false if it can't. The group then gets nothing more in this
- *   call. With `isLast`, none of the remaining events is for the group.
- * @param postpone Called instead of `send` as soon as the groups before this one are sure to fill the
- *   stream's queue. So a stream with thousands of watchers costs little more than what its queue can take.
+ * @param partBytesMax Once a part has this size, it is sent at the end of the current revision.
+ * @param send Sends `part` to the group. Returns false if it can't. The group then gets nothing more in this call. `isGroupsLastPart` is true if none of the remaining events is for the group.
+ * @param postpone Called instead of `send` for a group that won't fit, because earlier groups already fill the stream's queue. This limits the work for a stream with thousands of watchers to about what its queue can take.
  * @returns The groups that have been sent everything.
  */
 export function replay(
   watchers: Iterable<Watcher>,
   events: readonly WatchEvent[],
   partBytesMax: number,
-  send: (group: ReplayGroup, part: ReplayPart, isLast: boolean) => boolean,
+  send: (group: ReplayGroup, part: ReplayPart, isGroupsLastPart: boolean) => boolean,
   postpone?: (group: ReplayGroup, part: ReplayPart) => void,
 ): Iterable<ReplayGroup> {
   const activeGroups = groupWatchers(watchers);
@@ -79,8 +76,8 @@ export function replay(
     activeGroups.delete(group);
     groupsByKeyRange.deleteAll(group.first.ranges, group);
   };
-  const sendPendingPart = (group: ReplayGroup, isLast: boolean): void => {
-    if (group.part !== undefined && !send(group, takePart(group), isLast)) stopReplayingTo(group);
+  const sendPendingPart = (group: ReplayGroup, isGroupsLastPart: boolean): void => {
+    if (group.part !== undefined && !send(group, takePart(group), isGroupsLastPart)) stopReplayingTo(group);
   };
   const freeBytesByOverfullStream = new Map<StreamGroups, number>();
   const postponeGroupsThatDoNotFit = (freeBytes: number, { groups }: StreamGroups): void => {
@@ -126,9 +123,9 @@ export function replay(
 
 /** Returns the index just past the last event that has the same revision as `events[from]`. */
 export function endOfRevision(events: readonly WatchEvent[], from: number): number {
-  const { main } = events[from]!;
+  const { main: revision } = events[from]!;
   let endIndex = from + 1;
-  while (endIndex < events.length && events[endIndex]!.main === main) endIndex += 1;
+  while (endIndex < events.length && events[endIndex]!.main === revision) endIndex += 1;
   return endIndex;
 }
 

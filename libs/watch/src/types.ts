@@ -28,6 +28,7 @@ export type WatcherNumber = Brand<number, "WatcherNumber">;
  */
 export interface EventPosition {
   readonly main: Revision;
+  /** The number of events of the revision `main` that come before this position. */
   readonly sub: number;
 }
 
@@ -37,6 +38,7 @@ export interface EventPosition {
  */
 export interface WatchEvent {
   readonly kind: "put" | "delete";
+  /** The revision of the event (etcd's "main" revision). */
   readonly main: Revision;
   /** The key as a binary string, with one character for each byte. */
   readonly key: string;
@@ -52,11 +54,7 @@ export interface WatcherSpec {
   readonly prevKv: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;
-  /**
-   * Asks the server to merge this watcher with the next watcher, so that the events of both ranges arrive in
-   * revision order. Both watchers must be created in the same message. Merged watchers are identified by the
-   * first watcher's number: only that watcher gets items, and ending it ends them all.
-   */
+  /** Asks the server to merge this watcher with the next watcher, so that the events of both ranges arrive in revision order. Both watchers must be created in the same message. The merged watcher has the first watcher's number. All items carry that number, and canceling it ends the watch on all ranges. */
   readonly mergeWithNext?: boolean;
 }
 
@@ -105,11 +103,7 @@ export type WatchItem =
       readonly kind: "events";
       /** The watchers that this item is for: at least one. Each watcher gets all the events. */
       readonly watchers: readonly WatcherNumber[];
-      /**
-       * The revision for the watch response's header. etcd's clients resume after this revision, so the
-       * watchers must have been sent all events up to it. Therefore, while watchers catch up, only the last
-       * item carries the store's newest revision.
-       */
+      /** The revision for the watch response's header. etcd's clients resume after this revision, so the watchers must have been sent all events up to it. While watchers catch up, it is therefore lower than the store's newest revision, until the last item. */
       readonly revision: Revision;
       /** The watchers have been sent everything before this revision. */
       readonly next: Revision;
@@ -145,5 +139,6 @@ export interface WatchDelivery {
   readonly items: readonly WatchItem[];
   /** Every watcher that is not in `behind` has been sent everything up to this revision. */
   readonly revision: Revision;
+  /** The watchers that have not yet been sent all events up to `revision`. */
   readonly behind: readonly WatcherNumber[];
 }

@@ -75,10 +75,7 @@ export interface WatchHubOptions {
   readonly smallDeliveryBytesMax?: number;
 }
 
-/**
- * If a watch stream has more watchers than this, its watchers are grouped before a multi-event revision is
- * delivered. Watchers that get the same events then share one delivery item.
- */
+/** If a watch stream has more watchers than this, they are grouped before a revision with several events is delivered. Watchers that get the same events then share one item in the delivery. */
 const WATCHER_GROUPING_THRESHOLD = 32;
 /** The estimated memory use of a watch stream that has no watchers. */
 const EMPTY_STREAM_BYTES = 3 * 1024;
@@ -87,6 +84,7 @@ const EMPTY_STREAM_BYTES = 3 * 1024;
  * event feed may still read compacted history. Afterwards, the raft node no longer retains that history.
  */
 export const GRACE_TICKS = 30;
+/** The client and connection of a watch stream that is opened without them. The fair queues treat all such streams as one client. */
 const DEFAULT_FLOW: StreamFlow = ["", ""];
 
 /**
@@ -110,10 +108,7 @@ export interface HistoryQuery {
   readonly from: EventPosition;
   /** Whether a watcher needs previous key-values. */
   readonly withPrevious: boolean;
-  /**
-   * Set if the query is for a watcher that fell behind only because of a gap in the event feed. The raft node
-   * may then respond with history that it has retained despite a compaction.
-   */
+  /** Set if the query is for a watcher that fell behind only because of a gap in the event feed. The raft node may then return events that are already compacted, if it has retained them. */
   readonly wasSynced?: true;
   /** The sorted key ranges whose events are needed. Default: all keys. */
   readonly ranges?: readonly KeyRange[];
@@ -129,14 +124,11 @@ export interface HistoryQuery {
 export interface HistoryChunk extends HistoryQuery {
   readonly next: EventPosition;
   readonly events: readonly WatchEvent[];
-  /** The work that the raft node spent on events that it filtered out, as a number of events. Default: 0. */
+  /** The cost of reading the events that the raft node filtered out, expressed as a number of events. The fair queue charges the client for it. Default: 0. */
   readonly skipped?: number;
 }
 
-/**
- * The streams and watchers of a fan-out. The hub does no I/O: its owner passes events in and takes deliveries
- * out.
- */
+/** Holds the watch streams and watchers of a fan-out, and matches events to them. The hub does no I/O: its owner passes events in and takes deliveries out. */
 export class WatchHub {
   readonly #streams = new Map<StreamId, HubStream>();
   readonly #syncedWatchers = new WatcherIndex<Watcher>();
@@ -144,20 +136,15 @@ export class WatchHub {
   readonly #laggingStreams = new Set<HubStream>();
   readonly #deliveryScheduler: DeliveryScheduler;
   readonly #eventWindow: EventWindow;
-  /**
-   * The watchers that need previous key-values (`prevKv`). The cached events include these values from the
-   * revision `#prevKvAvailableFrom` on.
-   */
+  /** The watchers that need previous key-values (`prevKv`). */
   readonly #prevKvWatchers = new Set<Watcher>();
+  /** The first revision from which on the cached events include their previous key-values. */
   #prevKvAvailableFrom = 0 as Revision;
   #compactRevision: Revision;
-  /**
-   * The newest compaction revision whose compacted history the hub no longer needs: the event feed has passed
-   * this revision, and so have all watchers with `wasSynced`. `#graceTicks` counts the ticks since the hub
-   * learned of a later compaction.
-   */
-  #passedCompactRevision: Revision;
-  #graceTicks = 0;
+  /** The newest compaction revision before which this fan-out needs no history any more. The event feed has passed this revision. So has every watcher that fell behind only through a gap in the feed (`wasSynced`). */
+  #releasedCompactRevision: Revision;
+  /** For how many ticks (seconds) history has been retained for lagging watchers despite a newer compaction. */
+  #elapsedGraceTicks = 0;
   /**
    * The watch streams whose unsynced watchers should be checked, because these may be able to catch up now.
    */
@@ -165,8 +152,10 @@ export class WatchHub {
   /** The watch streams that may have watchers which can be served from the cache of recent events. */
   readonly #streamsToReplay = new Set<HubStream>();
   /** The work spent on replaying cached events since the last `takeDeliveries`, as a number of events. */
-  #replayedEvents = 0;
-  readonly #windowScheduler = new CatchUpScheduler();
+  #replayedEventCount = 0;
+  /** Chooses the unsynced watcher that is served next from the cache of recent events. */
+  readonly #cacheReplayScheduler = new CatchUpScheduler();
+  /** Chooses the unsynced watcher for which history is read next from a raft node. */
   readonly #historyScheduler = new CatchUpScheduler();
   /**
    * The newest revision that any subscriber has reported as seen. A watcher may have to wait until the event
@@ -183,7 +172,7 @@ export class WatchHub {
   ) {
     this.#deliveryScheduler = new DeliveryScheduler(options.smallDeliveryBytesMax);
     this.#eventWindow = new EventWindow(options.windowBytesMax, start.revision);
-    this.#compactRevision = this.#passedCompactRevision = start.compactRevision;
+    this.#compactRevision = this.#releasedCompactRevision = start.compactRevision;
   }
 
   /** The newest revision whose events have arrived in the feed, or can be read from history. */
@@ -354,9 +343,9 @@ export class WatchHub {
   }
 
   /**
-   * Handles an applied batch that arrived without events because the fan-out had no watchers at that time.
-   * Watchers created since then may be newer than the batch, so they are not marked `wasSynced`. Otherwise a
-   * watcher that starts at a compacted revision would not be rejected.
+   * Handles an applied batch that arrived without events, because the fan-out had no watchers at that time.
+   *
+   * A watcher that exists now may have been created after the batch was applied. So it doesn't get the flag `wasSynced`, which allows reading compacted history. With that flag, a watcher that starts at a compacted revision would not be rejected.
    */
   skipUnwatched(batch: Omit<FeedBatch, "events">): void {
     this.skipTo(batch.prevRevision);
@@ -378,7 +367,7 @@ export class WatchHub {
   #advanceWithoutEvents(
     revision: Revision,
     changedPrefixes: KeyPrefixes | undefined,
-    wasSynced = true,
+    mayReadCompacted = true,
   ): void {
     if (revision <= this.revision) return;
     const firstMissingRevision = (this.revision + 1) as Revision;
@@ -388,7 +377,7 @@ export class WatchHub {
         if (!watcher.synced || watcher.next > revision) continue;
         if (changedPrefixes !== undefined && !watcher.ranges.some((range) => changedPrefixes.overlaps(range)))
           continue;
-        watcher.wasSynced = wasSynced;
+        watcher.wasSynced = mayReadCompacted;
         this.#markUnsynced(watcher, firstMissingRevision);
       }
     }
@@ -402,19 +391,16 @@ export class WatchHub {
     this.#onCompacted(revision);
   }
 
-  /**
-   * Returns the revision from which the raft node should retain history for this hub, despite any compaction.
-   * The result changes only after a compaction, so the hub's owner rarely has to notify the raft node.
-   */
+  /** Returns the revision from which the raft node should retain history for this fan-out, despite any compaction. The result changes only after a compaction, so the raft node rarely has to be notified. */
   retainFromRevision(): Revision {
     const compactRevision = this.#compactRevision;
-    if (this.#passedCompactRevision === compactRevision) return compactRevision;
-    if (this.revision + 1 < compactRevision) return this.#passedCompactRevision;
+    if (this.#releasedCompactRevision === compactRevision) return compactRevision;
+    if (this.revision + 1 < compactRevision) return this.#releasedCompactRevision;
     for (const { unsynced } of this.#laggingStreams)
       for (const { wasSynced, next } of unsynced)
-        if (wasSynced && next < compactRevision) return this.#passedCompactRevision;
-    this.#graceTicks = 0;
-    return (this.#passedCompactRevision = compactRevision);
+        if (wasSynced && next < compactRevision) return this.#releasedCompactRevision;
+    this.#elapsedGraceTicks = 0;
+    return (this.#releasedCompactRevision = compactRevision);
   }
 
   /**
@@ -424,8 +410,8 @@ export class WatchHub {
    */
   tick(): void {
     if (this.retainFromRevision() === this.#compactRevision) return;
-    this.#graceTicks += 1;
-    if (this.#graceTicks < GRACE_TICKS) return;
+    this.#elapsedGraceTicks += 1;
+    if (this.#elapsedGraceTicks < GRACE_TICKS) return;
     for (const { unsynced } of this.#laggingStreams)
       for (const watcher of unsynced) watcher.wasSynced = false;
     this.#catchUpAll();
@@ -447,18 +433,14 @@ export class WatchHub {
     const watchersAtStart = waitingWatchers.filter(({ next, sub }) => next === from.main && sub === from.sub);
     const withPrevious = watchersAtStart.some(({ spec }) => spec.prevKv);
     const wasSynced = watchersAtStart.some((watcher) => watcher.wasSynced);
-    // It isn't known yet where the history chunk will end. So the query includes the keys of every watcher at
-    // or after the chunk's start.
+    // It isn't known yet at which revision the response will end. So the query includes the keys of every watcher that needs events from `from` or later.
     const widestChunk = { from, next: { main: Infinity as Revision, sub: 0 }, withPrevious };
     const ranges = rangesToRead(waitingWatchers.filter((watcher) => isServedBy(widestChunk, watcher)));
     const roomBytes = chosenWatcher.stream.queue.freeBytes;
     return { from, withPrevious, roomBytes, ...(wasSynced && { wasSynced }), ...(ranges && { ranges }) };
   }
 
-  /**
-   * Accepts the response to {@link nextHistoryQuery}, and serves every unsynced watcher whose position and
-   * keys the chunk covers.
-   */
+  /** Accepts the response to {@link nextHistoryQuery}. Serves every unsynced watcher for which the chunk has both the next revision and all watched keys. */
   history(chunk: HistoryChunk): void {
     const { events, next, skipped = 0 } = chunk;
     this.#historyScheduler.served(events.length + skipped);
@@ -490,20 +472,16 @@ export class WatchHub {
    */
   takeDeliveries(largeBytesBudget = Infinity): WatchDelivery[] {
     this.#catchUp();
-    this.#replayedEvents = 0;
+    this.#replayedEventCount = 0;
     return this.#deliveryScheduler.take(largeBytesBudget).map((stream) => this.#takeDelivery(stream));
   }
 
-  /**
-   * Returns a delivery that reports the watch stream's position. The delivery includes the queued items,
-   * unless they are large. Returns `undefined` if the stream doesn't exist.
-   */
+  /** Returns a delivery that reports up to which revision the watch stream has been sent its events. The delivery includes the queued items, unless they are large. Returns `undefined` if the stream doesn't exist. */
   position(id: StreamId): WatchDelivery | undefined {
     const stream = this.#streams.get(id);
     if (stream === undefined) return undefined;
     this.#catchUp();
-    // Repeats the position that was last reported. With a newer position, the subscriber could skip the items
-    // that are still queued.
+    // The queued items are large, and must wait for their turn. So repeat the revision that was last reported. With a newer one, the subscriber could skip the queued events.
     if (this.#deliveryScheduler.isLarge(stream))
       return { stream: id, sequence: stream.queue.sequence, items: [], ...stream.reportedPosition };
     this.#deliveryScheduler.delete(stream);
@@ -546,8 +524,8 @@ export class WatchHub {
     const specs = createCommands.map((create) => create.spec);
     const { spec, seen, nextSub } = command;
     const currentRevision = Math.max(this.revision, seen) as Revision;
-    const next = command.next > 0 ? command.next : ((currentRevision + 1) as Revision);
-    const watcher = new Watcher(stream, command.watcher, specs, seen, next, nextSub);
+    const startRevision = command.next > 0 ? command.next : ((currentRevision + 1) as Revision);
+    const watcher = new Watcher(stream, command.watcher, specs, seen, startRevision, nextSub);
     stream.watchers.set(command.watcher, watcher);
     for (const range of watcher.requestedRanges) this.#trackMemory(stream, estimateWatcherBytes(range));
     if (spec.prevKv) this.#prevKvWatchers.add(watcher);
@@ -556,11 +534,11 @@ export class WatchHub {
     this.#queueItem(stream, {
       kind: "created",
       watcher: command.watcher,
-      next,
+      next: startRevision,
       ...nextSubField,
       revision: currentRevision,
     });
-    if (next > currentRevision) return this.#syncedWatchers.addAll(watcher.ranges, watcher);
+    if (startRevision > currentRevision) return this.#syncedWatchers.addAll(watcher.ranges, watcher);
     watcher.synced = false;
     this.#highestSeenRevision = Math.max(this.#highestSeenRevision, seen) as Revision;
     this.#addUnsynced(watcher);
@@ -582,14 +560,14 @@ export class WatchHub {
   }
 
   /** Delivers one revision to the synced watchers. */
-  #deliverLive(events: readonly WatchEvent[], from: number, to: number): void {
-    const firstEvent = events[from]!;
-    if (to - from === 1) return this.#deliverEvent(firstEvent);
+  #deliverLive(events: readonly WatchEvent[], startIndex: number, endIndex: number): void {
+    const firstEvent = events[startIndex]!;
+    if (endIndex - startIndex === 1) return this.#deliverEvent(firstEvent);
     const matchedEventsByWatcher = new Map<Watcher, Uint8Array[]>();
     const watchersToGroup: Watcher[] = [];
-    for (let index = from; index < to; index += 1)
+    for (let index = startIndex; index < endIndex; index += 1)
       this.#match(events[index]!, matchedEventsByWatcher, watchersToGroup);
-    if (watchersToGroup.length > 0) this.#deliverShared(watchersToGroup, events.slice(from, to));
+    if (watchersToGroup.length > 0) this.#deliverToGroups(watchersToGroup, events.slice(startIndex, endIndex));
     for (const [watcher, matchedEvents] of matchedEventsByWatcher) {
       if (watcher.stream.queue.isFull) this.#markUnsynced(watcher, firstEvent.main);
       else this.#pushEvents(watcher.stream, [watcher.number], firstEvent.main, matchedEvents);
@@ -599,10 +577,10 @@ export class WatchHub {
   /**
    * Delivers one revision with several events. Watchers of a stream that get the same events share one item.
    */
-  #deliverShared(watchers: readonly Watcher[], events: readonly WatchEvent[]): void {
-    const { main } = events[0]!;
+  #deliverToGroups(watchers: readonly Watcher[], events: readonly WatchEvent[]): void {
+    const { main: revision } = events[0]!;
     const markGroupUnsynced = (group: ReplayGroup): void =>
-      group.watchers.forEach((watcher) => this.#markUnsynced(watcher, main));
+      group.watchers.forEach((watcher) => this.#markUnsynced(watcher, revision));
     const send = (group: ReplayGroup, part: ReplayPart): boolean => {
       const { stream } = group.first;
       if (stream.queue.isFull) markGroupUnsynced(group);
@@ -610,14 +588,13 @@ export class WatchHub {
         this.#pushEvents(
           stream,
           group.watchers.map(({ number }) => number),
-          main,
+          revision,
           part.events,
         );
       return true;
     };
-    // `replay` groups watchers by position. Advancing all watchers to this revision lets them share a group,
-    // regardless of their start revisions.
-    for (const watcher of watchers) watcher.advance(main);
+    // `replay` groups only watchers with the same next revision. So advance all watchers to this revision, to let them share a group regardless of where they started.
+    for (const watcher of watchers) watcher.advance(revision);
     replay(watchers, events, Number.POSITIVE_INFINITY, send, markGroupUnsynced);
   }
 
@@ -629,6 +606,7 @@ export class WatchHub {
     for (const watcher of matchedWatchers.blocked) this.#markUnsynced(watcher, event.main);
   }
 
+  /** Adds `event` to the matched events of each synced watcher that wants it. A watcher whose stream has many watchers is instead added to `watchersToGroup`, once for each revision. */
   #match(
     event: WatchEvent,
     matchedEventsByWatcher: Map<Watcher, Uint8Array[]>,
@@ -667,28 +645,25 @@ export class WatchHub {
     }
     this.#streamsToCatchUp.clear();
     const { replayEventsMax = Number.POSITIVE_INFINITY } = this.options;
-    while (this.#streamsToReplay.size > 0 && this.#replayedEvents < replayEventsMax)
+    while (this.#streamsToReplay.size > 0 && this.#replayedEventCount < replayEventsMax)
       this.#replayWindow(replayEventsMax);
   }
 
-  /**
-   * Replays a stretch of the cached events. The stretch starts at the position of the watcher that the
-   * scheduler picks, and also serves all other watchers whose position lies within the stretch.
-   */
+  /** Replays up to about `eventsMax` cached events. The replay starts at the next revision of the watcher that the scheduler picks. It also serves all other watchers whose next revision is among the replayed ones. */
   #replayWindow(eventsMax: number): void {
     const waitingWatchers = [...this.#servableWatchers(this.#streamsToReplay)].filter((watcher) =>
       this.#isInWindow(watcher),
     );
     this.#streamsToReplay.clear();
-    const from = this.#windowScheduler.choose(waitingWatchers)?.next;
+    const from = this.#cacheReplayScheduler.choose(waitingWatchers)?.next;
     if (from === undefined) return;
     const { events, next } = this.#eventWindow.readFrom(from, this.#compactRevision, eventsMax);
     const servedWatchers = waitingWatchers.filter(
       (watcher) => watcher.next >= from && (watcher.next < next || next > this.revision),
     );
     this.#replay(servedWatchers, events, next);
-    this.#windowScheduler.served(events.length);
-    this.#replayedEvents += events.length + waitingWatchers.length;
+    this.#cacheReplayScheduler.served(events.length);
+    this.#replayedEventCount += events.length + waitingWatchers.length;
     for (const { synced, stream } of waitingWatchers)
       if (!synced && !stream.queue.isFull) this.#streamsToReplay.add(stream);
   }
@@ -705,7 +680,7 @@ export class WatchHub {
       watchers,
       events,
       itemBytesMax,
-      (group, part, isLast) => this.#sendPart(group, part, isLast ? ((next - 1) as Revision) : part.last),
+      (group, part, isGroupsLastPart) => this.#sendPart(group, part, isGroupsLastPart ? ((next - 1) as Revision) : part.last),
       postpone,
     );
     for (const { watchers: servedWatchers } of servedGroups) {
@@ -716,10 +691,7 @@ export class WatchHub {
     }
   }
 
-  /**
-   * Like `#replay`, but for one part of a large revision. More events of that revision may follow from the
-   * position `next` on.
-   */
+  /** Like `#replay`, but for one part of a revision that is too large for one message. `next` is the position after these events, and may lie within the same revision. */
   #replayPart(watchers: Iterable<Watcher>, events: readonly WatchEvent[], next: EventPosition): void {
     const { itemBytesMax } = this.options;
     const servedGroups = replay(watchers, events, itemBytesMax, (group, part) =>
@@ -751,7 +723,7 @@ export class WatchHub {
       stream.partialWatcher = first;
       watchers.length = 1; // only one watcher gets parts at a time; the others are served later
     } else if (stream.partialWatcher === first) stream.partialWatcher = undefined;
-    const item = {
+    const eventsItem = {
       kind: "events",
       watchers: watchers.map(({ number }) => number),
       revision: (main - 1) as Revision,
@@ -759,7 +731,7 @@ export class WatchHub {
       ...(sub > 0 ? { nextSub: sub } : {}),
       events,
     } as const;
-    for (const outgoingItem of stream.joiner?.join(item) ?? [item]) {
+    for (const outgoingItem of stream.joiner?.join(eventsItem) ?? [eventsItem]) {
       this.#queueItem(stream, outgoingItem);
       if (outgoingItem.kind === "compacted") this.#removeWatcher(stream.watchers.get(outgoingItem.watcher)!);
     }
@@ -805,8 +777,7 @@ export class WatchHub {
   }
 
   /**
-   * Schedules a catch-up if watchers may be waiting for the event feed to reach a revision that their
-   * subscriber had already seen.
+   * Schedules a catch-up after the event feed has advanced. This is for watchers whose subscriber had already seen a newer revision than the feed: they wait until the feed reaches that revision.
    *
    * @param oldRevision The hub's revision before the feed advanced.
    */
@@ -911,10 +882,7 @@ function postpone({ watchers }: ReplayGroup, part: ReplayPart): void {
   for (const watcher of watchers) watcher.advance(part.first);
 }
 
-/**
- * True if the history chunk contains the watcher's position, and includes previous key-values if the watcher
- * needs them.
- */
+/** True if the history chunk contains the next events that the watcher needs, with previous key-values if it wants them. Doesn't check the key ranges. */
 function isServedBy(
   { from, next, withPrevious }: Pick<HistoryChunk, "from" | "next" | "withPrevious">,
   watcher: Watcher,

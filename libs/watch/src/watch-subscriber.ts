@@ -30,7 +30,9 @@ export type ReceiveResult =
  * that the fan-out has not confirmed yet.
  */
 export interface SubscriberControl {
+  /** The sequence number of the last delivery that the consumer has taken. */
   readonly ack: number;
+  /** The sequence number of the first entry in `commands`. */
   readonly firstCommand: number;
   readonly commands: readonly WatchCommand[];
 }
@@ -55,6 +57,7 @@ interface WatcherState {
   next: Revision;
   /** Within the revision `next`, the events before this sub revision have been received. */
   nextSub: number;
+  /** The newest state of the store that the client had seen when it created the watcher. */
   readonly clientSeen: SeenRevision;
   /** Whether the fan-out has confirmed the watcher's creation on the current stream. */
   confirmed: boolean;
@@ -62,8 +65,8 @@ interface WatcherState {
   announced: boolean;
 }
 
-/** The watchers of the current stream have received everything up to `revision`, except those in `behind`. */
-interface Position {
+/** How far the current stream has come. Its watchers have received all events up to `revision`, except the watchers in `behind`. */
+interface StreamPosition {
   readonly revision: Revision;
   readonly behind: ReadonlySet<WatcherNumber>;
 }
@@ -75,25 +78,27 @@ interface Position {
 export class WatchSubscriber {
   readonly #watchers = new Map<WatcherNumber, WatcherState>();
   #lastWatcherNumber = 0;
-  #stream: StreamId | undefined;
-  #source: SourceId | undefined;
+  #streamId: StreamId | undefined;
+  #fanOutId: SourceId | undefined;
+  /** The sequence number of the last delivery received on the current stream. */
   #receivedSequence = 0;
+  /** The sequence number of the last delivery whose items the consumer has taken. */
   #consumedSequence = 0;
   /** The number of deliveries on earlier streams. */
   #earlierStreamsDeliveryCount = 0;
   #unconfirmedCommands: WatchCommand[] = [];
   #firstUnconfirmedCommandNumber = 1;
-  #position: Position = { revision: 0 as Revision, behind: new Set() };
+  #position: StreamPosition = { revision: 0 as Revision, behind: new Set() };
   #highestRevision = 0 as Revision;
 
   /** The current stream, or `undefined` before the first one. */
   get stream(): StreamId | undefined {
-    return this.#stream;
+    return this.#streamId;
   }
 
   /** The fan-out that serves the current stream, or `undefined` while none does. */
   get source(): SourceId | undefined {
-    return this.#source;
+    return this.#fanOutId;
   }
 
   /** The highest revision received so far, or 0. */
@@ -119,15 +124,15 @@ export class WatchSubscriber {
    */
   create(spec: WatcherSpec, next: Revision, clientSeen = NOTHING_SEEN): WatcherNumber {
     this.#lastWatcherNumber += 1;
-    const watcher = this.#lastWatcherNumber as WatcherNumber;
+    const watcherNumber = this.#lastWatcherNumber as WatcherNumber;
     const state = { spec, next, nextSub: 0, clientSeen, confirmed: false, announced: false };
-    this.#watchers.set(watcher, state);
-    if (this.#stream !== undefined) this.#unconfirmedCommands.push(this.#toCreateCommand(watcher, state));
-    return watcher;
+    this.#watchers.set(watcherNumber, state);
+    if (this.#streamId !== undefined) this.#unconfirmedCommands.push(this.#toCreateCommand(watcherNumber, state));
+    return watcherNumber;
   }
 
   cancel(watcher: WatcherNumber): void {
-    if (this.#watchers.delete(watcher) && this.#stream !== undefined)
+    if (this.#watchers.delete(watcher) && this.#streamId !== undefined)
       this.#unconfirmedCommands.push({ kind: "cancel", watcher });
   }
 
@@ -136,7 +141,7 @@ export class WatchSubscriber {
    * stream breaks.
    */
   progress(watchers: readonly WatcherNumber[]): void {
-    if (this.#stream !== undefined) this.#unconfirmedCommands.push({ kind: "progress", watchers });
+    if (this.#streamId !== undefined) this.#unconfirmedCommands.push({ kind: "progress", watchers });
   }
 
   /**
@@ -147,8 +152,8 @@ export class WatchSubscriber {
   begin(stream: StreamId): readonly WatchCommand[] {
     this.#applyPosition();
     this.#alignMergedWatchers();
-    this.#stream = stream;
-    this.#source = undefined;
+    this.#streamId = stream;
+    this.#fanOutId = undefined;
     this.#earlierStreamsDeliveryCount += this.#receivedSequence;
     this.#receivedSequence = 0;
     this.#consumedSequence = 0;
@@ -196,9 +201,9 @@ export class WatchSubscriber {
    * @returns Whether `source` is that fan-out.
    */
   bind(source: SourceId, stream: StreamId): boolean {
-    if (stream !== this.#stream) return false;
-    this.#source ??= source;
-    return source === this.#source;
+    if (stream !== this.#streamId) return false;
+    this.#fanOutId ??= source;
+    return source === this.#fanOutId;
   }
 
   receive(source: SourceId, delivery: WatchDelivery): ReceiveResult {
@@ -210,8 +215,7 @@ export class WatchSubscriber {
 
     this.#receivedSequence = sequence;
     this.#confirmCommands(delivery.commands);
-    // The previous delivery's position must be written into the watchers before the items are processed,
-    // because that position doesn't hold for the watchers that this delivery creates.
+    // Copy the revision that the previous delivery reported into the watchers' state now, before the items are processed. That revision doesn't apply to the watchers that this delivery creates.
     if (delivery.behind.length > 0) this.#applyPosition();
     const itemsForConsumer = items.flatMap((item) => this.#processItem(item));
     this.#updatePosition(delivery);
@@ -247,7 +251,7 @@ export class WatchSubscriber {
   }
 
   #processEvents(item: Extract<WatchItem, { kind: "events" }>): readonly WatchItem[] {
-    const receivers = item.watchers.filter((number) => {
+    const receivingWatchers = item.watchers.filter((number) => {
       const state = this.#watchers.get(number);
       const { next, nextSub = 0 } = item;
       if (state === undefined || next < state.next) return false;
@@ -256,9 +260,9 @@ export class WatchSubscriber {
       state.nextSub = nextSub;
       return true;
     });
-    if (receivers.length === 0) return [];
+    if (receivingWatchers.length === 0) return [];
     this.#observeRevision(item.revision);
-    return [receivers.length === item.watchers.length ? item : { ...item, watchers: receivers }];
+    return [receivingWatchers.length === item.watchers.length ? item : { ...item, watchers: receivingWatchers }];
   }
 
   #updatePosition({ revision, behind }: WatchDelivery): void {
@@ -267,10 +271,7 @@ export class WatchSubscriber {
     this.#position = { revision, behind: new Set(behind) };
   }
 
-  /**
-   * Advances the `next` revision of each synced watcher past the stream's last reported position. This is
-   * done lazily, because doing it for every delivery would be slow with many watchers.
-   */
+  /** Advances the `next` revision of each synced watcher past the revision that the last delivery reported. This is done only when needed, because doing it for every delivery would be slow with many watchers. */
   #applyPosition(): void {
     const { revision, behind } = this.#position;
     for (const [number, state] of this.#watchers) {
@@ -281,9 +282,9 @@ export class WatchSubscriber {
   }
 
   /**
-   * Copies the position of the first watcher in each merged group to the other watchers of the group, because
-   * the next fan-out merges only watchers with equal positions. A fan-out confirms all watchers of a group in
-   * one delivery, so a watcher that got no "created" item of its own was merged.
+   * Prepares merged watchers (see `mergeWithNext`) for a new stream. Copies the next revision of each group's first watcher to the others, because a fan-out merges only watchers that start at the same event.
+   *
+   * A fan-out confirms a whole group in one delivery, with one "created" item. So an unconfirmed watcher that follows a confirmed one in its group was merged.
    */
   #alignMergedWatchers(): void {
     let firstOfMergedGroup: WatcherState | undefined;

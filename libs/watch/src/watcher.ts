@@ -12,10 +12,7 @@ import type {
   WatchEvent,
 } from "./types";
 
-/**
- * Estimates the memory that a watcher uses in the hub. Its keys are stored three times: in its range, in
- * `specText`, and in the message that created it.
- */
+/** Estimates the memory that a watcher uses in a fan-out. Its keys are stored three times: in its range, in its grouping key `specText`, and in the message that created it. */
 export function estimateWatcherBytes(range: KeyRange): number {
   const keyBytes =
     range instanceof PackedRange ? range.keyBytes : range.key.length + (range.rangeEnd?.length ?? 0);
@@ -33,15 +30,13 @@ export class HubStream {
    * parts meanwhile.
    */
   partialWatcher: Watcher | undefined;
-  /**
-   * Reassembles large revisions from their parts. Set only if the subscriber accepts only complete revisions.
-   */
+  /** Reassembles large revisions from their parts. `undefined` if the subscriber accepts parts. */
   readonly joiner: PartJoiner | undefined;
   /** The sequence number of the subscriber's last command that has been executed. */
   commands = 0;
   /** The estimated memory use of the stream and its watchers. */
   bytes = 0;
-  /** The position that the last delivery reported. */
+  /** The progress that the last delivery reported to the subscriber. */
   reportedPosition: Pick<WatchDelivery, "commands" | "revision" | "behind"> = {
     commands: 0,
     revision: 0 as Revision,
@@ -71,27 +66,26 @@ export class HubStream {
  * For an unsynced watcher, `next` is exactly the revision that must be sent next. `next` never decreases.
  */
 export class Watcher {
+  /** The first revision that the watcher has not been sent completely. */
   #next: Revision;
   /**
    * Within the revision `next`, the events before this sub revision have been sent. The value is above 0 only
    * while a large revision is being sent in parts.
    */
   #sub: number;
+  /** True if the watcher has been sent all events so far, and gets new events as they arrive. */
   synced = true;
   /**
    * True if the watcher is unsynced only because the event feed had a gap, or a batch that was too large. A
    * compaction ends such a watcher only if no raft node has retained the watcher's events.
    */
   wasSynced = false;
-  /** The last revision with several events that this watcher has matched. */
+  /** The last revision with several events that matched this watcher. Prevents collecting the watcher twice for one revision. */
   lastMatchedRevision = 0;
   #specText: string | undefined;
   /** The spec of the first range. A gateway in the same process shares this object. */
   readonly spec: WatcherSpec & { readonly range: PackedRange };
-  /**
-   * The key ranges of a merged watcher. `undefined` for a watcher with a single range, which saves the memory
-   * of the two arrays.
-   */
+  /** The key ranges of a watcher that was merged from several: as requested, and without overlaps. `undefined` for a watcher with a single range, to save the memory of these two arrays. */
   readonly #mergedRanges: Pick<Watcher, "requestedRanges" | "ranges"> | undefined;
   /** The newest revision that the subscriber had seen when it created the watcher. */
   readonly seen: Revision;

@@ -25,6 +25,7 @@ import { WatchView } from "./views/watch-view";
 
 interface ViewProps {
   readonly overview: Overview;
+  /** True if the user has ticked "Allow editing". */
   readonly isEditing: boolean;
 }
 
@@ -41,10 +42,7 @@ const VIEWS: Readonly<Record<string, readonly [title: string, view: View]>> = {
   queues: ["Queues", withValueDecoder(QueuesView)],
   storage: ["Storage", StorageView],
 };
-/**
- * The overview is polled slowly even in a hidden tab, because the tab's title and icon show the cluster's
- * health.
- */
+/** Polls the cluster overview. Polling continues slowly in a hidden tab, because the tab's title and icon show the cluster's health. */
 const OVERVIEW_SOURCE = polled(readOverview, { everyMs: 500, hiddenEveryMs: 15_000, needs: "gateway" });
 
 export function App(): VNode {
@@ -81,9 +79,9 @@ function Layout({
   const currentViewName = choiceOrFirst(Object.keys(VIEWS), useRoute().view);
   const [, View] = VIEWS[currentViewName]!;
   const [isEditing, setEditing] = useState(false);
-  const rights = useRightsSource();
+  const liveRights = useRightsSource();
   return (
-    <RightsContext.Provider value={rights}>
+    <RightsContext.Provider value={liveRights}>
       <header>
         <h1>
           <small>Quorate</small> {name}{" "}
@@ -99,7 +97,7 @@ function Layout({
           ))}
         </nav>
         <div class="user">
-          {rights.value?.mayWrite && (
+          {liveRights.value?.mayWrite && (
             <label>
               <input type="checkbox" checked={isEditing} onChange={() => setEditing(!isEditing)} /> Allow
               editing
@@ -123,10 +121,10 @@ function Layout({
 }
 
 /** Wraps a view so that it renders only after the lazily loaded value decoder script has arrived. */
-function withValueDecoder(Inner: View): View {
+function withValueDecoder(WrappedView: View): View {
   return (props) => (
     <WithDecoder>
-      <Inner {...props} />
+      <WrappedView {...props} />
     </WithDecoder>
   );
 }
@@ -141,11 +139,11 @@ function useTabTitle(clusterName: string, { tone, title }: Condition): void {
 
 function HealthBanner({ value, error, currentAt }: Live<Overview>): VNode {
   if (error === undefined) {
-    const text = value ? summarizeHealth(value).text : "Asking the members…";
+    const healthText = value ? summarizeHealth(value).text : "Asking the members…";
     const problemCount = value ? findProblems(value).length : 0;
     return (
       <p role="status" class={`verdict ${describeCondition({ value }).tone}`}>
-        {text}{" "}
+        {healthText}{" "}
         {problemCount > 0 && (
           <a href={linkTo({ view: "cluster" })}>
             {problemCount === 1 ? "1 thing needs" : `${problemCount} things need`} attention.

@@ -5,6 +5,7 @@ export type Severity = "ok" | "warning" | "error" | "unknown";
 
 /** The cluster's health in a word or two, for the heading and the browser's tab. */
 export interface Condition {
+  /** The severity, which selects the colour and the icon. */
   readonly tone: Severity;
   readonly title: string;
 }

@@ -1,13 +1,9 @@
 /**
- * The one way in which the web UI loads data. A view names a source, and `useLive` runs it, restarts it after
- * a failure, and says when its value is stale.
+ * The one way in which the web UI loads data. A view names a data source. `useLive` runs the source, restarts it after a failure, and says when its value is stale.
  *
- * A stalled watch looks like a store without changes, so a source can't always tell that it is behind. The
- * overview, which is polled twice a second, therefore serves as a heartbeat for all other sources: see
- * {@link Outage}.
+ * A stalled watch looks like a store without changes, so a source can't always tell that it is behind. So the cluster overview, which is polled twice a second, serves as a heartbeat for all other sources: see {@link Outage}.
  *
- * Query libraries retry and poll too, but none resumes a stream at its last value, which is the larger half
- * of this file's job.
+ * Query libraries retry and poll too. But none resumes a stream at its last value, and that is most of this file's job.
  */
 import { backOffMs } from "@quorate/base";
 import { createContext } from "preact";
@@ -30,6 +26,7 @@ export interface Live<T> {
  * sources that need this part count as stale. All data sources restart when an outage begins or ends.
  */
 export interface Outage {
+  /** The part that is unavailable. */
   readonly lacks: Requirement;
   readonly error: Error;
   /** The time of the last overview without an outage. */
@@ -38,7 +35,7 @@ export interface Outage {
 
 export const OutageContext = createContext<Outage | undefined>(undefined);
 
-const BACK_OFF = { firstMs: 250, maxMs: 3000 };
+const RETRY_BACK_OFF = { firstMs: 250, maxMs: 3000 };
 const HIDDEN_TAB_RETRY_MS = 15_000;
 /** If a data source has worked for this long before it fails, its retry backoff is reset. */
 const BACKOFF_RESET_AFTER_MS = 5000;
@@ -64,16 +61,16 @@ export function useLive<T>(source: Source<T>, inputs: readonly unknown[]): Live<
       : undefined;
   const reloadCount = useObservable(reloadCounter);
   const needsLogin = useObservable(session.needsLogin);
-  const state = useMemo<{ live: Live<T> }>(() => ({ live: {} }), inputs);
-  const [, setRendered] = useState<Live<T>>();
+  const liveHolder = useMemo<{ live: Live<T> }>(() => ({ live: {} }), inputs);
+  const [, triggerRender] = useState<Live<T>>();
   useEffect(() => {
     const show = (live: Live<T>): void => {
-      const isUnchanged = live.value === state.live.value && live.error === state.live.error;
-      state.live = live;
-      if (!isUnchanged) setRendered(live);
+      const isUnchanged = live.value === liveHolder.live.value && live.error === liveHolder.live.error;
+      liveHolder.live = live;
+      if (!isUnchanged) triggerRender(live);
     };
-    if (outage !== undefined && state.live.error === undefined) {
-      const { value, currentAt = 0 } = state.live;
+    if (outage !== undefined && liveHolder.live.error === undefined) {
+      const { value, currentAt = 0 } = liveHolder.live;
       show({
         value,
         error: outage.error,
@@ -82,11 +79,11 @@ export function useLive<T>(source: Source<T>, inputs: readonly unknown[]): Live<
     }
     // Polling without a login would fill the audit log with refusals.
     if (needsLogin) return undefined;
-    const abort = new AbortController();
-    void runWithRetries(source, state.live, outage === undefined, show, abort.signal);
-    return () => abort.abort();
-  }, [state, clusterOutage?.lacks, reloadCount, needsLogin]);
-  const { live } = state;
+    const abortController = new AbortController();
+    void runWithRetries(source, liveHolder.live, outage === undefined, show, abortController.signal);
+    return () => abortController.abort();
+  }, [liveHolder, clusterOutage?.lacks, reloadCount, needsLogin]);
+  const { live } = liveHolder;
   return outage === undefined || isPermanentError(live.error) ? live : { ...live, error: outage.error };
 }
 
@@ -98,8 +95,7 @@ export function isPermanentError(error: Error | undefined): boolean {
 /**
  * Runs a data source, and restarts it with backoff after each failure.
  *
- * @param isHealthy True if no outage affects the source. If a watch then fails, its value counts as up to
- *   date until the moment of the failure.
+ * @param isHealthy True if no cluster outage affects the source. In that case, the value of a watch counts as up to date until the watch fails.
  */
 async function runWithRetries<T>(
   source: Source<T>,
@@ -109,7 +105,7 @@ async function runWithRetries<T>(
   signal: AbortSignal,
 ): Promise<void> {
   let live = initialState;
-  for (let failures = 1; !signal.aborted; failures += 1) {
+  for (let failureCount = 1; !signal.aborted; failureCount += 1) {
     let firstValueAt = Infinity;
     try {
       for await (const value of source.run(signal, live.value)) {
@@ -130,8 +126,8 @@ async function runWithRetries<T>(
       show(live);
     }
     if (isPermanentError(live.error)) return;
-    if (Date.now() - firstValueAt > BACKOFF_RESET_AFTER_MS) failures = 1;
-    await pause(backOffMs(BACK_OFF, failures), HIDDEN_TAB_RETRY_MS, signal);
+    if (Date.now() - firstValueAt > BACKOFF_RESET_AFTER_MS) failureCount = 1;
+    await pause(backOffMs(RETRY_BACK_OFF, failureCount), HIDDEN_TAB_RETRY_MS, signal);
   }
 }
 
@@ -171,17 +167,17 @@ async function pause(ms: number, hiddenMs: number, signal: AbortSignal): Promise
   if (document.hidden) await waitFor(hiddenMs, signal, "visibilitychange");
 }
 
-function waitFor(ms: number, signal: AbortSignal, event?: "visibilitychange"): Promise<void> {
+function waitFor(ms: number, signal: AbortSignal, wakeUpEvent?: "visibilitychange"): Promise<void> {
   return new Promise((resolve) => {
-    const cleanup = new AbortController();
+    const listenerCleanup = new AbortController();
     const stopWaiting = (): void => {
       clearTimeout(timer);
-      cleanup.abort();
+      listenerCleanup.abort();
       resolve();
     };
     const timer = ms === Infinity ? undefined : window.setTimeout(stopWaiting, ms);
     if (signal.aborted) return stopWaiting();
-    signal.addEventListener("abort", stopWaiting, { signal: cleanup.signal });
-    if (event !== undefined) document.addEventListener(event, stopWaiting, { signal: cleanup.signal });
+    signal.addEventListener("abort", stopWaiting, { signal: listenerCleanup.signal });
+    if (wakeUpEvent !== undefined) document.addEventListener(wakeUpEvent, stopWaiting, { signal: listenerCleanup.signal });
   });
 }

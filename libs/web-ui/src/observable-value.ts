@@ -30,9 +30,9 @@ export class ObservableValue<T> {
 }
 
 export function useObservable<T>(observable: ObservableValue<T>): T {
-  const [, setRendered] = useState(observable.value);
+  const [, triggerRender] = useState(observable.value);
   useLayoutEffect(() => {
-    const onChange = (): void => setRendered(observable.value);
+    const onChange = (): void => triggerRender(observable.value);
     onChange();
     return observable.subscribe(onChange);
   }, [observable]);

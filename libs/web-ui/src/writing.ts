@@ -30,11 +30,11 @@ export function useWrite(): Write {
     setState({ isRunning: false, error });
     reloadAll();
   };
-  const submit = (work: () => Promise<unknown>): void => {
+  const submit = (performWrite: () => Promise<unknown>): void => {
     if (isRunning.current) return;
     isRunning.current = true;
     setState({ isRunning: true, error: undefined });
-    work().then(
+    performWrite().then(
       () => finish(undefined),
       (error: unknown) => finish(error as Error),
     );

@@ -18,11 +18,12 @@ import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../
  */
 const DEFERRED_ANNOUNCEMENT = /^held (\d{1,12})$/;
 
+/** Limits how many parts of a deferred response are requested at once, and sets the shortest timeout for a part. */
 const TRANSFER_WINDOW_OPTIONS = { windowMax: WINDOW_PARTS, timeoutMsMin: 5000 };
 /** How often a part is requested before the requester gives up. */
-const ATTEMPTS_MAX = 4;
+const PART_ATTEMPTS_MAX = 4;
 /** The sender discards a deferred response if no part of it is requested for this long. */
-const FORGET_AFTER_MS = 30_000;
+const IDLE_RESPONSE_TIMEOUT_MS = 30_000;
 
 /**
  * If `headers` announce a deferred response (a large response that the requester fetches in parts), returns
@@ -60,7 +61,7 @@ export function splitIntoParts(payload: ByteSource, partBytes: number): Deferred
 export class ResponsePartServer {
   #expiryTimer: Timer | undefined;
 
-  /** @param forget Called once, when no part has been requested for `FORGET_AFTER_MS`. */
+  /** @param forget Discards the response. Called once, when no part has been requested for `IDLE_RESPONSE_TIMEOUT_MS`. */
   constructor(
     private readonly options: {
       readonly parts: DeferredParts;
@@ -91,7 +92,7 @@ export class ResponsePartServer {
 
   #restartExpiryTimer(): void {
     this.#expiryTimer?.cancel();
-    this.#expiryTimer = this.clock.setTimer(FORGET_AFTER_MS, this.forget);
+    this.#expiryTimer = this.clock.setTimer(IDLE_RESPONSE_TIMEOUT_MS, this.forget);
   }
 }
 
@@ -114,7 +115,7 @@ export function fetchDeferredResponse(
   clock: Clock,
   onSettled: (payload: Uint8Array | undefined) => void,
 ): void {
-  const payload = new Uint8Array(bytes);
+  const wholeResponse = new Uint8Array(bytes);
   let requestedBytes = 0;
   let receivedBytes = 0;
   let partBytes = 0;
@@ -139,15 +140,15 @@ export function fetchDeferredResponse(
       transferWindow.timed((result) => {
         if (isSettled) return;
         if (result.kind !== "answer") {
-          return attempt < ATTEMPTS_MAX ? requestPart(offset, attempt + 1) : settle(undefined);
+          return attempt < PART_ATTEMPTS_MAX ? requestPart(offset, attempt + 1) : settle(undefined);
         }
-        payload.set(result.payload, offset);
+        wholeResponse.set(result.payload, offset);
         receivedBytes += result.payload.length;
         if (partBytes === 0) {
           partBytes = result.payload.length;
           requestedBytes = partBytes;
         }
-        if (receivedBytes === bytes) settle(payload);
+        if (receivedBytes === bytes) settle(wholeResponse);
         else fillWindow();
       }),
     );

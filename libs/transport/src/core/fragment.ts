@@ -10,6 +10,7 @@ export const FRAGMENT_HEADER = "Quorate-Fragment";
  */
 export const IGNORED_HEADERS = { [FRAGMENT_HEADER]: "none" } as const;
 
+/** The message id in the fragment header of an echo request. See `ECHO_HEADERS`. */
 export const ECHO_ID = "echo-0";
 
 /**
@@ -30,10 +31,7 @@ export function isEcho(headers: Headers | undefined): boolean {
  */
 export const ACCEPT_HEADER = "Quorate-Fragment-Accept";
 
-/**
- * A header on the response to the first part of a fragmented request. It shows that the request came through
- * a NATS service import, where the broker replaces the reply subject.
- */
+/** A header on the response to the first part of a fragmented request. It tells the sender that the request came from another NATS account, through a service import. In that case the broker replaces the reply subject. */
 export const IMPORTED_HEADER = "Quorate-Imported";
 
 /**
@@ -44,11 +42,13 @@ export function acceptHeaders(id: string, reply: string): Headers {
   return { [ACCEPT_HEADER]: id, ...(reply.startsWith("_R_.") && { [IMPORTED_HEADER]: "service" }) };
 }
 
+/** Describes one part of a fragmented message. It is sent in the header `FRAGMENT_HEADER`. */
 export interface Fragment {
   /** The id of the fragmented message, unique among all senders. */
   readonly id: string;
   /** The index of this part, from 0 to `total - 1`. */
   readonly part: number;
+  /** The number of parts in the message. */
   readonly total: number;
   /** The size of the whole payload. */
   readonly bytes: number;
@@ -68,7 +68,7 @@ export interface FragmentPart {
 }
 
 export interface FragmenterOptions {
-  /** The prefix of the ids, unique to this client. */
+  /** The prefix of the ids of fragmented messages. It is unique to this client. */
   readonly idPrefix: string;
   /** Larger payloads are split into parts of this size; the last part may be smaller. At least 1. */
   readonly fragmentBytes: number;

@@ -1,17 +1,11 @@
 /**
- * Gives one instance of a service its own subjects ("instance subjects"), besides the subjects of its queue
- * group. `InstanceChoice` is the client's side.
+ * Lets a client address one particular instance of a service. For this, the instance gets private subjects ("instance subjects") besides the subjects of its queue group. `InstanceChoice` is the client's side.
  *
- * A plain subject with the instance's id in it would need new permissions and imports in users' brokers. It
- * would also bypass a broker rule that forbids a user one method. So an instance subject lies in the
- * instance's inbox, where every application may already send the parts of a large request. Each instance
- * subject stands for one subject of the queue group, and ends with a secret. The instance reveals the secret
- * only in its response to a probe on that group subject. So the broker's permissions still decide who may
- * call what.
+ * A plain subject with the instance's id in it would need new permissions and imports in users' brokers. It would also bypass a broker rule that forbids a user to call a certain method. So an instance subject lies in the instance's inbox. Every application may already publish there, to send the parts of a large request.
  *
- * Secrets expire, so that a revoked permission also ends access to the instance subject. Other users may be
- * able to read a response, as with NATS's usual inbox `_INBOX`. So a probe carries a random mask, which only
- * the service sees, and the response contains the secret XORed with that mask.
+ * Each instance subject stands for one subject of the queue group, and ends with a secret. To learn the secret, a client must send a probe request to that group subject. So the broker's permissions still decide who may call what. Secrets expire, so that a revoked permission also ends access to the instance subject.
+ *
+ * Other users may be able to read the probe's response, as with NATS's usual inbox `_INBOX`. So a probe carries a random mask, which only the service sees. The response contains the secret XORed with that mask.
  */
 import { randomBytes } from "node:crypto";
 import { EMPTY_BYTES, type Clock, type Instant } from "@quorate/base";
@@ -19,11 +13,7 @@ import type { BrokerLink, LinkMessage, LinkReceiver } from "../broker-link";
 import type { Headers, InstanceOptions, InstanceState, Subscription } from "../transport";
 import { acceptHeaders, ECHO_HEADERS, ECHO_ID, isEcho } from "./fragment";
 
-/**
- * The header with which a service instance responds to a client's probe. The value has the instance's state,
- * its private subject and its connection number. The value is {@link GONE} if the private subject is no
- * longer valid.
- */
+/** The header with which a service instance responds to a client's probe. The value has the instance's state, its private subject, and a number that changes when the instance reconnects. The value is {@link GONE} if the private subject is no longer valid. */
 export const INSTANCE_HEADER = "Quorate-Instance";
 /**
  * The value of the instance header if a service instance's private subject has expired, or the service has
@@ -31,6 +21,7 @@ export const INSTANCE_HEADER = "Quorate-Instance";
  */
 export const GONE = "gone";
 
+/** The header in which a client's probe carries a random mask. The response XORs the secret of the private subject with this mask, to hide it from other users. */
 const MASK_HEADER = "Quorate-Instance-Mask";
 const SECRET_BYTES = 12;
 /** A secret or a mask, in hexadecimal, at the end of a text. */
@@ -40,15 +31,9 @@ const TRAILING_SECRET = /[0-9a-f]{24}$/;
  * valid for twice this time.
  */
 const SUBJECT_RENEWAL_MS = 10_000;
-/**
- * How many reply subjects are remembered to detect duplicates. A duplicate follows its original within
- * milliseconds.
- */
-const REMEMBERED_REPLIES = 4096;
-/**
- * Replaces the dots of a queue group's subject when that subject is embedded in an instance subject, because
- * the broker's permissions allow only one token there.
- */
+/** How many reply subjects are remembered, to detect requests that the broker delivers twice. A duplicate follows its original within milliseconds. */
+const REMEMBERED_REPLY_SUBJECTS = 4096;
+/** An instance's private subject contains the subject of its queue group, with each dot replaced by this character. The broker's permissions allow only one subject token in that place. */
 const DOT_SUBSTITUTE = "~";
 const INSTANCE_SUBJECT = /\.s\.([^.]+)~[0-9a-f]+$/;
 
@@ -63,11 +48,13 @@ export function groupSubjectOf(subject: string): string | undefined {
 /** What a service instance reports about itself when a client probes it. */
 export interface InstanceInfo {
   readonly state: InstanceState;
+  /** The private subject that addresses only this instance. */
   readonly subject: string;
-  /** Changes when the instance reconnects. */
+  /** Identifies the instance's current connection to the broker. Changes when the instance reconnects. */
   readonly connection: string;
 }
 
+/** A request that asks a service instance for its state and its private subject. */
 export interface Probe {
   readonly headers: Headers;
   /**
@@ -116,10 +103,7 @@ function toggleMask(subject: string, mask: string): string {
 interface ServiceRegistration {
   readonly options: InstanceOptions;
   readonly receive: LinkReceiver;
-  /**
-   * For each subject of the queue group, the suffixes of its two most recently issued instance subjects,
-   * newest first.
-   */
+  /** For each subject of the queue group, the tokens of its two most recently issued instance subjects, newest first. A token is the part of an instance subject after the inbox prefix. */
   readonly tokens: Map<string, readonly string[]>;
 }
 
@@ -128,6 +112,7 @@ interface IssuedSubject {
   readonly registration: ServiceRegistration;
   readonly groupSubject: string;
   readonly issuedAt: Instant;
+  /** The number of the broker connection on which the subject was issued. The number rises with each disconnect. */
   readonly connection: number;
 }
 
@@ -143,7 +128,9 @@ export class InstanceSubjects {
    * subject.
    */
   #recentReplySubjects = new Set<string>();
-  #olderReplySubjects = new Set<string>();
+  /** The previous generation of `#recentReplySubjects`, which moves here when it is full. */
+  #previousReplySubjects = new Set<string>();
+  /** Identifies the current connection to the broker. Rises with each disconnect. */
   #connectionNumber = 0;
 
   constructor(
@@ -178,11 +165,7 @@ export class InstanceSubjects {
     };
   }
 
-  /**
-   * Called when the connection to the broker breaks. Requests and responses may be lost with the connection,
-   * and their clients would wait until their timeouts. So the instance subjects issued so far report
-   * "unready" from now on, and clients treat subjects issued later as belonging to a different instance.
-   */
+  /** Called when the connection to the broker breaks. Requests and responses may be lost with the connection, and their clients would wait until their timeouts. To warn these clients, probes of the subjects issued so far get the response "unready". Subjects that are issued later look to a client like those of another instance. */
   disconnected(): void {
     this.#connectionNumber += 1;
   }
@@ -220,27 +203,28 @@ export class InstanceSubjects {
    * deliver it to an inbox on several paths. A write must not take effect twice.
    */
   #isDuplicate({ reply = "" }: LinkMessage): boolean {
-    return this.#recentReplySubjects.has(reply) || this.#olderReplySubjects.has(reply);
+    return this.#recentReplySubjects.has(reply) || this.#previousReplySubjects.has(reply);
   }
 
   #rememberReplySubject(reply: string): void {
-    if (this.#recentReplySubjects.size === REMEMBERED_REPLIES) {
-      this.#olderReplySubjects = this.#recentReplySubjects;
+    if (this.#recentReplySubjects.size === REMEMBERED_REPLY_SUBJECTS) {
+      this.#previousReplySubjects = this.#recentReplySubjects;
       this.#recentReplySubjects = new Set();
     }
     this.#recentReplySubjects.add(reply);
   }
 
+  /** Returns the token (the part after the inbox prefix) of the private subject to give to a client. Issues a new subject if the newest is too old, or belongs to an earlier connection. */
   #currentToken(registration: ServiceRegistration, groupSubject: string): string {
     const now = this.clock.now();
     const [newestToken, olderToken] = registration.tokens.get(groupSubject) ?? [];
     const issuedSubject = this.#issuedSubjects.get(newestToken ?? "");
-    const connection = this.#connectionNumber;
-    if (issuedSubject?.connection === connection && now - issuedSubject.issuedAt < SUBJECT_RENEWAL_MS)
+    const connectionNumber = this.#connectionNumber;
+    if (issuedSubject?.connection === connectionNumber && now - issuedSubject.issuedAt < SUBJECT_RENEWAL_MS)
       return newestToken!;
     const token = `s.${groupSubject.replaceAll(".", DOT_SUBSTITUTE)}${DOT_SUBSTITUTE}${newSecret()}`;
     if (olderToken !== undefined) this.#issuedSubjects.delete(olderToken);
-    this.#issuedSubjects.set(token, { registration, groupSubject, issuedAt: now, connection });
+    this.#issuedSubjects.set(token, { registration, groupSubject, issuedAt: now, connection: connectionNumber });
     registration.tokens.set(groupSubject, newestToken === undefined ? [token] : [token, newestToken]);
     return token;
   }

@@ -24,15 +24,17 @@ export const WINDOW_BYTES = 1024 * 1024;
  * because other responses may need its memory.
  */
 export const RECEIVER_WAIT_MS_MAX = 2000;
-const POLL_INTERVAL_MS = 2;
+const RECEIVER_POLL_INTERVAL_MS = 2;
 
-/** Each step sends one message of a response, and yields its size. */
+/** An iterator that sends a response piece by piece. Each `next()` sends one NATS message, and yields its size in bytes. */
 export type SendSteps = Iterator<number, void>;
 
 interface PacedResponse {
   readonly subject: string;
   readonly steps: SendSteps;
+  /** After this time, the response no longer waits for a slow receiver. */
   readonly waitsForReceiverUntil: Instant;
+  /** Called when the last message of the response has been sent. */
   readonly sent: () => void;
 }
 
@@ -43,11 +45,12 @@ interface PacedResponse {
 interface ReceiverQueue {
   readonly inbox: string;
   readonly responses: Deque<PacedResponse>;
+  /** Runs while the receiver has too many unread bytes, to check again shortly. */
   pollTimer: Timer | undefined;
 }
 
 export class PacedResponses {
-  readonly #receivers = new Map<string, ReceiverQueue>();
+  readonly #queuesByInbox = new Map<string, ReceiverQueue>();
 
   constructor(
     private readonly link: Pick<BrokerLink, "flush" | "unreadBytes">,
@@ -57,21 +60,21 @@ export class PacedResponses {
   /** @param onSent Called once, when `steps` has ended. */
   add(subject: string, steps: SendSteps, onSent: () => void): void {
     const inbox = inboxOf(subject);
-    const receiver = this.#receivers.get(inbox) ?? { inbox, responses: new Deque(), pollTimer: undefined };
-    receiver.responses.push({
+    const queue = this.#queuesByInbox.get(inbox) ?? { inbox, responses: new Deque(), pollTimer: undefined };
+    queue.responses.push({
       subject,
       steps,
       sent: onSent,
       waitsForReceiverUntil: this.clock.now() + RECEIVER_WAIT_MS_MAX,
     });
-    if (this.#receivers.has(inbox)) return;
-    this.#receivers.set(inbox, receiver);
-    this.#sendWindow(receiver);
+    if (this.#queuesByInbox.has(inbox)) return;
+    this.#queuesByInbox.set(inbox, queue);
+    this.#sendWindow(queue);
   }
 
   /** Sends all queued responses immediately, without flow control. */
   finish(): void {
-    for (const { responses } of this.#receivers.values())
+    for (const { responses } of this.#queuesByInbox.values())
       for (let response = responses.shift(); response !== undefined; response = responses.shift()) {
         while (response.steps.next().done !== true);
         response.sent();
@@ -81,26 +84,26 @@ export class PacedResponses {
 
   /** Drops all queued responses, without calling their callbacks. */
   abandon(): void {
-    for (const { pollTimer } of this.#receivers.values()) pollTimer?.cancel();
-    this.#receivers.clear();
+    for (const { pollTimer } of this.#queuesByInbox.values()) pollTimer?.cancel();
+    this.#queuesByInbox.clear();
   }
 
-  #sendWindow(receiver: ReceiverQueue): void {
-    const { inbox, responses } = receiver;
-    if (this.#receivers.get(inbox) !== receiver) return;
-    const sendNextWindow = (): void => this.#sendWindow(receiver);
-    for (let bytes = 0; bytes < WINDOW_BYTES;) {
+  #sendWindow(queue: ReceiverQueue): void {
+    const { inbox, responses } = queue;
+    if (this.#queuesByInbox.get(inbox) !== queue) return;
+    const sendNextWindow = (): void => this.#sendWindow(queue);
+    for (let sentBytes = 0; sentBytes < WINDOW_BYTES;) {
       const response = responses.peek();
       if (response === undefined) {
         // Keep the receiver's queue until the flush, so that a later response also waits for this window.
-        if (bytes > 0) break;
-        return void this.#receivers.delete(inbox);
+        if (sentBytes > 0) break;
+        return void this.#queuesByInbox.delete(inbox);
       }
-      if (bytes === 0 && this.#waitsForReceiver(response))
-        return void (receiver.pollTimer = this.clock.setTimer(POLL_INTERVAL_MS, sendNextWindow));
+      if (sentBytes === 0 && this.#waitsForReceiver(response))
+        return void (queue.pollTimer = this.clock.setTimer(RECEIVER_POLL_INTERVAL_MS, sendNextWindow));
       const step = response.steps.next();
       if (step.done === true) responses.shift()!.sent();
-      else bytes += step.value;
+      else sentBytes += step.value;
     }
     // Continue even if the flush fails. Without a connection the next send fails too, which ends that
     // response.

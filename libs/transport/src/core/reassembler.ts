@@ -8,10 +8,7 @@ export interface ReassemblerOptions {
   readonly timeoutMs: number;
   /** Larger messages are refused. The sender knows this limit too. */
   readonly messageBytesMax: number;
-  /**
-   * The memory limit for all incomplete messages together. When it is exceeded, the oldest message of the
-   * sender that uses the most memory is dropped.
-   */
+  /** The memory limit for all incomplete messages together. When it is exceeded, the reassembler finds the sender that uses the most memory, and drops that sender's oldest message. */
   readonly bytesMax: number;
 }
 
@@ -45,17 +42,20 @@ const MESSAGE_OVERHEAD_BYTES = 1024;
 interface SenderState {
   /** The sender's incomplete messages, ordered by the arrival of their first part. */
   readonly incomplete: Set<IncompleteMessage>;
+  /** The memory that is allocated for the sender's incomplete messages. */
   bytes: number;
 }
 
 /** A message with missing parts. */
 class IncompleteMessage implements PartialRequest {
+  /** The id of the client that sends the message. */
   readonly host: string;
   /**
    * The memory that the message really uses: the parts that have arrived, plus overhead. The unwritten pages
    * of `payload` take no physical memory.
    */
   arrivedBytes = MESSAGE_OVERHEAD_BYTES;
+  /** The message is dropped if no further part has arrived by this time. */
   deadline: Instant = Infinity;
   /**
    * `subject`, `reply` and `headers` are copied from the first part, because the other parts don't contain
@@ -65,11 +65,14 @@ class IncompleteMessage implements PartialRequest {
   reply: string | undefined = undefined;
   headers: Headers | undefined = undefined;
   readonly payload: Uint8Array;
+  /** One flag for each part: 1 if the part has arrived. */
   readonly #hasPart: Uint8Array;
-  #missingParts: number;
+  #missingPartCount: number;
 
   constructor(
+    /** The message's key in the reassembler's map. */
     readonly key: string,
+    /** The header of the part that arrived first. Later parts must agree with it. */
     readonly first: Fragment,
     readonly budget: RequestMemoryBudget | undefined,
     readonly giveUp: () => void,
@@ -77,11 +80,11 @@ class IncompleteMessage implements PartialRequest {
     this.host = fragmentSenderId(first);
     this.payload = new Uint8Array(first.bytes);
     this.#hasPart = new Uint8Array(first.total);
-    this.#missingParts = first.total;
+    this.#missingPartCount = first.total;
   }
 
   get complete(): boolean {
-    return this.#missingParts === 0;
+    return this.#missingPartCount === 0;
   }
 
   matches(fragment: Fragment): boolean {
@@ -99,7 +102,7 @@ class IncompleteMessage implements PartialRequest {
     if (offset < 0 || offset + payload.length > bytes) return;
     this.payload.set(payload, offset);
     this.#hasPart[part] = 1;
-    this.#missingParts -= 1;
+    this.#missingPartCount -= 1;
   }
 }
 
@@ -109,8 +112,8 @@ class IncompleteMessage implements PartialRequest {
  */
 export class Reassembler {
   readonly #incompleteMessages = new Map<string, IncompleteMessage>();
-  readonly #senders = new Map<string, SenderState>();
-  readonly #deadlines: DeadlineTimer;
+  readonly #sendersById = new Map<string, SenderState>();
+  readonly #expiryTimer: DeadlineTimer;
   #allocatedBytes = 0;
   #droppedCount = 0;
 
@@ -118,7 +121,7 @@ export class Reassembler {
     private readonly options: ReassemblerOptions,
     private readonly dependencies: ReassemblerDependencies,
   ) {
-    this.#deadlines = new DeadlineTimer(dependencies.clock, () => this.#dropExpired());
+    this.#expiryTimer = new DeadlineTimer(dependencies.clock, () => this.#dropExpired());
   }
 
   /** The memory used by incomplete messages. */
@@ -159,7 +162,7 @@ export class Reassembler {
     if (!partialMessage.complete) {
       // Each part restarts the timeout, because a large message may take long on a slow connection.
       partialMessage.deadline = this.dependencies.clock.now() + this.options.timeoutMs;
-      this.#deadlines.fireBy(partialMessage.deadline);
+      this.#expiryTimer.fireBy(partialMessage.deadline);
       const addedBytes = message.payload.length + encodedHeaderSize(message.headers);
       if (budget !== undefined) {
         partialMessage.arrivedBytes += addedBytes;
@@ -184,7 +187,7 @@ export class Reassembler {
 
   close(): void {
     for (const incomplete of this.#incompleteMessages.values()) this.#remove(incomplete);
-    this.#deadlines.cancel();
+    this.#expiryTimer.cancel();
   }
 
   #findOrCreate(
@@ -203,8 +206,8 @@ export class Reassembler {
       if (budget !== undefined && incomplete.reply !== undefined)
         this.dependencies.refuse?.(incomplete.reply);
     });
-    const sender = this.#senders.get(incomplete.host) ?? { incomplete: new Set(), bytes: 0 };
-    this.#senders.set(incomplete.host, sender);
+    const sender = this.#sendersById.get(incomplete.host) ?? { incomplete: new Set(), bytes: 0 };
+    this.#sendersById.set(incomplete.host, sender);
     this.#incompleteMessages.set(key, incomplete);
     sender.incomplete.add(incomplete);
     sender.bytes += fragment.bytes;
@@ -213,9 +216,9 @@ export class Reassembler {
   }
 
   #oldestOfLargestSender(): IncompleteMessage {
-    let largest: SenderState | undefined;
-    for (const sender of this.#senders.values()) if (sender.bytes > (largest?.bytes ?? 0)) largest = sender;
-    return largest!.incomplete.values().next().value!;
+    let largestSender: SenderState | undefined;
+    for (const sender of this.#sendersById.values()) if (sender.bytes > (largestSender?.bytes ?? 0)) largestSender = sender;
+    return largestSender!.incomplete.values().next().value!;
   }
 
   #dropExpired(): void {
@@ -227,7 +230,7 @@ export class Reassembler {
     }
     // The second argument is a minimum spacing between timer runs. It limits how often all messages are
     // scanned during a flood of incomplete messages.
-    this.#deadlines.fireBy(nextDeadline, this.options.timeoutMs / 32);
+    this.#expiryTimer.fireBy(nextDeadline, this.options.timeoutMs / 32);
   }
 
   #drop(incomplete: IncompleteMessage): void {
@@ -237,9 +240,9 @@ export class Reassembler {
 
   #remove(incomplete: IncompleteMessage): void {
     if (!this.#incompleteMessages.delete(incomplete.key)) return;
-    const sender = this.#senders.get(incomplete.host)!;
+    const sender = this.#sendersById.get(incomplete.host)!;
     sender.incomplete.delete(incomplete);
-    if (sender.incomplete.size === 0) this.#senders.delete(incomplete.host);
+    if (sender.incomplete.size === 0) this.#sendersById.delete(incomplete.host);
     sender.bytes -= incomplete.first.bytes;
     this.#allocatedBytes -= incomplete.first.bytes;
     incomplete.budget?.release(incomplete);

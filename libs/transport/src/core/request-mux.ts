@@ -24,7 +24,7 @@ import { withoutFragment, type Reassembler } from "./reassembler";
  * A request's timeout may be reported up to this much late, so that requests with nearby deadlines share one
  * timer.
  */
-const DEADLINE_SPACING_MS = 10;
+const TIMEOUT_SLACK_MS = 10;
 const NO_PARTS: readonly FragmentPart[] = [];
 
 export interface RequestMuxOptions {
@@ -44,6 +44,7 @@ export interface RequestMuxDependencies {
 type NoResponseReason = Extract<RequestResult, { readonly kind: "no-answer" }>["why"];
 
 interface PendingRequest {
+  /** The end of the request's reply subject, which is `<inbox>.<token>`. */
   readonly token: string;
   readonly subject: string;
   readonly callback: (result: RequestResult) => void;
@@ -62,14 +63,14 @@ interface PendingRequest {
  */
 export class RequestMux {
   readonly #pendingRequests = new Map<string, PendingRequest>();
-  readonly #deadlines: DeadlineTimer;
+  readonly #timeoutTimer: DeadlineTimer;
   #requestCount = 0;
 
   constructor(
     private readonly options: RequestMuxOptions,
     private readonly dependencies: RequestMuxDependencies,
   ) {
-    this.#deadlines = new DeadlineTimer(dependencies.clock, () => this.#failExpired());
+    this.#timeoutTimer = new DeadlineTimer(dependencies.clock, () => this.#failExpired());
   }
 
   /**
@@ -139,7 +140,7 @@ export class RequestMux {
     this.#requestCount += 1;
     const deadline = this.dependencies.clock.now() + timeoutMs;
     this.#pendingRequests.set(token, { token, subject, callback, remainingParts, deadline });
-    this.#deadlines.fireBy(deadline, DEADLINE_SPACING_MS);
+    this.#timeoutTimer.fireBy(deadline, TIMEOUT_SLACK_MS);
   }
 
   /**
@@ -154,8 +155,7 @@ export class RequestMux {
       return this.#finishWithResponse(request, message, undefined);
     if (message.payload.length === 0 && message.noResponders)
       return this.#finish(request, { kind: "no-responders" });
-    // An accept header asks for the remaining parts of a fragmented request. An echo request (`ECHO_HEADERS`)
-    // has no remaining parts, so there the accept message is the response itself.
+    // An accept header asks for the remaining parts of a fragmented request. The exception is an echo request (`ECHO_HEADERS`), which only tests the connection. It has no remaining parts, and the accept message is its response.
     if (headers?.[ACCEPT_HEADER] !== undefined && request.remainingParts.length > 0)
       return this.#sendRemainingParts(request, headers[ACCEPT_HEADER], message.reply);
     const fragmentHeader = headers?.[FRAGMENT_HEADER];
@@ -185,13 +185,13 @@ export class RequestMux {
 
   close(): void {
     this.failAll("closed");
-    this.#deadlines.cancel();
+    this.#timeoutTimer.cancel();
   }
 
-  /** Drops all requests without callbacks. */
+  /** Drops all pending requests, without calling their callbacks. */
   abandon(): void {
     this.#pendingRequests.clear();
-    this.#deadlines.cancel();
+    this.#timeoutTimer.cancel();
   }
 
   #finishWithResponse(
@@ -237,7 +237,7 @@ export class RequestMux {
     let nextDeadline = Infinity;
     for (const { deadline } of this.#pendingRequests.values())
       nextDeadline = Math.min(nextDeadline, deadline);
-    this.#deadlines.fireBy(nextDeadline, DEADLINE_SPACING_MS);
+    this.#timeoutTimer.fireBy(nextDeadline, TIMEOUT_SLACK_MS);
   }
 
   #finish(request: PendingRequest, result: RequestResult): void {

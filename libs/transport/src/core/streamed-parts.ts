@@ -17,12 +17,15 @@ export class StreamedParts {
   /** The parts that are in memory, by their index. */
   readonly #parts = new Map<number, { readonly bytes: Uint8Array; isSent: boolean }>();
   readonly #pendingRequestsByIndex = new Map<number, SendPart>();
+  /** The number of parts that have been built from the stream so far. */
   #readPartCount = 0;
   #firstUnsentIndex = 0;
   /** The chunks that were read from the stream, and are not in a part yet. */
   #bufferedChunks: Uint8Array[] = [];
   #bufferedBytes = 0;
+  /** True while a read from the stream is pending. */
   #isReading = false;
+  /** True while `#serveRequests` runs. */
   #isServing = false;
 
   /** @param ended Called once, when all parts have been sent. */
@@ -32,13 +35,13 @@ export class StreamedParts {
     private readonly ended: () => void,
   ) {}
 
-  readPart(start: number, send: SendPart): void {
-    const index = start / this.partBytes;
+  readPart(byteOffset: number, send: SendPart): void {
+    const index = byteOffset / this.partBytes;
     // A request far ahead of the window is ignored, because serving it would buffer all earlier parts in
     // memory.
     const isWithinReadAhead =
       index >= this.#readPartCount && index < this.#firstUnsentIndex + 2 * WINDOW_PARTS;
-    const isValidPartOffset = Number.isInteger(index) && start < this.stream.length;
+    const isValidPartOffset = Number.isInteger(index) && byteOffset < this.stream.length;
     if (!isValidPartOffset || !(isWithinReadAhead || this.#parts.has(index))) return;
     this.#pendingRequestsByIndex.set(index, send);
     this.#serveRequests();
@@ -81,12 +84,12 @@ export class StreamedParts {
 
   /** Builds the next part from the buffered chunks, or reads another chunk for it. */
   #buildPartOrReadChunk(): void {
-    const length = Math.min(this.partBytes, this.stream.length - this.#readPartCount * this.partBytes);
-    if (this.#bufferedBytes >= length) {
+    const nextPartBytes = Math.min(this.partBytes, this.stream.length - this.#readPartCount * this.partBytes);
+    if (this.#bufferedBytes >= nextPartBytes) {
       const buffered = new JoinedBytes(this.#bufferedChunks);
-      this.#parts.set(this.#readPartCount, { bytes: buffered.subarray(0, length), isSent: false });
+      this.#parts.set(this.#readPartCount, { bytes: buffered.subarray(0, nextPartBytes), isSent: false });
       this.#readPartCount += 1;
-      this.#bufferedBytes -= length;
+      this.#bufferedBytes -= nextPartBytes;
       // Reading stops as soon as there are enough bytes for a part, so any leftover bytes are in the last
       // chunk.
       const lastChunk = this.#bufferedChunks.at(-1)!;

@@ -13,6 +13,7 @@ export interface SubscriptionReceiverOptions {
   readonly handler: (message: InboundMessage) => void;
   /** Whether a request on `subject` may use this reply subject. See `TransportCoreOptions`. */
   readonly acceptsReply: (reply: string, subject: string) => boolean;
+  /** Limits the memory of fragmented requests that haven't arrived completely. */
   readonly budget: RequestMemoryBudget | undefined;
 }
 
@@ -21,7 +22,7 @@ export interface SubscriptionReceiverOptions {
  * arrived.
  */
 export class SubscriptionReceiver {
-  #closed = false;
+  #isClosed = false;
 
   constructor(
     private readonly options: SubscriptionReceiverOptions,
@@ -30,11 +31,11 @@ export class SubscriptionReceiver {
   ) {}
 
   close(): void {
-    this.#closed = true;
+    this.#isClosed = true;
   }
 
   readonly receive = (message: LinkMessage): void => {
-    if (this.#closed) return;
+    if (this.#isClosed) return;
     if (message.reply !== undefined && !this.options.acceptsReply(message.reply, message.subject)) return;
     const headers = message.headers;
     if (headers === undefined && message.payload.length > 0) return this.options.handler(message);

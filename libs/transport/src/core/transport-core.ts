@@ -50,11 +50,7 @@ export interface TransportCoreOptions {
   readonly requestMemoryBudget?: RequestMemoryBudget | undefined;
   /** The maximum number of unanswered requests. Further ones end as "not-sent". Default 65,536. */
   readonly requestsMax?: number;
-  /**
-   * Whether this client may respond to a request on `subject` at the reply subject `reply`. Requests with any
-   * other reply subject are dropped, because their sender may be trying to make this client publish where the
-   * sender itself may not. Default: all reply subjects are accepted.
-   */
+  /** Decides whether this client may send its response to `reply`, for a request that arrived on `subject`. If not, the request is dropped. This stops a sender from making this client publish to a subject on which the sender itself may not publish. Default: all reply subjects are accepted. */
   readonly acceptsReply?: (reply: string, subject: string) => boolean;
 }
 
@@ -66,7 +62,7 @@ export interface TransportCoreDependencies {
 
 export const DEFAULT_FRAGMENT_BYTES = 512 * 1024;
 
-/** By default, a broker disconnects a client with more unread data than this (`max_pending`). */
+/** The default size limit of a message. It equals a broker's default `max_pending`: the broker disconnects a client that has more unread data than this. */
 export const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
@@ -76,13 +72,9 @@ export const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 const ENDED_STREAMS_MAX = 2;
 
 /**
- * Implements {@link Transport} on any {@link BrokerLink}: requests, fragments and status are the same for all
- * brokers.
+ * Implements {@link Transport} on any {@link BrokerLink}, so that requests, fragmentation and connection status work the same with all brokers.
  *
- * One private subscription, `<inbox>.*.*`, receives all messages that are addressed to this client alone. The
- * subject's last two tokens are `r.<n>` for the response to a request, `i.<n>` for an opened inbox, and
- * `s.<n>` for the later parts of a large message and for the private subjects of a service instance. The
- * kinds have different tokens so that a broker can allow applications to publish only to `s.<n>`.
+ * One private subscription, `<inbox>.*.*`, receives all messages that are addressed to this client alone. The subject's last two tokens are called its *scope*. The scope `r.<n>` is for the response to a request, and `i.<n>` for an inbox from `openInbox`. The scope `s.<n>` is for the later parts of a large message, and for the private subjects of a service instance. The letters differ so that a broker can allow applications to publish only to `s.<n>`.
  */
 export class TransportCore implements Transport {
   readonly #link: BrokerLink;
@@ -90,16 +82,17 @@ export class TransportCore implements Transport {
   readonly #fragmenter: Fragmenter;
   readonly #reassembler: Reassembler;
   readonly #requestMemoryBudget: RequestMemoryBudget | undefined;
-  readonly #mux: RequestMux;
+  readonly #requestMux: RequestMux;
   readonly #pacedResponses: PacedResponses;
-  /** The receiver keys (inbox suffixes) of the response streams that finished most recently. */
-  readonly #endedStreamScopes: string[] = [];
-  readonly #receivers = new Map<string, Pick<SubscriptionReceiver, "receive" | "close">>();
+  /** The keys in `#receiversByInboxSuffix` of the response streams that finished most recently, oldest first. */
+  readonly #endedStreamSuffixes: string[] = [];
+  readonly #receiversByInboxSuffix = new Map<string, Pick<SubscriptionReceiver, "receive" | "close">>();
   readonly #instanceSubjects: InstanceSubjects;
   readonly #messageBytesMax: number;
   readonly #statusListeners = new Set<(status: TransportStatus) => void>();
   readonly #acceptsReply: (reply: string, subject: string) => boolean;
   #inbox: Inbox;
+  /** How many inbox subjects have been allocated to receivers. Numbers the next one. */
   #scopeCount = 0;
   #status: TransportStatus;
 
@@ -125,7 +118,7 @@ export class TransportCore implements Transport {
       },
     );
     this.#requestMemoryBudget = options.requestMemoryBudget;
-    this.#mux = new RequestMux(
+    this.#requestMux = new RequestMux(
       { requestsMax: options.requestsMax ?? 65_536, messageBytesMax: this.#messageBytesMax },
       { ...dependencies, fragmenter: this.#fragmenter, reassembler: this.#reassembler },
     );
@@ -133,7 +126,7 @@ export class TransportCore implements Transport {
     this.#acceptsReply = (reply, subject) =>
       isSendable(reply) && options.acceptsReply?.(reply, subject) !== false;
     this.#instanceSubjects = new InstanceSubjects(link, dependencies.clock, this.#acceptsReply);
-    link.attach(this.#onLinkStatusChanged, (subjects) => this.#mux.failRequestsTo(subjects));
+    link.attach(this.#onLinkStatusChanged, (subjects) => this.#requestMux.failRequestsTo(subjects));
     this.#inbox = this.#subscribeInbox();
   }
 
@@ -170,7 +163,7 @@ export class TransportCore implements Transport {
     subject: string,
     payload: ByteSource,
     options: Pick<PublishOptions, "headers" | "whole">,
-    onSent: (isUnused: boolean) => void,
+    onSent: (isPayloadReusable: boolean) => void,
   ): boolean {
     if (!this.#link.connected || (options.whole === true && !this.#fitsInOneMessage(payload, options)))
       return false;
@@ -181,6 +174,7 @@ export class TransportCore implements Transport {
     return true;
   }
 
+  /** Sends a response lazily. Each step of the generator sends one NATS message, and yields its size. */
   *#sendSteps(subject: string, payload: ByteSource, options: PublishOptions): SendSteps {
     if (options.whole === true || !this.#fragmenter.mustSplit(payload)) {
       if (this.publish(subject, payload.subarray(0, payload.length), options)) yield payload.length;
@@ -211,21 +205,21 @@ export class TransportCore implements Transport {
   }
 
   publishStream(subject: string, stream: AnswerStream, options: Pick<PublishOptions, "headers">): boolean {
-    const scope = this.#nextScope("s");
+    const inboxSuffix = this.#nextInboxSuffix("s");
     const parts = new StreamedParts(stream, this.#fragmenter.options.fragmentBytes, () => {
       stream.close();
-      this.#endedStreamScopes.push(scope);
-      if (this.#endedStreamScopes.length > ENDED_STREAMS_MAX)
-        this.#removeReceiver(this.#endedStreamScopes.shift()!);
+      this.#endedStreamSuffixes.push(inboxSuffix);
+      if (this.#endedStreamSuffixes.length > ENDED_STREAMS_MAX)
+        this.#removeReceiver(this.#endedStreamSuffixes.shift()!);
     });
-    return this.#announceDeferredResponse(subject, { scope, parts, bytes: stream.length }, options);
+    return this.#announceDeferredResponse(subject, { scope: inboxSuffix, parts, bytes: stream.length }, options);
   }
 
   #publishDeferred(subject: string, payload: ByteSource, options: PublishOptions | undefined): boolean {
     const parts = splitIntoParts(payload, this.#fragmenter.options.fragmentBytes);
     return this.#announceDeferredResponse(
       subject,
-      { scope: this.#nextScope("s"), parts, bytes: payload.length },
+      { scope: this.#nextInboxSuffix("s"), parts, bytes: payload.length },
       options,
     );
   }
@@ -248,7 +242,7 @@ export class TransportCore implements Transport {
     const server = new ResponsePartServer({ parts, inbox: inboxOf(subject) }, this.#link, this.#clock, () =>
       this.#removeReceiver(scope),
     );
-    this.#receivers.set(scope, server);
+    this.#receiversByInboxSuffix.set(scope, server);
     const headers = { ...options?.headers, ...deferredResponseHeaders(bytes) };
     return this.#link.send(subject, EMPTY_BYTES, `${this.#link.inbox}.${scope}`, headers);
   }
@@ -269,13 +263,13 @@ export class TransportCore implements Transport {
   }
 
   openInbox(handler: (message: InboundMessage) => void): Inbox {
-    const { scope } = this.#addReceiver(handler, "i");
+    const { scope: inboxSuffix } = this.#addReceiver(handler, "i");
     const link = this.#link;
     return {
       get subject() {
-        return `${link.inbox}.${scope}`;
+        return `${link.inbox}.${inboxSuffix}`;
       },
-      unsubscribe: () => this.#removeReceiver(scope),
+      unsubscribe: () => this.#removeReceiver(inboxSuffix),
     };
   }
 
@@ -285,7 +279,7 @@ export class TransportCore implements Transport {
     options: RequestOptions,
     callback: (result: RequestResult) => void,
   ): void {
-    this.#mux.request(subject, payload, options, callback);
+    this.#requestMux.request(subject, payload, options, callback);
   }
 
   publishParcel(subject: string, parcel: Parcel, options?: PublishOptions): boolean {
@@ -298,11 +292,11 @@ export class TransportCore implements Transport {
     options: RequestOptions,
     callback: (result: RequestResult) => void,
   ): boolean {
-    return this.#mux.requestParcel(subject, parcel, options, callback);
+    return this.#requestMux.requestParcel(subject, parcel, options, callback);
   }
 
   async serve(definition: ServiceDefinition): Promise<ServiceHandle> {
-    const closers: (() => void)[] = [];
+    const closeCallbacks: (() => void)[] = [];
     let linkService: LinkServiceHandle | undefined = undefined;
     const endpoints = definition.endpoints.map(({ handler, instance, ...endpoint }) => {
       const countFailure = (reason: string): void => linkService?.countError(endpoint.name, reason);
@@ -313,14 +307,14 @@ export class TransportCore implements Transport {
         instance,
         runAndCount,
       );
-      closers.push(close);
+      closeCallbacks.push(close);
       return { ...endpoint, receive };
     });
     linkService = await this.#link.serve({ ...definition, endpoints, acceptsReply: this.#acceptsReply });
     return {
       stop: async () => {
-        await linkService?.stop(); // messages that have arrived are still handled
-        for (const close of closers) close();
+        await linkService?.stop(); // the handlers stay open until here, to handle the messages that have already arrived
+        for (const close of closeCallbacks) close();
       },
     };
   }
@@ -339,15 +333,15 @@ export class TransportCore implements Transport {
   abandon(): void {
     this.#status = "closed";
     this.#statusListeners.clear();
-    this.#mux.abandon();
+    this.#requestMux.abandon();
     this.#releaseResources();
   }
 
   #releaseResources(): void {
     this.#reassembler.close();
     this.#pacedResponses.abandon();
-    for (const receiver of this.#receivers.values()) receiver.close();
-    this.#receivers.clear();
+    for (const receiver of this.#receiversByInboxSuffix.values()) receiver.close();
+    this.#receiversByInboxSuffix.clear();
   }
 
   #subscribeInbox(): Inbox {
@@ -367,10 +361,10 @@ export class TransportCore implements Transport {
     // "not-sent", instead of the same failure later.
     if (status === "disconnected") {
       this.#instanceSubjects.disconnected();
-      this.#mux.failAll("disconnected");
+      this.#requestMux.failAll("disconnected");
     }
     if (status === "closed") {
-      this.#mux.close();
+      this.#requestMux.close();
       this.#releaseResources();
     }
     for (const listener of [...this.#statusListeners]) {
@@ -379,10 +373,10 @@ export class TransportCore implements Transport {
   };
 
   readonly #receiveInboxMessage = (message: LinkMessage): void => {
-    const token = message.subject.slice(this.#inbox.subject.length + 1);
-    if (token.startsWith("r.")) return this.#mux.receive(token, message);
-    const receiver = this.#receivers.get(token);
-    if (receiver === undefined) this.#instanceSubjects.receive(token, message);
+    const inboxSuffix = message.subject.slice(this.#inbox.subject.length + 1);
+    if (inboxSuffix.startsWith("r.")) return this.#requestMux.receive(inboxSuffix, message);
+    const receiver = this.#receiversByInboxSuffix.get(inboxSuffix);
+    if (receiver === undefined) this.#instanceSubjects.receive(inboxSuffix, message);
     else receiver.receive(message);
   };
 
@@ -394,13 +388,13 @@ export class TransportCore implements Transport {
    */
   #openHandler(
     handler: (message: InboundMessage) => void,
-    instance: InstanceOptions | undefined,
+    instanceOptions: InstanceOptions | undefined,
     runAndCount = (handle: () => void): void => handle(),
   ): { readonly receive: LinkReceiver; readonly close: () => void } {
-    const { scope, receiver } = this.#addReceiver(handler);
-    if (instance === undefined)
-      return { receive: receiver.receive, close: () => this.#removeReceiver(scope) };
-    const instanceSubscription = this.#instanceSubjects.serve(instance, (message) =>
+    const { scope: inboxSuffix, receiver } = this.#addReceiver(handler);
+    if (instanceOptions === undefined)
+      return { receive: receiver.receive, close: () => this.#removeReceiver(inboxSuffix) };
+    const instanceSubscription = this.#instanceSubjects.serve(instanceOptions, (message) =>
       runAndCount(() => receiver.receive(message)),
     );
     return {
@@ -409,44 +403,44 @@ export class TransportCore implements Transport {
       },
       close: () => {
         instanceSubscription.unsubscribe();
-        this.#removeReceiver(scope);
+        this.#removeReceiver(inboxSuffix);
       },
     };
   }
 
+  /** Registers a receiver under a new subject in this client's inbox. `suffixLetter` is "s" for a subscription, or "i" for an inbox from `openInbox`. */
   #addReceiver(
     handler: (message: InboundMessage) => void,
-    kind: "s" | "i" = "s",
+    suffixLetter: "s" | "i" = "s",
   ): {
     readonly scope: string;
     readonly receiver: SubscriptionReceiver;
   } {
-    const scope = this.#nextScope(kind);
+    const inboxSuffix = this.#nextInboxSuffix(suffixLetter);
     const receiver = new SubscriptionReceiver(
       {
-        scope,
+        scope: inboxSuffix,
         handler,
         acceptsReply: this.#acceptsReply,
-        budget: kind === "s" ? this.#requestMemoryBudget : undefined,
+        budget: suffixLetter === "s" ? this.#requestMemoryBudget : undefined,
       },
       this.#link,
       this.#reassembler,
     );
-    // Applications may publish to `s.<n>`, so only the later parts of a fragmented request are accepted
-    // there. Accepting a complete message would bypass the broker's permissions for the subscription's
-    // subject.
-    const receive = kind === "i" ? receiver.receive : receiver.receiveFurtherPart;
-    this.#receivers.set(scope, { receive, close: () => receiver.close() });
-    return { scope, receiver };
+    // Any application may publish to the inbox subjects `s.<n>`. So these accept only the later parts of a fragmented request. Accepting a complete message would bypass the broker's permissions for the subscription's subject.
+    const receive = suffixLetter === "i" ? receiver.receive : receiver.receiveFurtherPart;
+    this.#receiversByInboxSuffix.set(inboxSuffix, { receive, close: () => receiver.close() });
+    return { scope: inboxSuffix, receiver };
   }
 
-  #nextScope(kind: "s" | "i"): string {
+  /** Returns the last two tokens of a new subject in this client's inbox, such as `s.1f`. The letter is "i" for an inbox from `openInbox`, and "s" for all other receivers. */
+  #nextInboxSuffix(suffixLetter: "s" | "i"): string {
     this.#scopeCount += 1;
-    return `${kind}.${(this.#scopeCount - 1).toString(36)}`;
+    return `${suffixLetter}.${(this.#scopeCount - 1).toString(36)}`;
   }
 
-  #removeReceiver(scope: string): void {
-    this.#receivers.get(scope)?.close();
-    this.#receivers.delete(scope);
+  #removeReceiver(inboxSuffix: string): void {
+    this.#receiversByInboxSuffix.get(inboxSuffix)?.close();
+    this.#receiversByInboxSuffix.delete(inboxSuffix);
   }
 }

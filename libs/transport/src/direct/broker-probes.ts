@@ -1,4 +1,5 @@
 const PROBE_INTERVAL_MS = 1000;
+/** After this many unanswered probes in a row, the route through the brokers counts as broken. */
 const LOST_PROBES_MAX = 3;
 
 /**
@@ -9,14 +10,15 @@ const LOST_PROBES_MAX = 3;
  * direct connection meanwhile. So a stall of either process on a busy machine doesn't end the connection.
  */
 export class BrokerProbes {
-  #lostProbes = 0;
+  #lostProbeCount = 0;
   #wasProbeAnswered = true;
+  /** True if the peer has sent something over the direct connection since the last probe. */
   #wasPeerActive = false;
 
   constructor(private probedAt: number) {}
 
   get isPathBroken(): boolean {
-    return this.#lostProbes >= LOST_PROBES_MAX;
+    return this.#lostProbeCount >= LOST_PROBES_MAX;
   }
 
   /**
@@ -25,7 +27,7 @@ export class BrokerProbes {
    */
   isDue(now: number): boolean {
     if (now - this.probedAt < PROBE_INTERVAL_MS) return false;
-    if (!this.#wasProbeAnswered && this.#wasPeerActive) this.#lostProbes += 1;
+    if (!this.#wasProbeAnswered && this.#wasPeerActive) this.#lostProbeCount += 1;
     this.probedAt = now;
     this.#wasProbeAnswered = false;
     this.#wasPeerActive = false;
@@ -42,6 +44,6 @@ export class BrokerProbes {
    */
   recordResponse(): void {
     this.#wasProbeAnswered = true;
-    this.#lostProbes = 0;
+    this.#lostProbeCount = 0;
   }
 }

@@ -37,6 +37,7 @@ export interface DirectLinkDependencies {
   readonly clock: Clock;
   /** Returns a new random text of 16 to 64 letters, digits, `-` and `_`. */
   readonly randomSecret: () => string;
+  /** Called when the link has closed. */
   readonly closed?: () => void;
 }
 
@@ -48,11 +49,7 @@ const OFFER_SUFFIX = "r.DIRECT";
  * parts.
  */
 const UNFRAGMENTED_BYTES_MAX = 4 * 1024 * 1024;
-/**
- * The suffix of the inbox subject on which challenges arrive: secrets that this client must return to prove
- * that it owns its inbox. The suffix begins with `s.` because the broker lets all services publish to such
- * inbox subjects, even those of raft-nodes.
- */
+/** The suffix of the inbox subject on which challenges arrive. A challenge is a secret that this client must return, to prove that it owns its inbox. The suffix begins with `s.`, because the broker lets every service publish to such subjects in any inbox, even in a raft-node's. */
 const CHALLENGE_SUFFIX = "s.DIRECT";
 
 /**
@@ -75,6 +72,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   readonly #newestSessionByInbox = new Map<string, DirectSession>();
   /** All open sessions, including those that a newer session with the same client has replaced. */
   readonly #allSessions = new Set<DirectSession>();
+  /** The direct connections that this client has offered to peers, and that are not accepted yet. */
   readonly #offers: Offers;
   /**
    * The subject routes that wait for a direct connection that this client is dialing, keyed by the peer's
@@ -88,6 +86,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   readonly #routeAwaitingPeerDial = new Map<string, SubjectRoute>();
   #receiveInboxMessage: LinkReceiver = () => {};
   #onRespondersLost: (subjects: ReadonlySet<string>) => void = () => {};
+  /** How many requests for a direct connection (hellos) this client has sent. */
   #helloCount = 0;
 
   constructor(
@@ -102,7 +101,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
       dependencies.randomSecret,
       (inbox, channel) => {
         const session = this.#openSession(inbox, channel);
-        session.ownsInbox = true; // proven, because the peer received the offer at that inbox
+        session.ownsInbox = true; // the peer has proved this: it received the offer that was sent to that inbox
         const route = this.#takeWaitingRoute(inbox);
         if (route !== undefined) sendAcceptance(session, route);
         return session;
@@ -144,11 +143,9 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     const route = this.#routes.get(subject);
     const session = this.#checkBrokerPath(this.#sessionFor(subject, route));
     if (session?.send(subject, payload, reply, headers) === true) return true;
-    // A dead session is closed without failing its requests. The requests that it still carries are old and
-    // will time out, and later requests went through the broker.
+    // Close a dead direct connection, without failing its requests. The requests that it still carries are old, and will time out. Newer requests have gone through the broker.
     if (session?.isDead === true) this.#endSession(session);
-    // The message was left unfragmented for a direct connection that has just become slow. It is too large
-    // for the broker.
+    // The caller didn't fragment this message, because it expected to use the direct connection. That connection has just become slow, and the message is too large for the broker, so it is dropped.
     if (payload.length > (this.messageBytesMax || Infinity)) return false;
     const hello = session === undefined ? this.#createHello(subject, route) : undefined;
     return this.link.send(
@@ -200,6 +197,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     if (subjectsInUse.length > 0) this.#onRespondersLost(new Set(subjectsInUse));
   }
 
+  /** Returns the direct connection that can carry a message to `subject`, if there is one. */
   #sessionFor(subject: string, route: SubjectRoute | undefined): DirectSession | undefined {
     if (route !== undefined) return route.session;
     const ownerSession = this.#sessionOfInboxOwner(inboxOf(subject));
@@ -282,10 +280,9 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   };
 
   /**
-   * Breaks the tie when both clients have offered each other a direct connection. Returns true if the peer
-   * will dial, so this client should wait. If both dialed, there would be two connections, each with messages
-   * in one direction only, and their senders would ping all the time. If the peer never connects, its next
-   * offer ends the wait.
+   * Breaks the tie when both clients have offered each other a direct connection. Returns true if the peer will dial, so this client should wait. If the peer never connects, its next offer ends the wait.
+   *
+   * If both clients dialed, there would be two connections, each used in one direction only. Each sender would hear nothing on its connection, and would keep pinging.
    */
   #shouldPeerDial({ inbox, greeting: helloNumber }: Offer): boolean {
     if (this.#newestSessionByInbox.has(inbox) || this.#routesAwaitingOwnDial.has(inbox)) return false;
@@ -296,6 +293,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     return ownOffer !== undefined && (helloNumber >= ownOffer.hellosSent || inbox < this.inbox);
   }
 
+  /** Removes and returns the subject route that waits for the peer with this inbox to dial. */
   #takeWaitingRoute(inbox: string): SubjectRoute | undefined {
     const route = this.#routeAwaitingPeerDial.get(inbox);
     this.#routeAwaitingPeerDial.delete(inbox);
@@ -312,17 +310,17 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     else if (session !== undefined) return sendAcceptance(session, route);
     const waitingRoutes = this.#routesAwaitingOwnDial.get(inbox);
     if (waitingRoutes !== undefined) return void waitingRoutes.push(route);
-    const laterRoutes: SubjectRoute[] = [];
-    this.#routesAwaitingOwnDial.set(inbox, laterRoutes);
+    const routesAddedDuringDial: SubjectRoute[] = [];
+    this.#routesAwaitingOwnDial.set(inbox, routesAddedDuringDial);
     this.dependencies.channels.dial(addresses, route.acceptedOffer!, (channel) => {
-      // `renew` has closed all direct connections during the dial, so this channel is discarded.
-      if (this.#routesAwaitingOwnDial.get(inbox) !== laterRoutes) return channel?.close();
+      // `renew` was called during the dial, to close all direct connections. So this channel is discarded too.
+      if (this.#routesAwaitingOwnDial.get(inbox) !== routesAddedDuringDial) return channel?.close();
       this.#routesAwaitingOwnDial.delete(inbox);
       if (channel === undefined) return;
       if (!this.connected) return channel.close();
       const newSession = this.#openSession(inbox, channel);
       this.#assignSession(newSession, route);
-      for (const laterRoute of laterRoutes) sendAcceptance(newSession, laterRoute);
+      for (const laterRoute of routesAddedDuringDial) sendAcceptance(newSession, laterRoute);
       // The peer's offer named this inbox, but didn't prove that the peer owns it.
       this.#challengeInboxOwner(newSession);
     });
@@ -333,9 +331,9 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     route.opened(session);
   }
 
-  #openSession(peer: string, channel: PeerChannel): DirectSession {
+  #openSession(peerInbox: string, channel: PeerChannel): DirectSession {
     const session: DirectSession = new DirectSession(
-      { inbox: this.inbox, peer },
+      { inbox: this.inbox, peer: peerInbox },
       {
         channel,
         clock: this.dependencies.clock,
@@ -347,8 +345,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
             this.#assignSession(session, route);
         },
         onChallengeResponse: (secret) => {
-          // All sessions are searched, because two clients may have two direct connections, and the peer
-          // responds on its newest.
+          // The secret may belong to another session than this one. Two clients may have two direct connections, and the peer responds on the newest. So search all sessions.
           for (const candidateSession of this.#allSessions)
             if (candidateSession.ownerSecret === secret) candidateSession.brokerProbes.recordResponse();
         },
@@ -360,7 +357,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
         },
       },
     );
-    this.#newestSessionByInbox.set(peer, session);
+    this.#newestSessionByInbox.set(peerInbox, session);
     this.#allSessions.add(session);
     return session;
   }

@@ -32,10 +32,7 @@ export interface DirectSessionDependencies {
   readonly ended: () => void;
 }
 
-/**
- * If nothing has arrived from the peer for this long, the next send also sends a ping. Heartbeats are more
- * frequent than this, so they make pings unnecessary.
- */
+/** If nothing has arrived from the peer for this long, the next send also sends a ping. Raft heartbeats come more often than this, so a connection that carries them needs no pings. */
 const PING_AFTER_MS = 140;
 /** If a ping has had no response for this long, messages go through the broker. */
 const SLOW_AFTER_MS = 300;
@@ -62,6 +59,7 @@ const CHALLENGE_RESPONSE = "!owner";
  * the broker's permissions would also let the peer publish.
  */
 export class DirectSession {
+  /** The inbox of the client at the other end. */
   readonly peer: string;
   /**
    * The subjects that the peer has proved to receive, and to which this client may therefore send directly.
@@ -74,13 +72,15 @@ export class DirectSession {
    * session, to prove that it owns that inbox.
    */
   ownerSecret: string | undefined;
+  /** Checks that the peer can still be reached through the brokers. */
   readonly brokerProbes: BrokerProbes;
   /** The subjects to which the peer may publish over this session, each with its local receiver. */
   readonly #grantedReceivers = new Map<string, LinkReceiver>();
-  readonly #responsePrefix: string;
-  readonly #partPrefix: string;
-  readonly #inboxPrefix: string;
+  readonly #responseSubjectPrefix: string;
+  readonly #requestPartSubjectPrefix: string;
+  readonly #openedInboxSubjectPrefix: string;
   #lastReceivedAt: number;
+  /** When the unanswered ping was sent. `undefined` if no ping is pending. */
   #pingSentAt: number | undefined;
   #isClosed = false;
 
@@ -91,9 +91,9 @@ export class DirectSession {
     this.peer = peer;
     this.#lastReceivedAt = dependencies.clock.now();
     this.brokerProbes = new BrokerProbes(this.#lastReceivedAt);
-    this.#responsePrefix = `${inbox}.r.`;
-    this.#partPrefix = `${inbox}.s.`;
-    this.#inboxPrefix = `${inbox}.i.`;
+    this.#responseSubjectPrefix = `${inbox}.r.`;
+    this.#requestPartSubjectPrefix = `${inbox}.s.`;
+    this.#openedInboxSubjectPrefix = `${inbox}.i.`;
     dependencies.channel.attach(this.#receive, () => {
       if (this.#isClosed) return;
       this.#isClosed = true;
@@ -106,10 +106,7 @@ export class DirectSession {
     this.#grantedReceivers.set(subject, receive);
   }
 
-  /**
-   * Whether the peer would accept a direct message to this subject in its inbox. A peer may drop responses
-   * that arrive on a connection over which it sends no requests.
-   */
+  /** Whether the peer would accept a direct message to `privateSubject`, which is in the peer's inbox. The peer may drop a response if it sends no requests over this connection. */
   peerAccepts(privateSubject: string): boolean {
     return this.#grantedReceivers.size > 0 || !privateSubject.startsWith(`${this.peer}.r.`);
   }
@@ -140,6 +137,7 @@ export class DirectSession {
     this.#sendControl(ACCEPT_OFFER, `${id} ${proof}`);
   }
 
+  /** Confirms the peer's acceptance of this client's offer `id`. The peer may then publish directly to the offered subject. */
   confirm(id: string, proof: string): void {
     this.#sendControl(CONFIRM_ACCEPTANCE, `${id} ${proof}`);
   }
@@ -206,10 +204,9 @@ export class DirectSession {
     }
     const grantedReceiver = this.#grantedReceivers.get(subject);
     if (grantedReceiver !== undefined) return grantedReceiver(message);
-    // The peer may send responses only if it serves a subject to which this client sends. The broker has the
-    // same rule for applications.
-    const isOpenToAnyPeer = subject.startsWith(this.#partPrefix) || subject.startsWith(this.#inboxPrefix);
-    const isAllowed = subject.startsWith(this.#responsePrefix) ? this.subjects.size > 0 : isOpenToAnyPeer;
+    // This client accepts responses from the peer only if it also sends requests to the peer. The broker's permissions have the same rule for applications.
+    const mayAnyPeerSendHere = subject.startsWith(this.#requestPartSubjectPrefix) || subject.startsWith(this.#openedInboxSubjectPrefix);
+    const isAllowed = subject.startsWith(this.#responseSubjectPrefix) ? this.subjects.size > 0 : mayAnyPeerSendHere;
     if (isAllowed) return this.dependencies.receivePrivate(message);
     const [offerIdOrSecret = "", proof = ""] = decodeUtf8(message.payload).split(" ");
     if (subject === ACCEPT_OFFER) this.dependencies.onOfferAccepted(offerIdOrSecret, proof);

@@ -22,10 +22,13 @@ import { ADDRESSES_MAX } from "./peer-channels";
  */
 export const HELLO_HEADER = "Quorate-Direct";
 
+/** A sender's request for a direct connection to the receiver of a subject. */
 export interface DirectHello {
   /** The sequence number, which distinguishes the hellos of one sender. */
   readonly number: number;
+  /** The sender's inbox, to which the receiver sends its offer. */
   readonly inbox: string;
+  /** One of the two secrets from which the connection's key is derived. */
   readonly secret: string;
 }
 
@@ -36,10 +39,13 @@ export interface DirectHello {
 export interface Offer {
   /** The sequence number of the hello (the request for a direct connection) to which this offer responds. */
   readonly greeting: number;
+  /** Identifies the offer when the sender accepts it. */
   readonly id: string;
+  /** The receiver's secret. The connection's key is derived from it and from the hello's secret. */
   readonly secret: string;
   /** The inbox of the offering side. */
   readonly inbox: string;
+  /** The addresses at which the offering side listens for direct connections. */
   readonly addresses: readonly string[];
 }
 
@@ -56,10 +62,10 @@ export function encodeHello({ number, inbox, secret }: DirectHello): string {
 export function readHello(headers: Headers | undefined): DirectHello | undefined {
   const text = headers?.[HELLO_HEADER];
   if (text === undefined) return undefined;
-  const [number = "", secret = "", inbox = "", ...extraFields] = text.split(" ");
-  if (!/^\d{1,15}$/.test(number) || !SECRET_FORMAT.test(secret) || inbox === "" || extraFields.length > 0)
+  const [sequenceText = "", secret = "", inbox = "", ...extraFields] = text.split(" ");
+  if (!/^\d{1,15}$/.test(sequenceText) || !SECRET_FORMAT.test(secret) || inbox === "" || extraFields.length > 0)
     return undefined;
-  return { number: Number(number), secret, inbox };
+  return { number: Number(sequenceText), secret, inbox };
 }
 
 export function encodeOffer(offer: Offer): Uint8Array {

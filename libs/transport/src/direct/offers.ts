@@ -13,16 +13,19 @@ const OFFER_TTL_MS = 10_000;
 const OFFERS_MAX = 1024;
 
 interface PendingOffer {
+  /** The subject to which the peer may publish directly, once it accepts the offer. */
   readonly subject: string;
   readonly receive: LinkReceiver;
   /** The inbox of the client that asked for the direct connection. */
   readonly inbox: string;
+  /** The shared key, which the peer must prove to know. */
   readonly key: Uint8Array;
   /**
    * How many requests for direct connections (hellos) this client had sent when it made the offer. Used to
    * decide which client dials.
    */
   readonly hellosSent: number;
+  /** Cancels the offer's expiry timer, and stops waiting for the peer to connect. */
   readonly end: () => void;
 }
 
@@ -58,14 +61,14 @@ export class Offers {
     const id = this.randomSecret();
     const secret = this.randomSecret();
     const key = channelKey(hello.secret, secret);
-    const channelExpectation = this.channels.expect({ id, key }, (channel) => {
+    const incomingChannelWait = this.channels.expect({ id, key }, (channel) => {
       this.#removeOffer(id);
       this.accepted(inbox, channel).grant(subject, receive);
     });
     const timer = this.clock.setTimer(OFFER_TTL_MS, () => this.#removeOffer(id));
     const cancelOffer = (): void => {
       timer.cancel();
-      channelExpectation.cancel();
+      incomingChannelWait.cancel();
     };
     this.#pendingOffers.set(id, { subject, receive, inbox, key, hellosSent, end: cancelOffer });
     return { greeting: hello.number, id, secret, addresses };

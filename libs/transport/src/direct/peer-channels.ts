@@ -41,8 +41,7 @@ export interface PeerChannels {
    */
   readonly addresses: readonly string[];
   /**
-   * Reports the local address of this process's connection to its broker. Other processes can probably reach
-   * this process at that address too, so it is used unless a listen address is configured.
+   * Tells this object the local address of the process's connection to its broker. Peers can probably reach the process at that address too. So the process listens there, unless a listen address is configured.
    *
    * @param isEncrypted Whether the connection to the broker is encrypted.
    */

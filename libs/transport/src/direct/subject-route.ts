@@ -17,8 +17,9 @@ export class SubjectRoute {
   /** The last request for a direct connection (hello) that was sent, until the receiver's offer arrives. */
   pendingHello: DirectHello | undefined;
   acceptedOffer: AcceptedOffer | undefined;
+  /** The earliest time for the next request for a direct connection (hello). */
   #nextHelloAt = -Infinity;
-  readonly #backOff = new BackOff({ firstMs: 1000, maxMs: 60_000 });
+  readonly #helloBackOff = new BackOff({ firstMs: 1000, maxMs: 60_000 });
 
   constructor(readonly subject: string) {}
 
@@ -28,12 +29,13 @@ export class SubjectRoute {
 
   recordHelloSent(hello: DirectHello, now: number): void {
     this.pendingHello = hello;
-    this.#nextHelloAt = now + this.#backOff.next();
+    this.#nextHelloAt = now + this.#helloBackOff.next();
   }
 
+  /** Records that the subject's messages now use the direct connection `session`. */
   opened(session: DirectSession): void {
     this.session = session;
     this.acceptedOffer = undefined;
-    this.#backOff.reset();
+    this.#helloBackOff.reset();
   }
 }

@@ -6,13 +6,13 @@ import type { InstanceSelector } from "./instance-selector";
 import type { ProberDependencies } from "./prober";
 import { emptyResponse, isUndelivered, type RoutedRequest } from "./routed-request";
 
-/** The callbacks that `InFlightRequests` needs from the `Route` that owns it. */
+/** The callbacks that `InFlightRequests` needs from its owner, the `Route` that sends one subject's requests to the instances of a service. */
 export interface InFlightHost {
   readonly hasQueuedRequests: () => boolean;
   readonly isClosed: () => boolean;
   /** Schedules a call of `InFlightRequests.monitor` no later than `deadline`. */
   readonly scheduleMonitoring: (deadline: Instant) => void;
-  /** Called when `instance` has responded while requests are queued. */
+  /** Called when `instance` has responded, and other requests are waiting for a responsive instance. */
   readonly onResponsive: (instance: Instance<RoutedRequest>) => void;
   /** Routes a request again. Only called for a request that has certainly not reached any service. */
   readonly retry: (request: RoutedRequest) => void;
@@ -20,15 +20,9 @@ export interface InFlightHost {
 
 /** If a request has had no response for this long, its service instance gets a health check. */
 const SLOW_RESPONSE_MS = 250;
-/**
- * After a failover to another service instance, the writes in flight at the former instance are abandoned
- * once this time has passed.
- */
+/** How long writes may stay in flight at a service instance after a failover to another instance. After this time they are abandoned, with an unknown outcome. */
 const ABANDON_AFTER_MS = 1500;
-/**
- * The maximum size of the read that is copied to a newly selected instance to test it. A larger request may
- * be a batch of many calls, and a stalled cluster must not get such a batch twice.
- */
+/** A newly selected service instance is tested with a copy of one in-flight read. This is the maximum size of that read. A larger request may be a batch of many calls, and a stalled cluster must not get such a batch twice. */
 const TRIAL_READ_BYTES_MAX = 512;
 
 /**
@@ -56,7 +50,7 @@ export class InFlightRequests {
     const timeoutMs = Math.max(1, deadline - sentAt);
     this.dependencies.transport.request(subject, payload, { ...options, timeoutMs }, (result) => {
       if (result.kind === "answer") instance.recordResponse(sentAt, this.#now);
-      // Another instance may have responded first, or the request was abandoned.
+      // The request has already ended: another instance responded first, or the request was abandoned.
       if (!instance.inFlight.has(request)) return;
       if (subject === this.groupSubject || !isUndelivered(result))
         return this.#handleResult(request, instance, result);
@@ -114,20 +108,19 @@ export class InFlightRequests {
     request.callback(result);
   }
 
-  #failOver(former: Instance<RoutedRequest>, current: Instance<RoutedRequest>, now: Instant): void {
-    // When the whole cluster fails, its instances notice the failure one after another. So the newly selected
-    // instance must prove that it stays ready.
-    this.selector.checkHealth(current);
-    this.#sendTrialRead(former, current);
-    if (current.isFailing(now)) former.cancelFailover();
-    else former.markReplaced(now);
-    if (former.replacedForMs(now) < ABANDON_AFTER_MS) return;
+  #failOver(formerInstance: Instance<RoutedRequest>, selectedInstance: Instance<RoutedRequest>, now: Instant): void {
+    // When the whole cluster fails, its instances notice the failure one after another. The newly selected instance may just not have noticed yet, so check that it stays ready.
+    this.selector.checkHealth(selectedInstance);
+    this.#sendTrialRead(formerInstance, selectedInstance);
+    if (selectedInstance.isFailing(now)) formerInstance.cancelFailover();
+    else formerInstance.markReplaced(now);
+    if (formerInstance.replacedForMs(now) < ABANDON_AFTER_MS) return;
 
-    this.#copyReadsTo(current);
+    this.#copyReadsTo(selectedInstance);
     // A write that was sent to the queue group is not abandoned. The broker chose its receiver, which may be
     // a healthy instance.
-    if (former.id === this.groupSubject) return;
-    for (const request of [...former.inFlight.keys()])
+    if (formerInstance.id === this.groupSubject) return;
+    for (const request of [...formerInstance.inFlight.keys()])
       if (request.options.isWrite !== false) this.#settle(request, { kind: "no-answer", why: "abandoned" });
   }
 

@@ -19,13 +19,11 @@ export interface SelectorHost {
   readonly onResponsive: (instance: Instance<RoutedRequest>) => void;
   /** Called each time `instance` is selected, even if it was the selected instance already. */
   readonly onSelected: (instance: Instance<RoutedRequest>) => void;
-  /**
-   * Called when a discovery probe has failed with `result`, so that no instance can be found. The queued
-   * requests would fail with the same result.
-   */
+  /** Called when a discovery probe (a request to the whole queue group) has failed, so that no instance can be found. The queued requests would fail with the same `result`. */
   readonly onSearchFailed: (result: RequestResult) => void;
 }
 
+/** Which service instance gets the new requests, and since when. */
 type Selection =
   | { readonly kind: "none" }
   | { readonly kind: "selected"; readonly instance: Instance<RoutedRequest>; readonly since: Instant };
@@ -53,26 +51,17 @@ const CHECK_INTERVAL_MIN_MS = 500;
  */
 const CHECK_INTERVAL_IN_USE_MS = 1000;
 /** The backoff between two rounds of discovery probes during a search for a healthy instance. */
-const ROUND_BACKOFF = { firstMs: 100, maxMs: 1000 };
-/**
- * The number of probe rounds after which a healthy instance has almost certainly been found. If one of two
- * instances has failed, the chance that all 12 probes miss the healthy instance is 1 in 2^12, or about 1 in
- * 4,000.
- */
+const PROBE_ROUND_BACKOFF = { firstMs: 100, maxMs: 1000 };
+/** The number of probe rounds after which a healthy instance has almost certainly been found. Four rounds have 12 probes, and each probe goes to a random instance. If one of two instances has failed, the chance that all probes miss the healthy one is 1 in 2^12, or about 1 in 4,000. */
 const SUFFICIENT_PROBE_ROUNDS = 4;
 const PROBES_PER_ROUND = 3;
 /**
- * While the selected instance is unresponsive, the backoff between probe rounds is capped at `maxMs` for the
- * first `durationMs` of the search. The instance's broker may be frozen, along with all other instances on
- * that broker. Those instances reconnect to other brokers after a second or two, but most probes still go to
- * their old subscriptions.
+ * Caps the delay between probe rounds while the selected instance is unresponsive. During the first `durationMs` of the search, the delay is at most `maxMs`.
+ *
+ * The instance's broker may be frozen, which cuts off all instances on that broker. These instances reconnect to other brokers after a second or two. But most probes still go to their old subscriptions, so many probes are needed.
  */
 const UNRESPONSIVE_BACKOFF = { maxMs: 400, durationMs: 3000 };
-/**
- * How long a client stays with the selected instance before it probes for another one, for each state that
- * the instance can report. The subject that addresses a single instance stays valid for longer than these
- * times.
- */
+/** How long a client stays with the selected instance before it probes for another one, to balance the load. The time depends on the state that the instance reports; "spread" asks clients to switch often. An instance's private subject stays valid for longer than these times. */
 const REBALANCE_AFTER_MS: Readonly<Record<InstanceState, number>> = {
   ready: 5000,
   spread: 20,
@@ -128,8 +117,8 @@ export class InstanceSelector {
 
   /** Sends the probes that are due while `instance` gets requests. */
   probeWhileInUse(instance: Instance<RoutedRequest>, now: Instant): void {
-    const uncheckedForMs = Math.min(now - instance.lastCheckAt, this.#selectedForMs(now));
-    if (uncheckedForMs >= CHECK_INTERVAL_IN_USE_MS) this.checkHealth(instance);
+    const msSinceLastCheck = Math.min(now - instance.lastCheckAt, this.#selectedForMs(now));
+    if (msSinceLastCheck >= CHECK_INTERVAL_IN_USE_MS) this.checkHealth(instance);
     if (instance.state === "unready") return this.searchIfNeeded();
     if (!this.#isRebalanceDue(instance, now)) return;
     // A discovery probe may be lost, or may find an unready instance. So the probe is repeated at a short
@@ -175,22 +164,18 @@ export class InstanceSelector {
     const isBackoffLimited =
       current?.isUnresponsive(now) === true && now - search.since < UNRESPONSIVE_BACKOFF.durationMs;
     const maxDelayMs = isBackoffLimited ? UNRESPONSIVE_BACKOFF.maxMs : Infinity;
-    search.nextRoundAt = now + Math.min(backOffMs(ROUND_BACKOFF, search.probeRoundCount), maxDelayMs);
+    search.nextRoundAt = now + Math.min(backOffMs(PROBE_ROUND_BACKOFF, search.probeRoundCount), maxDelayMs);
 
     // If several probe rounds have found no ready instance while the selected instance still responds, then
     // all instances are unready: the cluster itself is failing, and extra probes would not help.
     const isClusterFailing =
       search.probeRoundCount > SUFFICIENT_PROBE_ROUNDS && current?.isUnresponsive(now) === false;
-    const isUrgent = (hasStuckRequests || search.probeRoundCount > 1) && !isClusterFailing;
-    const probeCount = isUrgent ? PROBES_PER_ROUND : 1;
+    const needsSeveralProbes = (hasStuckRequests || search.probeRoundCount > 1) && !isClusterFailing;
+    const probeCount = needsSeveralProbes ? PROBES_PER_ROUND : 1;
     for (let i = 0; i < probeCount; i += 1) this.#discover();
   }
 
-  /**
-   * Handles a permission error for the queue group's subject. Returns true if a discovery probe caused the
-   * error. Later requests are then sent straight to the queue group, so that the broker denies them too and
-   * their callers get the error.
-   */
+  /** Handles the broker's permission error for the queue group's subject. Returns true if a discovery probe caused the error. In that case, later requests go straight to the queue group. The broker denies them too, so their callers get the error. */
   handleGroupDenial(): boolean {
     if (!this.#prober.handleDenial()) return false;
     this.#select(this.#registerGroup(this.#now));
@@ -209,7 +194,7 @@ export class InstanceSelector {
     return wasInstanceAddressed;
   }
 
-  /** Stops the health checks, and ignores the responses to earlier probes. */
+  /** Stops the health checks. Responses that still arrive for earlier probes are ignored. */
   close(): void {
     this.#prober.close();
   }
@@ -219,14 +204,14 @@ export class InstanceSelector {
   }
 
   /**
-   * The current search for a healthy instance, or `undefined` if its next probe round is long overdue. A
-   * search survives short pauses without requests, because calls that find no leader are retried after a
-   * delay. If each retry started a new search, the probes would never back off.
+   * The current search for a healthy instance. `undefined` if there is none, or if its next probe round is long overdue.
+   *
+   * A search survives short pauses without requests. Such pauses occur when calls find no leader, and are retried after a delay. If each retry started a new search, the probes would never back off.
    */
   get #activeSearch(): ActiveSearch | undefined {
     const now = this.#now;
     const search = this.#search;
-    return search.kind === "active" && now - search.nextRoundAt <= ROUND_BACKOFF.maxMs ? search : undefined;
+    return search.kind === "active" && now - search.nextRoundAt <= PROBE_ROUND_BACKOFF.maxMs ? search : undefined;
   }
 
   #selectedForMs(now: Instant): number {
@@ -244,6 +229,7 @@ export class InstanceSelector {
     return instance === this.current && this.host.hasQueuedRequests();
   }
 
+  /** Sends a discovery probe to the queue group, to find an instance. */
   #discover(): void {
     this.#lastDiscoveryAt = this.#now;
     this.#prober.discover();

@@ -2,16 +2,9 @@ import type { Instant } from "@quorate/base";
 import type { InstanceInfo } from "../core/instance-subjects";
 import type { InstanceState } from "../transport";
 
-/**
- * A request is sent without a prior probe only if the selected instance has responded within this time. So a
- * client that was idle doesn't lose a write to an instance that hangs.
- */
+/** A request is sent without a prior probe only if the selected instance has responded within this time. Otherwise a client that has been idle could send a write to an instance that hangs by now, and lose the write. */
 const RECENT_RESPONSE_MS = 1000;
-/**
- * A response counts as recent only if its request was sent within this time. An older response may have
- * waited in the socket while this process was paused, and the broker may have closed the connection since. (A
- * broker embedded in a member closes a connection after some seconds without a PONG.)
- */
+/** A response counts as recent only if its request was sent within this time. The response to an older request may have waited in the socket while this process was paused. The broker may have closed the connection meanwhile: a member's embedded broker does so after some seconds without a PONG. */
 const RECENT_REQUEST_MS = 2000;
 /** An instance is unresponsive if it sends no response at all for this long after a health check. */
 const UNRESPONSIVE_MS = 400;
@@ -19,13 +12,13 @@ const UNRESPONSIVE_MS = 400;
 /** Whether the instance has responded since its last health check. */
 type Liveness =
   | { readonly kind: "responded" }
-  /** `since` is the time of the oldest health check that no response has followed. */
+  /** `since` is the send time of the oldest unanswered health check. */
   | { readonly kind: "awaiting-response"; readonly since: Instant };
 
 /** Whether the in-flight requests of the instance are failing over to another one. */
 type Failover =
   | { readonly kind: "none" }
-  /** Another instance is selected, and has been healthier than this instance since the time `since`. */
+  /** A healthier instance has been selected in place of this one. `since` is when the failover began. */
   | { readonly kind: "replaced"; readonly since: Instant };
 
 const RESPONDED: Liveness = { kind: "responded" };
@@ -40,11 +33,9 @@ export class Instance<Request> {
   readonly inFlight = new Map<Request, Instant>();
   /** The readiness that the instance reported in its last response to a probe. */
   state: InstanceState = "ready";
-  /**
-   * "gone" means that the subject has expired or can't be reached. The instance may still respond to its
-   * in-flight requests.
-   */
+  /** Whether the instance's private subject is usable. "gone" means that the subject has expired or can't be reached. The instance may still respond to its in-flight requests. */
   subjectState: "valid" | "gone" = "valid";
+  /** When the last health check was sent to the instance. */
   lastCheckAt = -Infinity;
   #liveness = RESPONDED;
   #failover = NO_FAILOVER;
@@ -53,10 +44,13 @@ export class Instance<Request> {
   #newestAnsweredRequestSentAt = -Infinity;
 
   constructor(
+    /** The instance's inbox prefix, or the queue group's subject if this object stands for the whole group. */
     readonly id: string,
+    /** The subject to which requests for this instance are sent. */
     public subject: string,
   ) {}
 
+  /** True if this instance's in-flight requests are failing over to a healthier instance. */
   get isReplaced(): boolean {
     return this.#failover.kind === "replaced";
   }

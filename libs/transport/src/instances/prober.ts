@@ -20,6 +20,7 @@ export interface DiscoveryListener {
   readonly onInstanceFound: (id: string, info: InstanceInfo, sentAt: Instant) => void;
   /** Called if the instance that has responded can be reached only through the queue group. */
   readonly onGroupFound: (sentAt: Instant) => void;
+  /** Called if this client can't send to the private subject of the instance `id`. */
   readonly onUnreachable: (id: string) => void;
   /**
    * Called if a discovery probe has failed. The queued requests would fail in the same way, so they need not
@@ -37,11 +38,9 @@ const PROBE_TIMEOUT_MS = 30_000;
 const REACHABILITY_TTL_MS = 60_000;
 
 /**
- * Sends the discovery probes and health checks for one queue group subject. The receiver's transport answers
- * a probe itself, in every release, so the service never sees the probe.
+ * Sends the discovery probes and health checks for one queue group subject. The receiver's transport answers a probe itself, so the service never sees it. All releases of Quorate do so.
  *
- * A user's permissions, an account import or a leaf node may block messages to an instance's inbox. So an
- * instance counts as found only when a probe to the instance's own subject has been answered.
+ * A user's permissions, an account import or a leaf node may block messages to an instance's inbox. So an instance counts as found only when a probe to the instance's own subject has been answered.
  */
 export class Prober {
   /**
@@ -50,7 +49,7 @@ export class Prober {
    */
   readonly #reachabilityTests = new Map<string, number>();
   #discoveryCount = 0;
-  #pendingDiscoveries = 0;
+  #pendingDiscoveryCount = 0;
   #isClosed = false;
 
   constructor(
@@ -68,9 +67,9 @@ export class Prober {
     this.#discoveryCount += 1;
     const discoveryNumber = this.#discoveryCount;
     const sentAt = this.dependencies.clock.now();
-    this.#pendingDiscoveries += 1;
+    this.#pendingDiscoveryCount += 1;
     this.probe(this.groupSubject, (result, info) => {
-      this.#pendingDiscoveries = Math.max(0, this.#pendingDiscoveries - 1);
+      this.#pendingDiscoveryCount = Math.max(0, this.#pendingDiscoveryCount - 1);
       if (result.kind === "answer") this.#handleDiscovery(info, discoveryNumber, sentAt);
       else if (result.kind === "no-responders") this.listener.onFailure(result);
       else if (result.kind === "not-sent" || result.why !== "timeout")
@@ -96,8 +95,8 @@ export class Prober {
    * may have caused the error.
    */
   handleDenial(): boolean {
-    if (this.#pendingDiscoveries === 0) return false;
-    this.#pendingDiscoveries -= 1;
+    if (this.#pendingDiscoveryCount === 0) return false;
+    this.#pendingDiscoveryCount -= 1;
     this.dependencies.onProbeResult?.(undefined);
     return true;
   }

@@ -3,10 +3,7 @@ import type { RequestResult } from "../transport";
 import type { RoutedRequest } from "./routed-request";
 
 export interface RequestQueueOptions {
-  /**
-   * A request that has found no instance for this time, or for half of its timeout, ends as "not-sent".
-   * Default: at its timeout.
-   */
+  /** How long a request may wait for a service instance, in milliseconds. The wait is also limited to half of the request's timeout. After that, the request ends as "not-sent". Default: the request waits for its whole timeout. */
   readonly queueTimeoutMs?: number;
   /** Creates the "not-sent" result, including a reason, for a request that has exceeded `queueTimeoutMs`. */
   readonly queueTimeoutResult?: (subject: string) => RequestResult;
@@ -30,9 +27,9 @@ export class RequestQueue {
 
   /** The time at which the next request expires, or `Infinity` if the queue is empty. */
   get nextExpiry(): Instant {
-    let earliest = Infinity;
-    for (const expiresAt of this.#expiryByRequest.values()) earliest = Math.min(earliest, expiresAt);
-    return earliest;
+    let earliestExpiry = Infinity;
+    for (const expiresAt of this.#expiryByRequest.values()) earliestExpiry = Math.min(earliestExpiry, expiresAt);
+    return earliestExpiry;
   }
 
   /** Queues the request, and returns the time at which it expires. */

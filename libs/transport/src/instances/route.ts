@@ -36,7 +36,7 @@ type RouteState =
   | "closed";
 
 /** The interval at which a route checks its queued and in-flight requests for timeouts. */
-const TICK_MS = 100;
+const TIMEOUT_CHECK_INTERVAL_MS = 100;
 /**
  * How long writes wait for the search to find a ready instance. After this time, writes are sent to the
  * selected instance although it is unready.
@@ -49,7 +49,7 @@ export class Route {
   readonly #selector: InstanceSelector;
   readonly #queue: RequestQueue;
   readonly #inFlight: InFlightRequests;
-  readonly #timer: DeadlineTimer;
+  readonly #timeoutCheckTimer: DeadlineTimer;
   #state: RouteState = "running";
 
   constructor(
@@ -57,19 +57,19 @@ export class Route {
     options: RequestQueueOptions,
     private readonly dependencies: ProberDependencies,
   ) {
-    const host = this.#createHost();
-    this.#timer = new DeadlineTimer(dependencies.clock, () => this.#tick());
+    const callbacks = this.#createCallbacks();
+    this.#timeoutCheckTimer = new DeadlineTimer(dependencies.clock, () => this.#checkRequests());
     this.#queue = new RequestQueue(subject, options);
-    this.#selector = new InstanceSelector(subject, host, dependencies);
-    this.#inFlight = new InFlightRequests(subject, this.#selector, host, dependencies);
+    this.#selector = new InstanceSelector(subject, callbacks, dependencies);
+    this.#inFlight = new InFlightRequests(subject, this.#selector, callbacks, dependencies);
   }
 
   request(
     payload: RoutedRequest["payload"],
     options: InstanceRequestOptions,
-    callback: RoutedRequest["callback"],
+    onResult: RoutedRequest["callback"],
   ): void {
-    this.#dispatch({ payload, options, callback, deadline: this.#now + options.timeoutMs, receivers: [] });
+    this.#dispatch({ payload, options, callback: onResult, deadline: this.#now + options.timeoutMs, receivers: [] });
   }
 
   /** See {@link InstanceSelector.handleGroupDenial}. */
@@ -101,19 +101,19 @@ export class Route {
     return this.dependencies.clock.now();
   }
 
-  #createHost(): SelectorHost & InFlightHost {
+  #createCallbacks(): SelectorHost & InFlightHost {
     return {
       hasQueuedRequests: () => this.#queue.size > 0,
       isClosed: () => this.#state === "closed",
       retry: (request) => this.#dispatch(request),
       scheduleMonitoring: (deadline) => {
-        if (this.#state === "running") this.#timer.fireBy(deadline);
+        if (this.#state === "running") this.#timeoutCheckTimer.fireBy(deadline);
       },
       onResponsive: (instance) => this.#flushQueue(instance),
       onSelected: (instance) => {
         this.#flushQueue(instance);
-        for (const former of [...this.#selector.instances.values()])
-          if (former !== instance) this.#inFlight.monitor(former, this.#now);
+        for (const formerInstance of [...this.#selector.instances.values()])
+          if (formerInstance !== instance) this.#inFlight.monitor(formerInstance, this.#now);
       },
       onSearchFailed: (result) => {
         for (const request of this.#queue.takeAll()) request.callback(result);
@@ -123,7 +123,7 @@ export class Route {
 
   #shutDown(state: "stopped" | "closed"): void {
     this.#state = state;
-    this.#timer.cancel();
+    this.#timeoutCheckTimer.cancel();
     this.#selector.close();
   }
 
@@ -149,7 +149,7 @@ export class Route {
   #enqueue(request: RoutedRequest): void {
     const now = this.#now;
     const expiresAt = this.#queue.add(request, now);
-    this.#timer.fireBy(Math.min(expiresAt, now + TICK_MS));
+    this.#timeoutCheckTimer.fireBy(Math.min(expiresAt, now + TIMEOUT_CHECK_INTERVAL_MS));
     // Only the first queued request triggers probes at once. Further probes are sent by the timer.
     if (this.#queue.size > 1) return;
     const { current } = this.#selector;
@@ -182,7 +182,7 @@ export class Route {
     }
   }
 
-  #tick(): void {
+  #checkRequests(): void {
     const now = this.#now;
     this.#queue.expire(now);
     for (const instance of [...this.#selector.instances.values()]) this.#inFlight.monitor(instance, now);
@@ -192,6 +192,6 @@ export class Route {
     if (current?.hasRespondedRecently(now) === true) this.#flushQueue(current);
     this.#selector.searchIfNeeded();
     if (this.#queue.size > 0 || !this.#inFlight.isEmpty)
-      this.#timer.fireBy(Math.min(this.#queue.nextExpiry, now + TICK_MS));
+      this.#timeoutCheckTimer.fireBy(Math.min(this.#queue.nextExpiry, now + TIMEOUT_CHECK_INTERVAL_MS));
   }
 }

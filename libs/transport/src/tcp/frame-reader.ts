@@ -2,11 +2,8 @@ import type { Headers } from "../transport";
 import type { LinkReceiver } from "../broker-link";
 import { HEAD_BYTES } from "./frame-writer";
 
-const LENGTH_BYTES = 4;
-/**
- * The size limit of a frame: the 64 MiB that a broker carries at most in one message, and some room for the
- * subjects and headers.
- */
+const LENGTH_PREFIX_BYTES = 4;
+/** The size limit of a frame. It allows for the largest message that a broker carries (64 MiB), plus subjects and headers. */
 export const FRAME_BYTES_MAX = 65 * 1024 * 1024;
 /** The largest buffer that is reused for the next message. */
 const REUSED_BUFFER_BYTES_MAX = 1024 * 1024;
@@ -36,8 +33,8 @@ export class FrameReader {
   /** @throws {FrameError} */
   read(bytes: Buffer): void {
     let offset = this.#partialFrameBytes === 0 ? 0 : this.#continuePartial(bytes);
-    while (this.#partialFrameBytes === 0 && bytes.length - offset >= LENGTH_BYTES) {
-      const end = offset + LENGTH_BYTES + readFrameLength(bytes, offset);
+    while (this.#partialFrameBytes === 0 && bytes.length - offset >= LENGTH_PREFIX_BYTES) {
+      const end = offset + LENGTH_PREFIX_BYTES + readFrameLength(bytes, offset);
       if (end > bytes.length) break;
       this.#deliver(bytes, offset, end);
       offset = end;
@@ -50,11 +47,11 @@ export class FrameReader {
    * the number of bytes consumed.
    */
   #continuePartial(bytes: Buffer): number {
-    const missingLengthBytes = Math.max(0, LENGTH_BYTES - this.#partialFrameBytes);
+    const missingLengthBytes = Math.max(0, LENGTH_PREFIX_BYTES - this.#partialFrameBytes);
     const lengthPrefixBytes = Math.min(missingLengthBytes, bytes.length);
     this.#append(bytes, 0, lengthPrefixBytes);
-    if (this.#partialFrameBytes < LENGTH_BYTES) return lengthPrefixBytes;
-    const frameBytes = LENGTH_BYTES + readFrameLength(this.#partialFrame, 0);
+    if (this.#partialFrameBytes < LENGTH_PREFIX_BYTES) return lengthPrefixBytes;
+    const frameBytes = LENGTH_PREFIX_BYTES + readFrameLength(this.#partialFrame, 0);
     const bodyBytes = Math.min(frameBytes - this.#partialFrameBytes, bytes.length - lengthPrefixBytes);
     if (frameBytes > this.#partialFrame.length) this.#growPartialFrame(frameBytes);
     this.#append(bytes, lengthPrefixBytes, lengthPrefixBytes + bodyBytes);
@@ -75,9 +72,9 @@ export class FrameReader {
   }
 
   #growPartialFrame(capacityBytes: number): void {
-    const larger = Buffer.allocUnsafeSlow(capacityBytes);
-    this.#partialFrame.copy(larger, 0, 0, this.#partialFrameBytes);
-    this.#partialFrame = larger;
+    const largerBuffer = Buffer.allocUnsafeSlow(capacityBytes);
+    this.#partialFrame.copy(largerBuffer, 0, 0, this.#partialFrameBytes);
+    this.#partialFrame = largerBuffer;
   }
 
   #deliver(bytes: Buffer, start: number, end: number): void {
@@ -97,6 +94,7 @@ export class FrameReader {
     });
   }
 
+  /** Decodes the subject in `bytes`. If it equals the previous subject, returns the previous string, to save an allocation. */
   #readSubject(bytes: Buffer, start: number, end: number): string {
     const lastSubject = this.#lastSubject;
     let index = end - start === lastSubject.length ? end - 1 : end;
@@ -113,7 +111,7 @@ export class FrameReader {
 
 function readFrameLength(bytes: Buffer, offset: number): number {
   const length = bytes.readUInt32BE(offset);
-  if (length < HEAD_BYTES - LENGTH_BYTES || length > FRAME_BYTES_MAX)
+  if (length < HEAD_BYTES - LENGTH_PREFIX_BYTES || length > FRAME_BYTES_MAX)
     throw new FrameError(`a message can't have ${length} bytes`);
   return length;
 }

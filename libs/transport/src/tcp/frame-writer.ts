@@ -18,8 +18,9 @@ const chunkPool = new ChunkPool();
  * system call.
  */
 export class FrameWriter {
+  /** The pooled buffer that collects the frames for the next write to the socket. */
   #chunk: Buffer | undefined;
-  #usedBytes = 0;
+  #usedChunkBytes = 0;
 
   constructor(private readonly socket: Writable) {}
 
@@ -31,26 +32,26 @@ export class FrameWriter {
   ): void {
     const headerText = headers === undefined ? "" : JSON.stringify(headers);
     const characterCount = subject.length + reply.length + headerText.length;
-    const bytesMax = HEAD_BYTES + characterCount * CHARACTER_BYTES_MAX + payload.length;
-    const isLarge = bytesMax > CHUNK_BYTES;
-    if (isLarge || this.#usedBytes + bytesMax > CHUNK_BYTES) this.#writeChunk();
-    const target = isLarge ? Buffer.allocUnsafe(bytesMax) : (this.#chunk ??= this.#startChunk());
-    const start = isLarge ? 0 : this.#usedBytes;
-    let offset = start + HEAD_BYTES;
-    const subjectBytes = target.write(subject, offset);
+    const frameBytesMax = HEAD_BYTES + characterCount * CHARACTER_BYTES_MAX + payload.length;
+    const isLarge = frameBytesMax > CHUNK_BYTES;
+    if (isLarge || this.#usedChunkBytes + frameBytesMax > CHUNK_BYTES) this.#writeChunk();
+    const targetBuffer = isLarge ? Buffer.allocUnsafe(frameBytesMax) : (this.#chunk ??= this.#startChunk());
+    const frameStart = isLarge ? 0 : this.#usedChunkBytes;
+    let offset = frameStart + HEAD_BYTES;
+    const subjectBytes = targetBuffer.write(subject, offset);
     offset += subjectBytes;
-    const replyBytes = reply === "" ? 0 : target.write(reply, offset);
+    const replyBytes = reply === "" ? 0 : targetBuffer.write(reply, offset);
     offset += replyBytes;
-    const headerBytes = headerText === "" ? 0 : target.write(headerText, offset);
+    const headerBytes = headerText === "" ? 0 : targetBuffer.write(headerText, offset);
     offset += headerBytes;
-    target.set(payload, offset);
+    targetBuffer.set(payload, offset);
     offset += payload.length;
-    target.writeUInt32BE(offset - start - 4, start);
-    target.writeUInt16BE(subjectBytes, start + 4);
-    target.writeUInt16BE(replyBytes, start + 6);
-    target.writeUInt32BE(headerBytes, start + 8);
-    if (isLarge) this.socket.write(target.subarray(0, offset));
-    else this.#usedBytes = offset;
+    targetBuffer.writeUInt32BE(offset - frameStart - 4, frameStart);
+    targetBuffer.writeUInt16BE(subjectBytes, frameStart + 4);
+    targetBuffer.writeUInt16BE(replyBytes, frameStart + 6);
+    targetBuffer.writeUInt32BE(headerBytes, frameStart + 8);
+    if (isLarge) this.socket.write(targetBuffer.subarray(0, offset));
+    else this.#usedChunkBytes = offset;
   }
 
   #startChunk(): Buffer {
@@ -62,9 +63,9 @@ export class FrameWriter {
     const chunk = this.#chunk;
     if (chunk === undefined) return;
     this.#chunk = undefined;
-    this.socket.write(chunk.subarray(0, this.#usedBytes), (error) => {
+    this.socket.write(chunk.subarray(0, this.#usedChunkBytes), (error) => {
       if (error == null) chunkPool.release(chunk);
     });
-    this.#usedBytes = 0;
+    this.#usedChunkBytes = 0;
   };
 }

@@ -43,7 +43,7 @@ export async function acceptPlainHandshake(
 /** Reads one line, and leaves what follows it in the socket. Returns "" if no line comes. */
 function readLine(socket: Socket): Promise<string> {
   return new Promise((resolve) => {
-    let text = "";
+    let partialLine = "";
     const finish = (line: string): void => {
       socket.off("readable", readAvailableBytes).off("close", onClose);
       resolve(line);
@@ -56,9 +56,9 @@ function readLine(socket: Socket): Promise<string> {
         byte = socket.read(1) as Buffer | null
       ) {
         const character = byte.toString("latin1");
-        if (character === "\n") return finish(text);
-        text += character;
-        if (text.length > LINE_BYTES_MAX) return finish("");
+        if (character === "\n") return finish(partialLine);
+        partialLine += character;
+        if (partialLine.length > LINE_BYTES_MAX) return finish("");
       }
     };
     socket.on("readable", readAvailableBytes).once("close", onClose);

@@ -29,7 +29,7 @@ export interface TcpChannelsDependencies {
    * the broker.
    */
   readonly cannotListen: (error: Error) => void;
-  /** Returns false if the process can't afford another connection. Default: all are admitted. */
+  /** Decides whether to accept an incoming connection. Returns false if the process lacks the resources for another one. Default: all are accepted. */
   readonly admit?: (socket: Socket) => boolean;
 }
 
@@ -47,8 +47,8 @@ const TLS_OPTIONS = {
   maxVersion: "TLSv1.3",
   ciphers: "TLS_AES_128_GCM_SHA256",
 } as const;
-/** The timeout of a handshake, which is enough for a slow network. */
-const HANDSHAKE_MS = 3000;
+/** The timeout of the handshake on a direct connection. It is long enough for a slow network. */
+const HANDSHAKE_TIMEOUT_MS = 3000;
 /**
  * The maximum number of incoming connections, which exceeds the number of processes in any cluster. Further
  * connections are closed.
@@ -91,7 +91,7 @@ export class TcpChannels implements PeerChannels {
     server.listen(listen.port, host, () => {
       const { port } = server.address() as AddressInfo;
       this.#addresses = (advertisedHosts ?? [isWildcardAddress(host) ? localAddress : host]).map(
-        (name) => `${scheme}://${name}:${port}`,
+        (advertisedHost) => `${scheme}://${advertisedHost}:${port}`,
       );
     });
     server.unref();
@@ -139,7 +139,7 @@ export class TcpChannels implements PeerChannels {
               isAuthenticated ? onAuthenticated() : socket.destroy(),
             );
           });
-    socket.setTimeout(HANDSHAKE_MS, () => socket.destroy());
+    socket.setTimeout(HANDSHAKE_TIMEOUT_MS, () => socket.destroy());
     socket.on("error", () => undefined); // a "close" event follows, and is handled below
     socket.once("close", () => finishAttempt());
   }
@@ -150,7 +150,7 @@ export class TcpChannels implements PeerChannels {
     return createTlsServer(
       {
         ...TLS_OPTIONS,
-        handshakeTimeout: HANDSHAKE_MS,
+        handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
         pskCallback: (socket, id) => {
           secretIdBySocket.set(socket, id);
           return this.#expectedChannelsBySecretId.get(id)?.key ?? null;
@@ -162,7 +162,7 @@ export class TcpChannels implements PeerChannels {
 
   #createPlainServer(): Server {
     return createServer((socket) => {
-      socket.setTimeout(HANDSHAKE_MS, () => socket.destroy()).on("error", () => undefined);
+      socket.setTimeout(HANDSHAKE_TIMEOUT_MS, () => socket.destroy()).on("error", () => undefined);
       void acceptPlainHandshake(socket, (id) => this.#expectedChannelsBySecretId.get(id)?.key).then((id) => {
         socket.setTimeout(0);
         this.#accept(socket, id);

@@ -1,5 +1,4 @@
-// Replaces `@quorate/kubernetes` in the web UI's main bundle. Its exports are set once the lazily loaded
-// decoder script has run, so only the children of `WithDecoder` may use them.
+// Replaces `@quorate/kubernetes` in the web UI's main bundle. The real functions are in the decoder script, which is loaded lazily. The exports below are undefined until that script has run, so only the children of `WithDecoder` may use them.
 import { NoResponseError, readText } from "../gateway/requests";
 import { ObservableValue } from "../observable-value";
 import type * as Decoder from "./main";
@@ -17,9 +16,9 @@ export let REGISTRY_PREFIX: typeof Decoder.REGISTRY_PREFIX;
 /** The global that the decoder script sets. */
 declare const quorateDecoder: typeof Decoder | undefined;
 /** The browser's Trusted Types API, or `undefined` in browsers that don't support it. */
-declare const trustedTypes: { createPolicy(name: string, rules: ScriptRules): ScriptRules } | undefined;
+declare const trustedTypes: { createPolicy(name: string, rules: TrustedScriptPolicy): TrustedScriptPolicy } | undefined;
 
-interface ScriptRules {
+interface TrustedScriptPolicy {
   createScript(code: string): string;
 }
 
@@ -27,7 +26,7 @@ interface ScriptRules {
  * A Trusted Types policy that lets any script pass. That is safe, because the content security policy runs
  * only the script whose hash it lists.
  */
-const PASS_THROUGH_POLICY: ScriptRules = { createScript: (code) => code };
+const PASS_THROUGH_POLICY: TrustedScriptPolicy = { createScript: (code) => code };
 
 export const isDecoderLoaded = new ObservableValue(false);
 

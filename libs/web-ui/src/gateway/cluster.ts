@@ -47,25 +47,25 @@ export async function readRevisionAt(
   signal: AbortSignal,
 ): Promise<number> {
   const targetTime = (await readOverview(signal)).time - agoMs;
-  let low = 1;
-  let high = currentRevision;
-  // Each request reads the write times of evenly spaced sample revisions, and narrows the search range to the
-  // gap between two samples. If the write times are unknown, the range stays wide and the search ends.
-  for (let step = Infinity; step > 1 && low <= high;) {
-    const nextStep = Math.ceil((high - low + 1) / TIMED_REVISIONS_MAX);
+  let lowRevision = 1;
+  let highRevision = currentRevision;
+  // Each request reads the write times of evenly spaced sample revisions, and narrows the search range to the gap between two samples. If no write times are known, the range doesn't shrink, and the search ends.
+  for (let step = Infinity; step > 1 && lowRevision <= highRevision;) {
+    const nextStep = Math.ceil((highRevision - lowRevision + 1) / TIMED_REVISIONS_MAX);
     if (nextStep >= step) break;
     step = nextStep;
-    const samples = Array.from(
-      { length: Math.floor((high - low) / step) + 1 },
-      (_, index) => low + index * nextStep,
+    const sampleRevisions = Array.from(
+      { length: Math.floor((highRevision - lowRevision) / step) + 1 },
+      (_, index) => lowRevision + index * nextStep,
     );
-    const times = await readRevisionTimes(samples, signal);
-    low = (times.findLast(({ latest }) => latest < targetTime)?.revision ?? low - 1) + 1;
-    high = times.find(({ latest }) => latest >= targetTime)?.revision ?? high;
+    const sampleTimes = await readRevisionTimes(sampleRevisions, signal);
+    lowRevision = (sampleTimes.findLast(({ latest }) => latest < targetTime)?.revision ?? lowRevision - 1) + 1;
+    highRevision = sampleTimes.find(({ latest }) => latest >= targetTime)?.revision ?? highRevision;
   }
-  return low;
+  return lowRevision;
 }
 
+/** Reads the sizes and key counts one level below `prefix`. `from` is the key at which the page of results begins. */
 export function readUsage(prefix: string, from: string, signal: AbortSignal): Promise<Usage> {
   return fetchReport("usage", { prefix: encodedKey(prefix), from: encodedKey(from) }, { signal });
 }

@@ -1,5 +1,4 @@
-// Reads and writes keys through the gateway's HTTP/JSON API. In this file a key is a string, percent-encoded
-// by `keyText`. In etcd's JSON, bytes are base64, numbers are strings, and zero values are omitted.
+// Reads and writes keys through the gateway's HTTP/JSON API. In this file a key is a string, in which `keyText` has percent-encoded the unprintable bytes. In etcd's JSON, bytes are base64, numbers are strings, and zero values are omitted.
 import { parseKeyText, keyText } from "@quorate/inspection";
 import { latin1ToBytes, bytesToLatin1 } from "../values/latin1";
 import { call, OUT_OF_RANGE, RefusedError } from "./requests";
@@ -94,13 +93,13 @@ export async function* earlierVersions(
  * @param value `undefined` deletes the key.
  */
 export async function changeKey(
-  name: string,
-  expected: KeyVersion | undefined,
+  keyName: string,
+  expectedVersion: KeyVersion | undefined,
   value: Uint8Array | undefined,
 ): Promise<void> {
-  const key = encodedKey(name);
-  const exists = expected?.value !== undefined;
-  const compare = { key, target: "MOD", result: "EQUAL", mod_revision: exists ? expected.revision : 0 };
+  const key = encodedKey(keyName);
+  const exists = expectedVersion?.value !== undefined;
+  const compare = { key, target: "MOD", result: "EQUAL", mod_revision: exists ? expectedVersion.revision : 0 };
   const change =
     value === undefined
       ? { request_delete_range: { key } }

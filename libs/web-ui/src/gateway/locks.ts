@@ -14,6 +14,7 @@ const LISTED_LOCKS_MAX = 50;
 const CONTENDERS_PER_LOCK_MAX = 10;
 const SCANNED_RANGES_MAX = 20;
 const LEASE_READ_CONCURRENCY = 4;
+/** How long the result of a search for locks is reused if the store has too many keys to scan them all. */
 const LARGE_STORE_SEARCH_INTERVAL_MS = 30_000;
 
 export interface LockSearchResult {
@@ -22,6 +23,7 @@ export interface LockSearchResult {
   readonly isComplete: boolean;
 }
 
+/** A client that holds a lock or waits for it, or a candidate in an election. */
 export interface Contender {
   readonly key: string;
   /** The id of the contender's lease, in hexadecimal. */
@@ -34,9 +36,11 @@ export interface LockQueue {
   readonly name: string;
   /** The holder of the lock, followed by the first few waiters. */
   readonly contenders: readonly Contender[];
+  /** The total number of contenders, including those that `contenders` omits. */
   readonly length: number;
 }
 
+/** etcd's range response, in JSON. */
 interface RangeJson {
   readonly kvs?: readonly { key: string; value?: string; lease?: string; create_revision: string }[];
   readonly count?: string;
@@ -63,8 +67,7 @@ export class LockSearch {
     )
       return this.#cachedResult.result;
     const keyScanResult = await searchKeys(this.prefix, this.rights.readable, signal);
-    // If there are too many leases to scan them all, the lease scan is not repeated. A failure is ignored,
-    // because leases can't be read without a leader.
+    // Scan the leases if the key scan was cut short. Don't repeat that scan if there were too many leases to scan them all. Ignore a failure, because leases can't be read without a leader.
     if (!keyScanResult.isComplete && this.rights.readsAll && this.#leaseScanResult?.isComplete !== false)
       this.#leaseScanResult = await searchLeases(signal).catch(() => undefined);
     const allNames = new Set([...keyScanResult.names, ...(this.#leaseScanResult?.names ?? [])]);
@@ -100,18 +103,15 @@ async function searchKeys(
   return { names, isComplete: ranges.length <= SCANNED_RANGES_MAX };
 }
 
-/**
- * Scans the keys attached to the oldest and the newest leases for locks. This helps in a store with too many
- * keys to scan, which often has few leases.
- */
+/** Searches for locks among the keys of the oldest and the newest leases. This helps in a store with too many keys to scan, because such a store often has few leases. */
 async function searchLeases(signal: AbortSignal): Promise<LockSearchResult> {
   const allIds = await readLeaseIds(signal);
-  const ids = allIds.filter(
+  const idsToScan = allIds.filter(
     (_, index) => index < SCANNED_LEASES_MAX / 2 || index >= allIds.length - SCANNED_LEASES_MAX / 2,
   );
   const names: string[] = [];
   const scanLeases = async (): Promise<void> => {
-    for (let id = ids.pop(); id !== undefined; id = ids.pop())
+    for (let id = idsToScan.pop(); id !== undefined; id = idsToScan.pop())
       for (const key of (await readLease(id, true, signal)).keys) {
         const name = contenderName(key, id);
         if (name !== undefined) names.push(name);
@@ -121,10 +121,7 @@ async function searchLeases(signal: AbortSignal): Promise<LockSearchResult> {
   return { names, isComplete: allIds.length <= SCANNED_LEASES_MAX };
 }
 
-/**
- * Reads the wait queues of locks as their contenders do: the key that was created first holds the lock. The
- * reads are serializable, so they need no quorum.
- */
+/** Reads the wait queues of locks, by the same rule that their contenders use: the key that was created first holds the lock. The reads are serializable, so they need no quorum. */
 export async function readQueues(
   names: readonly string[],
   readable: readonly KeyRange[],

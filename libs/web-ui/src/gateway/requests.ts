@@ -5,7 +5,7 @@ const INVALID_ARGUMENT = 3;
 const PERMISSION_DENIED = 7;
 export const OUT_OF_RANGE = 11;
 const UNAUTHENTICATED = 16;
-const UNKNOWN = 2;
+const UNKNOWN_CODE = 2;
 /** Maps the names of gRPC codes to their numbers. The `cancel_reason` of a watch has only the name. */
 const GRPC_CODES_BY_NAME: Readonly<Record<string, number>> = {
   InvalidArgument: INVALID_ARGUMENT,
@@ -24,6 +24,7 @@ const REQUEST_TIMEOUT_MS = 30_000;
 export class RefusedError extends Error {
   constructor(
     message: string,
+    /** The gRPC status code. */
     readonly code: number,
     /** True if a write may have been applied despite the error, or may still be. */
     readonly isOutcomeUnknown = false,
@@ -34,7 +35,7 @@ export class RefusedError extends Error {
   /** Creates the error from the `cancel_reason` of a watch response. */
   static fromCancelReason(reason: string): RefusedError {
     const [, name = "", message = reason] = /^rpc error: code = (\w+) desc = (.*)$/s.exec(reason) ?? [];
-    return new RefusedError(message, GRPC_CODES_BY_NAME[name] ?? UNKNOWN);
+    return new RefusedError(message, GRPC_CODES_BY_NAME[name] ?? UNKNOWN_CODE);
   }
 
   get needsLogin(): boolean {
@@ -94,8 +95,7 @@ export const session = {
   },
 
   async logIn(name: string, password: string): Promise<void> {
-    // With the pseudo-token "health", a login works even without a leader. The web UI then shows only the
-    // members.
+    // Sending the word "health" as the token asks for a login that works even without a leader. After such a login, the web UI shows only the members' health.
     const { token } = await call<{ token: string }>(
       "auth/authenticate",
       { name, password },
@@ -172,7 +172,7 @@ export async function* stream<Result>(
 }
 
 /**
- * Reads a file that the gateway serves beside the web UI.
+ * Fetches a static file, such as a script, that the gateway serves for the web UI.
  *
  * @throws {NoResponseError}
  */
@@ -206,8 +206,8 @@ async function post(path: string, request: object, options: CallOptions): Promis
   );
   // A health-only token (from a login without a leader) is rejected for nearly all requests, even while it is
   // valid. So only a rejected overview request proves that such a token has expired.
-  const provesExpiry = !session.isHealthOnly || path === "inspection/overview";
-  if (refusal.needsLogin && provesExpiry && token === sessionStorage.getItem("token"))
+  const provesTokenExpired = !session.isHealthOnly || path === "inspection/overview";
+  if (refusal.needsLogin && provesTokenExpired && token === sessionStorage.getItem("token"))
     session.needsLogin.set(true);
   throw refusal;
 }

@@ -6,13 +6,16 @@ import { call, session } from "./requests";
  * authorize each request.
  */
 export interface Rights {
+  /** The key ranges that the user may read, sorted and merged. */
   readonly readable: readonly KeyRange[];
   /**
    * The key ranges of the user's read permissions, exactly as the roles list them. In `readable`, the same
    * ranges are merged.
    */
   readonly granted: readonly KeyRange[];
+  /** True if the user may read every key. */
   readonly readsAll: boolean;
+  /** True if the user may write at least one key. */
   readonly mayWrite: boolean;
 }
 

@@ -1,7 +1,4 @@
-/**
- * What must be available for a data source of the web UI to stay up to date. Each requirement includes the
- * requirements before it in this list.
- */
+/** What a data source of the web UI may need in order to stay up to date. Each entry implies the earlier ones: watches need a leader, and a leader is reached through the gateway. */
 export const REQUIREMENTS = ["gateway", "leader", "watches"] as const;
 export type Requirement = (typeof REQUIREMENTS)[number];
 

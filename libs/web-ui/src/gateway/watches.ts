@@ -14,7 +14,9 @@ import {
 import { NoResponseError, RefusedError, stream } from "./requests";
 import type { Source } from "./source";
 
+/** The maximum number of versions that a key's history shows. */
 export const VERSIONS_MAX = 50;
+/** The maximum number of entries in a list of changes. */
 export const CHANGES_MAX = 100;
 
 export interface WatchRequest {
@@ -25,6 +27,7 @@ export interface WatchRequest {
    */
   readonly from: number;
   readonly onlyDeletes?: boolean;
+  /** If true, each event includes the key's previous value. */
   readonly withPrevious?: boolean;
 }
 
@@ -41,7 +44,7 @@ export interface KeyEvent extends KeyVersion {
 interface WatchPosition {
   /** The first revision whose events have not all arrived. */
   readonly nextRevision: number;
-  /** The revision of a compaction that the watch has run into. Earlier changes may be missing. */
+  /** The compaction revision, if the watch had to skip compacted history. Earlier changes may be missing. */
   readonly compactRevision: number | undefined;
 }
 
@@ -81,9 +84,9 @@ interface WatchJson {
 const ZERO_BYTE_KEY = Uint8Array.of(0);
 
 /**
- * Returns a data source that follows the history of a key. Each version since the key's creation costs one
- * read. Versions from before an earlier deletion can only be found by a watch through the store's whole
- * history. So that search runs only if the user requests it, or if the key doesn't exist now.
+ * Returns a data source that follows the history of a key.
+ *
+ * The versions since the key's creation are found with one read each. If the key was deleted and created again, finding its older versions takes a watch through the store's whole history. That watch runs only if the user requests it, or if the key doesn't exist now.
  */
 export function keyHistory(key: string, wantsFullHistory: boolean): Source<KeyHistory> {
   return {
@@ -97,8 +100,8 @@ export function keyHistory(key: string, wantsFullHistory: boolean): Source<KeyHi
       let position: WatchPosition = resumedHistory ?? startAt(isFullHistory ? 1 : revision + 1);
       const addVersionsToHistory = (addedVersions: readonly (KeyVersion | undefined)[]): KeyHistory => {
         const mergedVersions = [...versions, ...addedVersions].filter((version) => version !== undefined);
-        const byRevision = new Map(mergedVersions.map((version) => [version.revision, version]));
-        versions = [...byRevision.values()].sort((a, b) => b.revision - a.revision).slice(0, VERSIONS_MAX);
+        const versionsByRevision = new Map(mergedVersions.map((version) => [version.revision, version]));
+        versions = [...versionsByRevision.values()].sort((a, b) => b.revision - a.revision).slice(0, VERSIONS_MAX);
         // While the watch is still catching up, the newest version that it has delivered is not the key's
         // current version.
         const newestVersion = (versions[0]?.revision ?? 0) > revision ? versions[0] : latestVersion;
@@ -113,12 +116,12 @@ export function keyHistory(key: string, wantsFullHistory: boolean): Source<KeyHi
       for await (const update of watch({ key, from: position.nextRevision }, position, signal)) {
         // After a compaction, no event remains for the version that the key had at the compaction revision.
         // So that version is read with a range request.
-        const isCompacted = update.position.compactRevision !== position.compactRevision;
-        const readAtCompaction = isCompacted
+        const hasHitCompaction = update.position.compactRevision !== position.compactRevision;
+        const keyAtCompaction = hasHitCompaction
           ? await readKey(key, update.position.nextRevision, signal)
           : undefined;
         position = update.position;
-        yield addVersionsToHistory([readAtCompaction?.keyVersion, ...update.events]);
+        yield addVersionsToHistory([keyAtCompaction?.keyVersion, ...update.events]);
       }
     },
   };

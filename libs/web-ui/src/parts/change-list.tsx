@@ -33,12 +33,12 @@ function StartRevisionSearch({ prefix, agoMs }: { readonly prefix: string; reado
     const revision = await readRevision(prefix, signal);
     return agoMs === 0 ? revision + 1 : readRevisionAt(agoMs, revision, signal);
   };
-  const live = useLive(polled(findStartRevision, {}), [prefix, agoMs]);
+  const startRevision = useLive(polled(findStartRevision, {}), [prefix, agoMs]);
   useEffect(() => {
-    if (live.value !== undefined) replaceRoute({ ...route, from: live.value });
-  }, [live.value]);
+    if (startRevision.value !== undefined) replaceRoute({ ...route, from: startRevision.value });
+  }, [startRevision.value]);
   return (
-    <Loaded live={live} to="watch">
+    <Loaded live={startRevision} to="watch">
       {() => null}
     </Loaded>
   );

@@ -14,13 +14,14 @@ export interface ChartProps {
   readonly times: readonly number[];
   readonly lines: readonly Line[];
   readonly scale: ChartScale;
+  /** The cluster's events, such as elections. They are marked on the time axis. */
   readonly events: readonly ClusterEvent[];
   /** The selected second, whose values are shown in a tooltip. */
   readonly selectedTime: number | undefined;
   readonly onSelect: (time: number | undefined) => void;
 }
 
-const SECONDS_MOVED_BY_KEYBOARD_KEY: Readonly<Record<string, number>> = {
+const SECONDS_MOVED_PER_KEY_PRESS: Readonly<Record<string, number>> = {
   ArrowLeft: -1,
   ArrowDown: -1,
   ArrowRight: 1,
@@ -31,7 +32,7 @@ const SECONDS_MOVED_BY_KEYBOARD_KEY: Readonly<Record<string, number>> = {
   End: Infinity,
 };
 /** The tooltip lists the events within this fraction of the chart's width, on each side of the pointer. */
-const NEARBY_FRACTION = 0.015;
+const NEARBY_EVENT_WIDTH_FRACTION = 0.015;
 const TOOLTIP_EVENTS_MAX = 3;
 
 /**
@@ -42,11 +43,11 @@ export function Chart({ title, times, lines, scale, events, selectedTime, onSele
   const firstTime = times[0]!;
   const lastTime = times.at(-1)!;
   const clampTime = (time: number): number => Math.min(lastTime, Math.max(firstTime, Math.round(time)));
-  const time = clampTime(selectedTime ?? lastTime);
+  const shownTime = clampTime(selectedTime ?? lastTime);
   const markedEvents = events.filter((event) => event.time / 1000 >= firstTime);
   const nearbyEvents = markedEvents
     .filter(
-      (event) => Math.abs(clampTime(event.time / 1000) - time) <= Math.max(1, NEARBY_FRACTION * times.length),
+      (event) => Math.abs(clampTime(event.time / 1000) - shownTime) <= Math.max(1, NEARBY_EVENT_WIDTH_FRACTION * times.length),
     )
     .slice(-TOOLTIP_EVENTS_MAX);
   const { container, plot } = usePlot({
@@ -54,21 +55,21 @@ export function Chart({ title, times, lines, scale, events, selectedTime, onSele
     lines,
     scale,
     markers: markedEvents,
-    selectedTime: selectedTime && time,
+    selectedTime: selectedTime && shownTime,
   });
   const onPointer = ({ clientX }: PointerEvent): void => onSelect(clampTime(plot.current!.timeAt(clientX)));
   const onKey = (event: KeyboardEvent): void => {
     if (event.key === "Escape") return onSelect(undefined);
-    if (!Object.hasOwn(SECONDS_MOVED_BY_KEYBOARD_KEY, event.key)) return;
+    if (!Object.hasOwn(SECONDS_MOVED_PER_KEY_PRESS, event.key)) return;
     event.preventDefault();
-    onSelect(clampTime(time + SECONDS_MOVED_BY_KEYBOARD_KEY[event.key]!));
+    onSelect(clampTime(shownTime + SECONDS_MOVED_PER_KEY_PRESS[event.key]!));
   };
-  const screenReaderValues = lines.map((line) => `${line.name} ${valueText(line, time - firstTime)}`);
-  const x = plot.current?.xOf(time) ?? 0;
+  const screenReaderValues = lines.map((line) => `${line.name} ${valueText(line, shownTime - firstTime)}`);
+  const shownTimeX = plot.current?.xOf(shownTime) ?? 0;
   return (
     <Card title={title} aside={scale.isLogarithmic && "log scale"}>
       <p class="legend">
-        <Values lines={lines} index={lastTime - firstTime} />
+        <LineValues lines={lines} index={lastTime - firstTime} />
       </p>
       <div
         class="chart"
@@ -77,9 +78,9 @@ export function Chart({ title, times, lines, scale, events, selectedTime, onSele
         aria-label={`${title}, at a time`}
         aria-valuemin={firstTime}
         aria-valuemax={lastTime}
-        aria-valuenow={time}
+        aria-valuenow={shownTime}
         aria-valuetext={[
-          timeOfDayText(1000 * time),
+          timeOfDayText(1000 * shownTime),
           ...screenReaderValues,
           ...nearbyEvents.map(({ text }) => text),
         ].join(", ")}
@@ -96,12 +97,12 @@ export function Chart({ title, times, lines, scale, events, selectedTime, onSele
           <div
             class="tip legend"
             style={
-              time - firstTime < lastTime - time
-                ? { left: `${x + 12}px` }
-                : { right: `calc(100% - ${x - 12}px)` }
+              shownTime - firstTime < lastTime - shownTime
+                ? { left: `${shownTimeX + 12}px` }
+                : { right: `calc(100% - ${shownTimeX - 12}px)` }
             }
           >
-            <b>{timeOfDayText(1000 * time)}</b> <Values lines={lines} index={time - firstTime} />
+            <b>{timeOfDayText(1000 * shownTime)}</b> <LineValues lines={lines} index={shownTime - firstTime} />
             {nearbyEvents.map(({ text, level }) => (
               <p class={level}>{text}</p>
             ))}
@@ -112,7 +113,7 @@ export function Chart({ title, times, lines, scale, events, selectedTime, onSele
   );
 }
 
-function Values({ lines, index }: { readonly lines: readonly Line[]; readonly index: number }): VNode {
+function LineValues({ lines, index }: { readonly lines: readonly Line[]; readonly index: number }): VNode {
   return (
     <>
       {lines.map((line) => (

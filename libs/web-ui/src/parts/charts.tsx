@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { logarithmicScale, chooseScale } from "../values/chart-scale";
 import { Chart, type Line } from "./chart";
 
-/** How many of the newest seconds are left out, because some gateways have not reported them yet. */
+/** The charts leave out this many of the newest seconds, because some gateways have not yet reported their statistics for them. */
 const INCOMPLETE_SECONDS = 2;
 
 export function Charts({
@@ -12,7 +12,9 @@ export function Charts({
   time,
   events,
 }: {
+  /** The request statistics for each second. */
   readonly seconds: readonly Second[];
+  /** The current time, in milliseconds since 1970. */
   readonly time: number;
   readonly events: readonly ClusterEvent[];
 }): VNode {
@@ -20,21 +22,21 @@ export function Charts({
   const [selectedTime, setSelectedTime] = useState<number>();
   const statsBySecondsAgo = new Map(seconds.map((second) => [second.secondsAgo, second]));
   const oldestAgeSeconds = 60 * Math.ceil((seconds.at(-1)?.secondsAgo ?? 1) / 60);
-  const ages = Array.from(
+  const agesInSeconds = Array.from(
     { length: oldestAgeSeconds - INCOMPLETE_SECONDS + 1 },
     (_, index) => oldestAgeSeconds - index,
   );
-  const times = ages.map((age) => Math.floor(time / 1000) - age);
+  const times = agesInSeconds.map((age) => Math.floor(time / 1000) - age);
   const createLine = (
     name: string,
     colour: string,
-    idleValue: 0 | null,
+    valueWithoutRequests: 0 | null,
     valueOf: (second: Second) => number | null,
   ): Line => ({
     name,
     colour,
-    values: ages.map((age) =>
-      statsBySecondsAgo.has(age) ? valueOf(statsBySecondsAgo.get(age)!) : idleValue,
+    values: agesInSeconds.map((age) =>
+      statsBySecondsAgo.has(age) ? valueOf(statsBySecondsAgo.get(age)!) : valueWithoutRequests,
     ),
   });
   const requestLines = [
@@ -43,8 +45,8 @@ export function Charts({
     createLine("failed", "--error", 0, ({ failed }) => failed),
   ];
   const latencyLines = [
-    createLine("p50", "--teal", null, percentile(50)),
-    createLine("p99", "--violet", null, percentile(99)),
+    createLine("p50", "--teal", null, latencyPercentileOf(50)),
+    createLine("p99", "--violet", null, latencyPercentileOf(99)),
     createLine("max", "--faint", null, ({ longestMs }) => longestMs),
   ];
   const longestMs = seconds.reduce((longest, second) => Math.max(longest, second.longestMs), 10);
@@ -67,7 +69,7 @@ export function Charts({
   );
 }
 
-function percentile(percent: number): (second: Second) => number | null {
+function latencyPercentileOf(percent: number): (second: Second) => number | null {
   return ({ latencies, longestMs }) =>
     latencies ? Math.min(longestMs, percentileMs(latencies, percent)) : null;
 }

@@ -11,8 +11,8 @@ export function submitHandler(
 ): (event: SubmitEvent) => void {
   return (event) => {
     event.preventDefault();
-    const data = new FormData(event.target as HTMLFormElement, event.submitter);
-    onSubmit((name) => data.get(name) as string);
+    const formData = new FormData(event.target as HTMLFormElement, event.submitter);
+    onSubmit((name) => formData.get(name) as string);
   };
 }
 
@@ -28,14 +28,14 @@ export function Field({
   readonly value: string | undefined;
   readonly placeholder?: string;
 }): VNode {
-  const input = useRef<HTMLInputElement>(null);
+  const inputRef = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => {
-    input.current!.value = value;
+    inputRef.current!.value = value;
   }, [value]);
   return (
     <label class="field">
       {label}{" "}
-      <input ref={input} name={name} placeholder={placeholder} autocapitalize="none" spellcheck={false} />
+      <input ref={inputRef} name={name} placeholder={placeholder} autocapitalize="none" spellcheck={false} />
     </label>
   );
 }
@@ -97,14 +97,14 @@ export function Pager({
 }): VNode | null {
   const route = useRoute();
   const currentPageStarts = pageStarts(route, list);
-  const hasHadSeveralPages = useRef(false);
-  hasHadSeveralPages.current ||= currentPageStarts.length > 0 || next !== undefined;
-  if (!hasHadSeveralPages.current) return null;
-  const renderButton = (label: string, targetStarts: readonly string[] | undefined): VNode => (
+  const hasEverHadSeveralPages = useRef(false);
+  hasEverHadSeveralPages.current ||= currentPageStarts.length > 0 || next !== undefined;
+  if (!hasEverHadSeveralPages.current) return null;
+  const renderButton = (label: string, targetPageStarts: readonly string[] | undefined): VNode => (
     <button
       aria-label={`${label} ${itemsLabel}`}
-      aria-disabled={!targetStarts}
-      onClick={() => targetStarts && goTo(withPageStarts(route, list, targetStarts))}
+      aria-disabled={!targetPageStarts}
+      onClick={() => targetPageStarts && goTo(withPageStarts(route, list, targetPageStarts))}
     >
       {label}
     </button>
@@ -123,15 +123,15 @@ export function Pager({
  * screen scrolls the card into view.
  */
 export function OpenedHeading({ children }: { readonly children: ComponentChildren }): VNode {
-  const heading = useRef<HTMLHeadingElement>(null);
+  const headingRef = useRef<HTMLHeadingElement>(null);
   useLayoutEffect(() => {
-    heading.current!.focus({ preventScroll: true });
-    // The card is still empty, so the browser's own scrolling would leave its content below the screen.
-    const { top } = heading.current!.getBoundingClientRect();
-    if (top < 0 || top > innerHeight / 2) heading.current!.closest("section")!.scrollIntoView();
+    headingRef.current!.focus({ preventScroll: true });
+    // Scroll explicitly. The card is still empty, so the browser would scroll only the heading into view, and the content would later appear below the screen.
+    const { top } = headingRef.current!.getBoundingClientRect();
+    if (top < 0 || top > innerHeight / 2) headingRef.current!.closest("section")!.scrollIntoView();
   }, []);
   return (
-    <h3 ref={heading} tabIndex={-1}>
+    <h3 ref={headingRef} tabIndex={-1}>
       {children}
     </h3>
   );

@@ -11,7 +11,7 @@ import { Loaded, WriteButton, WriteFailure } from "./loaded";
 import { Time } from "./times";
 import { Value } from "./value";
 
-const POLL_MS = 2000;
+const JOB_POLL_INTERVAL_MS = 2000;
 const MS_BY_TIME_UNIT: Readonly<Record<string, number>> = {
   minutes: 60_000,
   seconds: 1000,
@@ -22,7 +22,7 @@ const MS_BY_TIME_UNIT: Readonly<Record<string, number>> = {
  * The largest number that can be entered as a job's delay. Whatever the time unit, a larger number is surely
  * a typo.
  */
-const DELAY_MAX = 100_000;
+const DELAY_INPUT_MAX = 100_000;
 
 /** Shows one job of a work queue, with the actions that an operator can take on the job. */
 export function JobDetails({
@@ -36,15 +36,15 @@ export function JobDetails({
 }): VNode {
   const load = async (signal: AbortSignal): Promise<JobRecord | "absent"> =>
     (await queueNamed(queue, signal).get(id)) ?? "absent";
-  const live = useLive(polled(load, { everyMs: POLL_MS }), [queue, id]);
+  const liveJob = useLive(polled(load, { everyMs: JOB_POLL_INTERVAL_MS }), [queue, id]);
   const write = useWrite();
   return (
     <div class="opened">
       <Card title="Job" aside={<BackToList />}>
         <OpenedHeading>
-          {keyLabel(printable(typeof live.value === "object" ? live.value.id : id), 1000)}
+          {keyLabel(printable(typeof liveJob.value === "object" ? liveJob.value.id : id), 1000)}
         </OpenedHeading>
-        <Loaded live={live} to="read this job">
+        <Loaded live={liveJob} to="read this job">
           {(job) =>
             job === "absent" ? (
               <p>The queue has no such job. It may have been finished or cancelled.</p>
@@ -100,9 +100,9 @@ function JobActions({
   readonly write: Write;
 }): VNode {
   const { uniqueId, state } = job;
-  const submitJobChange = (run: (jobs: QueueJobs) => Promise<boolean>): void =>
+  const submitJobChange = (changeJob: (jobs: QueueJobs) => Promise<boolean>): void =>
     write.submit(async () => {
-      if (!(await run(queueNamed(queue)))) throw new Error(`it is no longer ${state}`);
+      if (!(await changeJob(queueNamed(queue)))) throw new Error(`it is no longer ${state}`);
     });
   const cancel = (): void => {
     if (confirm(`Cancel the job ${keyLabel(printable(job.id))}? Its payload is deleted.`))
@@ -127,7 +127,7 @@ function JobActions({
         <>
           <label>
             Due in{" "}
-            <input name="delay" type="number" min={0} max={DELAY_MAX} step="any" defaultValue="0" required />
+            <input name="delay" type="number" min={0} max={DELAY_INPUT_MAX} step="any" defaultValue="0" required />
           </label>
           <select name="unit" aria-label="Unit">
             {Object.keys(MS_BY_TIME_UNIT).map((unit) => (

@@ -23,7 +23,7 @@ const LEASE_POLL_MS = 2000;
 
 /** Shows a key's value, lease and history, and keeps them up to date. */
 export function KeyDetails({
-  name,
+  name: keyName,
   isEditing,
 }: {
   readonly name: string;
@@ -32,25 +32,25 @@ export function KeyDetails({
   const route = useRoute();
   const { whole: wantsFullHistory = false, revision } = route;
   const [showSecrets, setShowSecrets] = useState(false);
-  const live = useLive(keyHistory(name, wantsFullHistory), [name, wantsFullHistory]);
-  const quotedKey = quoteKeyForShell(name);
-  const versions = live.value?.versions ?? [];
+  const liveHistory = useLive(keyHistory(keyName, wantsFullHistory), [keyName, wantsFullHistory]);
+  const quotedKey = quoteKeyForShell(keyName);
+  const versions = liveHistory.value?.versions ?? [];
   const newestValue = versions.find(({ value }) => value !== undefined)?.value;
-  const isSecret = useMemo(
-    () => newestValue !== undefined && describeObject(name, newestValue)?.hasHidden === true,
-    [name, newestValue],
+  const isKubernetesSecret = useMemo(
+    () => newestValue !== undefined && describeObject(keyName, newestValue)?.hasHidden === true,
+    [keyName, newestValue],
   );
   return (
     <div class="stack opened">
       <Card title="Value" aside={<BackToList />}>
-        <OpenedHeading key={revision}>{keyLabel(name, 1000)}</OpenedHeading>
-        {isSecret && (
+        <OpenedHeading key={revision}>{keyLabel(keyName, 1000)}</OpenedHeading>
+        {isKubernetesSecret && (
           <Toggle isOn={showSecrets} set={setShowSecrets}>
             Show the Secret's data
           </Toggle>
         )}
         {revision === undefined ? (
-          <Loaded live={live} to="follow this key">
+          <Loaded live={liveHistory} to="follow this key">
             {(history) => (
               <>
                 {history.current?.lease !== undefined && <LeaseLine id={history.current.lease} />}
@@ -59,23 +59,23 @@ export function KeyDetails({
                 ) : (
                   <MissingKeyNotice {...history} />
                 )}
-                {isEditing && <KeyEditor name={name} history={history} isHidden={isSecret && !showSecrets} />}
+                {isEditing && <KeyEditor name={keyName} history={history} isHidden={isKubernetesSecret && !showSecrets} />}
               </>
             )}
           </Loaded>
         ) : (
-          <EarlierVersion name={name} revision={revision} showSecrets={showSecrets} />
+          <EarlierVersion name={keyName} revision={revision} showSecrets={showSecrets} />
         )}
       </Card>
       <Card title="History">
-        <Loaded live={live} to="follow this key">
+        <Loaded live={liveHistory} to="follow this key">
           {(history) => <History history={history} showSecrets={showSecrets} />}
         </Loaded>
       </Card>
-      {live.value && quotedKey !== undefined && (
+      {liveHistory.value && quotedKey !== undefined && (
         <Card title="In a terminal">
           {[
-            live.value.current ? `get ${quotedKey}` : `undelete ${quotedKey}`,
+            liveHistory.value.current ? `get ${quotedKey}` : `undelete ${quotedKey}`,
             `history ${quotedKey}`,
             `audit --key ${quotedKey}`,
           ].map((args) => (
@@ -110,7 +110,7 @@ function EarlierVersion({
   readonly showSecrets: boolean;
 }): VNode {
   const route = useRoute();
-  const live = useLive(
+  const liveVersion = useLive(
     polled((signal) => readVersion(name, revision, signal), { needs: "gateway" }),
     [name, revision],
   );
@@ -120,7 +120,7 @@ function EarlierVersion({
         This is the key at revision {revision}.{" "}
         <a href={linkTo({ ...route, revision: undefined })}>Show the current value</a>
       </p>
-      <Loaded live={live} to="read this version">
+      <Loaded live={liveVersion} to="read this version">
         {(version) => {
           if (version === "absent") return <p>The key didn't exist then.</p>;
           if (version === "unknown")
@@ -154,12 +154,12 @@ function MissingKeyNotice({ versions }: KeyHistory): VNode {
 }
 
 function LeaseLine({ id }: { readonly id: string }): VNode {
-  const live = useLive(
+  const liveLease = useLive(
     polled((signal) => readLease(id, false, signal), { everyMs: LEASE_POLL_MS }),
     [id],
   );
   return (
-    <Loaded live={live} to="read its lease">
+    <Loaded live={liveLease} to="read its lease">
       {(lease) => (
         <p>
           Lease <code>{lease.id}</code> deletes this key in {durationText(Math.max(0, lease.leftSeconds))},
@@ -179,7 +179,7 @@ function History({
 }): VNode {
   const { versions, compactRevision, isFullHistory } = history;
   const route = useRoute();
-  const times = useRevisionTimes(versions.map(({ revision }) => revision));
+  const writeTimes = useRevisionTimes(versions.map(({ revision }) => revision));
   const expandedRevisions = route.expanded ?? versions.slice(0, 1).map(({ revision }) => `${revision}`);
   const newestValue = versions.find(({ value }) => value !== undefined)?.value;
   const isKubernetesObject = useMemo(
@@ -201,7 +201,7 @@ function History({
               replaceRoute({ ...route, expanded: toggleItem(expandedRevisions, `${version.revision}`) })
             }
           >
-            <ChangeTitle version={version} time={times.get(version.revision)} />
+            <ChangeTitle version={version} time={writeTimes.get(version.revision)} />
           </button>
           {expandedRevisions.includes(`${version.revision}`) && (
             <Change
@@ -210,7 +210,7 @@ function History({
               options={{
                 showSecrets,
                 showNoise: route.noise,
-                earliest: times.get(version.revision)?.earliest,
+                earliest: writeTimes.get(version.revision)?.earliest,
               }}
             />
           )}
@@ -238,8 +238,8 @@ function ChangeTitle({
   readonly version: KeyVersion;
   readonly time: RevisionTime | undefined;
 }): VNode {
-  const putAction = version.version === 1 ? "created" : "changed";
-  const action = version.value === undefined ? "deleted" : putAction;
+  const actionIfPut = version.version === 1 ? "created" : "changed";
+  const action = version.value === undefined ? "deleted" : actionIfPut;
   return (
     <>
       <span>

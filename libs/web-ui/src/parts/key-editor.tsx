@@ -8,6 +8,7 @@ import { useWrite } from "../writing";
 import { submitHandler } from "./controls";
 import { WriteButton, WriteFailure } from "./loaded";
 
+/** An edit of a key's value that is not saved yet. */
 interface Draft {
   /** The version at which the user began to edit. */
   readonly baseVersion: KeyVersion | undefined;
@@ -39,9 +40,9 @@ export function KeyEditor({
   const confirmAndDelete = (): void => {
     if (confirm(`Delete ${keyLabel(name)}?`)) submitKeyChange(current, undefined);
   };
-  const text = current?.value ? decodePlainText(current.value) : "";
+  const currentText = current?.value ? decodePlainText(current.value) : "";
   // A value with carriage returns can't be edited, because a textarea would silently drop them.
-  const isEditable = text !== undefined && !text.includes("\r") && !isHidden;
+  const isEditable = currentText !== undefined && !currentText.includes("\r") && !isHidden;
   const lastVersionBeforeDeletion = current ? undefined : versions.find(({ value }) => value !== undefined);
   return (
     <div ref={container} class="loaded">
@@ -66,7 +67,7 @@ export function KeyEditor({
       ) : (
         <p class="buttons">
           {isEditable && (
-            <WriteButton write={write} onPress={() => replaceDraft({ baseVersion: current, text })}>
+            <WriteButton write={write} onPress={() => replaceDraft({ baseVersion: current, text: currentText })}>
               {current ? "Edit" : "Create"}
             </WriteButton>
           )}

@@ -15,15 +15,15 @@ import {
 import { Pager } from "./controls";
 import { Loaded } from "./loaded";
 
-const POLL_MS = 15_000;
+const KEY_TREE_POLL_INTERVAL_MS = 15_000;
 
 /** Shows one level of the key tree, a page at a time. Deeper levels are read when they are expanded. */
 export function KeyTree({ prefix }: { readonly prefix: string }): VNode {
   const route = useRoute();
-  const from = pageStarts(route, prefix).at(-1) ?? "";
+  const pageStartKey = pageStarts(route, prefix).at(-1) ?? "";
   const usage = useLive(
-    polled((signal) => readUsage(prefix, from, signal), { everyMs: POLL_MS }),
-    [prefix, from],
+    polled((signal) => readUsage(prefix, pageStartKey, signal), { everyMs: KEY_TREE_POLL_INTERVAL_MS }),
+    [prefix, pageStartKey],
   );
   return (
     <>
@@ -45,15 +45,11 @@ export function KeyTree({ prefix }: { readonly prefix: string }): VNode {
   );
 }
 
-/**
- * Returns the entries of a usage report that belong to the current page. The filter is needed because the
- * report for the first page also includes the large entries of later pages, for rankings by size.
- */
+/** Returns the entries of a usage report (sizes of keys and prefixes) that belong to the current page. The report for the first page also includes the large entries of later pages, for rankings by size. Those are filtered out. */
 function entriesOfPage({ entries, next }: Usage): readonly UsageEntry[] {
   if (next === undefined) return entries;
   const nextPageStart = keyRange(next).start;
-  // `next` may be the first key under a prefix. That prefix sorts before the key, but belongs to the next
-  // page too.
+  // The next page may begin with the first key under a prefix. The entry for that prefix sorts before the key, but it also belongs to the next page.
   const isOnLaterPage = ({ name, isPrefix }: UsageEntry): boolean => {
     const { start } = keyRange(name);
     return start >= nextPageStart || (isPrefix && nextPageStart.startsWith(start));

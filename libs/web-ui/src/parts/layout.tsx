@@ -22,6 +22,7 @@ export function Card({
 }
 
 export interface TableProps {
+  /** The column titles. */
   readonly head: readonly string[];
   /** The cells of each row. In a short row, the last cell spans the remaining columns. */
   readonly rows: readonly (readonly ComponentChildren[])[];
@@ -40,14 +41,14 @@ const NARROW_COLUMNS_MAX = 6;
  */
 export function Table({ head, rows, numeric, empty }: TableProps): VNode {
   if (rows.length === 0) return <p class="quiet">{empty}</p>;
-  const classOf = (column: number): string | undefined => (numeric.includes(column) ? "number" : undefined);
+  const cssClassOf = (column: number): string | undefined => (numeric.includes(column) ? "number" : undefined);
   return (
     <div class={head.length > NARROW_COLUMNS_MAX ? "table wide" : "table"}>
       <table>
         <thead>
           <tr>
             {head.map((title, column) => (
-              <th scope="col" class={classOf(column)}>
+              <th scope="col" class={cssClassOf(column)}>
                 {title}
               </th>
             ))}
@@ -60,7 +61,7 @@ export function Table({ head, rows, numeric, empty }: TableProps): VNode {
                 column === cells.length - 1 && cells.length < head.length ? (
                   <td colSpan={head.length - column}>{cell}</td>
                 ) : (
-                  <td class={classOf(column)} data-title={head[column]}>
+                  <td class={cssClassOf(column)} data-title={head[column]}>
                     {cell}
                   </td>
                 ),

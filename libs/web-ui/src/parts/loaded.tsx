@@ -15,6 +15,7 @@ export function Loaded<T>({
   children,
 }: {
   readonly live: Live<T>;
+  /** The action that loads the value, such as "list the jobs". It completes the message "Can't …". */
   readonly to: string;
   readonly children: (value: T) => ComponentChildren;
 }): VNode {

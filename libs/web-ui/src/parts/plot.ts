@@ -12,16 +12,18 @@ export interface Line {
 }
 
 export interface PlotData {
+  /** The x-axis: Unix times in seconds. */
   readonly times: readonly number[];
   readonly lines: readonly Line[];
   readonly scale: ChartScale;
+  /** The cluster events to mark with vertical lines. */
   readonly markers: readonly ClusterEvent[];
   readonly selectedTime: number | undefined;
 }
 
 const PLOT_HEIGHT_PX = 190;
 const FONT = "12px system-ui, sans-serif";
-const MARKER_SIZE = 5;
+const MARKER_SIZE_PX = 5;
 
 /** Draws a chart with uPlot. The number and the colours of the lines are fixed at construction. */
 export class Plot {
@@ -62,7 +64,7 @@ export class Plot {
   }
 
   #options(): Omit<uPlot.Options, "width" | "height"> {
-    const tickHeights = (): number[] => this.#data.scale.ticks.map(this.#data.scale.heightOf);
+    const yAxisTickPositions = (): number[] => this.#data.scale.ticks.map(this.#data.scale.heightOf);
     const sharedAxisOptions = {
       font: FONT,
       stroke: () => resolveCssColour("--quiet"),
@@ -72,7 +74,7 @@ export class Plot {
       legend: { show: false },
       cursor: { show: false },
       padding: [12, 8, 0, 0],
-      scales: { y: { range: () => [0, tickHeights().at(-1)!] } },
+      scales: { y: { range: () => [0, yAxisTickPositions().at(-1)!] } },
       axes: [
         {
           ...sharedAxisOptions,
@@ -92,7 +94,7 @@ export class Plot {
           ...sharedAxisOptions,
           size: () => 14 + 7 * numberText(this.#data.scale.ticks.at(-1)!).length,
           grid: { stroke: () => resolveCssColour("--line"), width: 1 },
-          splits: tickHeights,
+          splits: yAxisTickPositions,
           values: () => this.#data.scale.ticks.map(numberText),
         },
       ],
@@ -112,12 +114,12 @@ export class Plot {
   #drawMarkers(plot: uPlot): void {
     const { ctx, bbox } = plot;
     const { markers, selectedTime, times } = this.#data;
-    const size = MARKER_SIZE * uPlot.pxRatio;
-    const drawVerticalLine = (time: number, colour: string, dashes: number[]): number => {
+    const markerSize = MARKER_SIZE_PX * uPlot.pxRatio;
+    const drawVerticalLine = (time: number, colour: string, dashPattern: number[]): number => {
       const x = plot.valToPos(Math.min(time, times.at(-1)!), "x", true);
       ctx.fillStyle = resolveCssColour(colour);
       ctx.strokeStyle = resolveCssColour(colour);
-      ctx.setLineDash(dashes);
+      ctx.setLineDash(dashPattern);
       ctx.stroke(new Path2D(`M${x} ${bbox.top}v${bbox.height}`));
       return x;
     };
@@ -126,10 +128,10 @@ export class Plot {
     // Warnings are drawn last, so that another event of the same second doesn't hide them.
     for (const { time, level } of markers.toSorted((a, b) => a.level.localeCompare(b.level))) {
       const x = drawVerticalLine(time / 1000, level === "warning" ? "--amber" : "--faint", [
-        size / 2,
-        size / 2,
+        markerSize / 2,
+        markerSize / 2,
       ]);
-      ctx.fill(new Path2D(`M${x} ${bbox.top}l${size} ${-1.6 * size}h${-2 * size}z`));
+      ctx.fill(new Path2D(`M${x} ${bbox.top}l${markerSize} ${-1.6 * markerSize}h${-2 * markerSize}z`));
     }
     if (selectedTime !== undefined) drawVerticalLine(selectedTime, "--text", []);
     ctx.restore();
@@ -137,22 +139,21 @@ export class Plot {
 }
 
 function toUplotData({ times, lines, scale }: PlotData): uPlot.AlignedData {
-  // A red "failed" line that runs along the x-axis would look like a fault. So a zero is drawn only next to a
-  // non-zero value.
-  const heights = lines.map(({ values }) =>
+  // A zero is drawn only next to a non-zero value. Otherwise the red line for failed requests would run along the x-axis even without failures, and look like a fault.
+  const yPositionsByLine = lines.map(({ values }) =>
     values.map((value, index) =>
       value !== null && (value || values[index - 1] || values[index + 1]) ? scale.heightOf(value) : null,
     ),
   );
-  return [[...times], ...heights.reverse()];
+  return [[...times], ...yPositionsByLine.reverse()];
 }
 
 /**
  * Returns the indexes of the values that have a gap on both sides. No line passes through such a value, so it
  * is drawn as a dot.
  */
-function isolatedPoints(plot: uPlot, series: number): number[] {
-  const hasValue = Array.from(plot.data[series]!, (value) => typeof value === "number");
+function isolatedPoints(plot: uPlot, seriesIndex: number): number[] {
+  const hasValue = Array.from(plot.data[seriesIndex]!, (value) => typeof value === "number");
   return [...hasValue.keys()].filter(
     (index) => hasValue[index] && !hasValue[index - 1] && !hasValue[index + 1],
   );

@@ -3,13 +3,11 @@ import { useRef } from "preact/hooks";
 import { readRevisionTimes } from "../gateway/cluster";
 import { polled, useLive } from "../loading";
 
-/**
- * The polling interval for the write times of revisions. Polling batches the requests if a key changes many
- * times a second.
- */
+/** How often the write times of newly shown revisions are requested. Polling batches these requests if a key changes many times a second. */
 const POLL_INTERVAL_MS = 300;
 
 interface LoadedRevisionTimes {
+  /** The requested revisions, joined by commas. Used to skip a request if they haven't changed. */
   readonly requestKey: string;
   readonly byRevision: ReadonlyMap<number, RevisionTime>;
 }

@@ -24,6 +24,7 @@ export function Time({
   isVague = false,
 }: {
   readonly time: number;
+  /** If true, the time is shown without seconds. */
   readonly isVague?: boolean;
 }): VNode {
   const isoTime = new Date(time).toISOString();
@@ -35,16 +36,16 @@ export function Time({
   );
 }
 
-/** Shows a time by the browser's clock, and how long ago it was. */
+/** Shows a time that was taken from the browser's clock, and how long ago that was. */
 export function Age({ time }: { readonly time: number }): VNode {
-  const [, setTick] = useState(0);
+  const [, triggerRender] = useState(0);
   useEffect(() => {
-    const timer = window.setInterval(() => setTick(Date.now()), 1000);
+    const timer = window.setInterval(() => triggerRender(Date.now()), 1000);
     return () => clearInterval(timer);
   }, []);
   return (
     <>
-      {/* A screen reader would otherwise speak every second. */}
+      {/** Without `aria-live="off"`, a screen reader would announce the new age every second. */}
       <Time time={time} />, <span aria-live="off">{uptimeText(time, Date.now())} ago</span>
     </>
   );

@@ -30,11 +30,11 @@ export function backupLines(
 ): BackupLine[] {
   const { backups: agentReport } = reports;
   const formatAge = (time: number): string => durationText(Math.max(0, now - time) / 1000);
-  const unconfirmedReason = agentReport && unconfirmedText(agentReport);
+  const whyUnconfirmed = agentReport && unconfirmedText(agentReport);
   return [
-    ...(unconfirmedReason === undefined
+    ...(whyUnconfirmed === undefined
       ? []
-      : [{ text: `Backups are unconfirmed: ${unconfirmedReason}.`, isFailure: true }]),
+      : [{ text: `Backups are unconfirmed: ${whyUnconfirmed}.`, isFailure: true }]),
     { text: lastBackupText(reports, events, formatAge) },
     { text: agentReport ? agentText(agentReport) : NO_BACKUP_AGENT_TEXT },
     verificationLine(reports, events, formatAge),
@@ -47,7 +47,7 @@ function lastBackupText(
   formatAge: (time: number) => string,
 ): string {
   const lastBackup = agentReport ? agentReport.last : reportedBackups?.last;
-  const agentSummary =
+  const lastAgentBackupText =
     lastBackup &&
     `The last backup is ${formatAge(lastBackup.createdAt)} old, and has revision ${lastBackup.revision}.`;
   const backupEvent = events.findLast(({ kind }) => kind === "backup");
@@ -55,16 +55,15 @@ function lastBackupText(
     backupEvent !== undefined &&
     (!lastBackup ||
       (backupEvent.time > lastBackup.createdAt && backupEvent.id !== `backup/${lastBackup.id}`));
-  // A running backup agent's report comes first, because the agent knows what its backup target contains now.
-  // A timeline event only says that a backup was once made, perhaps to another target.
+  // If a backup agent runs, its report is shown first, because the agent knows what its backup target contains now. A timeline event only says that a backup was once made, perhaps to another target.
   if (agentReport)
     return [
-      agentSummary ?? "The agent has no backup yet.",
+      lastAgentBackupText ?? "The agent has no backup yet.",
       ...(isEventNewer ? [`${formatAge(backupEvent.time)} ago, ${backupEvent.text}.`] : []),
     ].join(" ");
   return isEventNewer
     ? `The last backup is ${formatAge(backupEvent.time)} old: ${backupEvent.text}.`
-    : (agentSummary ?? "No backup is known.");
+    : (lastAgentBackupText ?? "No backup is known.");
 }
 
 function verificationLine(
@@ -86,9 +85,9 @@ function verificationLine(
   };
 }
 
-function agentText(backups: BackupFacts): string {
-  const { target, late, lastFailure, continuous } = backups;
-  const lagText = backupLagText(backups);
+function agentText(agentReport: BackupFacts): string {
+  const { target, late, lastFailure, continuous } = agentReport;
+  const lagText = backupLagText(agentReport);
   const sentences = [
     lagText ? `${lagText[0]!.toUpperCase()}${lagText.slice(1)}.` : "",
     `${continuous ? "Continuous backups" : "Backups"} go to ${target}.`,

@@ -1,6 +1,7 @@
 /** The y-axis of a chart, which maps values to heights. */
 export interface ChartScale {
   readonly isLogarithmic: boolean;
+  /** Converts a value to its position on the y-axis. */
   readonly heightOf: (value: number) => number;
   /** The values that get a grid line and a label. The last one is the top of the chart. */
   readonly ticks: readonly number[];
@@ -18,19 +19,19 @@ const BURST_FACTOR = 6;
  * @param lines The values of each line, with `null` for a gap.
  */
 export function chooseScale(lines: readonly (readonly (number | null)[])[]): ChartScale {
-  const sortedMaxima = (lines[0] ?? [])
-    .map((_, index) => lines.reduce((top, line) => Math.max(top, line[index] ?? 0), 0))
-    .filter((top) => top > 0)
+  const sortedMaximaPerTime = (lines[0] ?? [])
+    .map((_, index) => lines.reduce((highest, line) => Math.max(highest, line[index] ?? 0), 0))
+    .filter((highest) => highest > 0)
     .sort((a, b) => a - b);
-  const highestValue = sortedMaxima.at(-1) ?? 0;
-  if (highestValue > 10 && highestValue > BURST_FACTOR * sortedMaxima[Math.floor(sortedMaxima.length / 4)]!)
+  const highestValue = sortedMaximaPerTime.at(-1) ?? 0;
+  if (highestValue > 10 && highestValue > BURST_FACTOR * sortedMaximaPerTime[Math.floor(sortedMaximaPerTime.length / 4)]!)
     return logarithmicScale(highestValue, 1);
-  const roughStep = Math.max(1, highestValue / 4);
-  const powerOfTen = 10 ** Math.floor(Math.log10(roughStep));
-  const step = powerOfTen * [1, 2, 5, 10].find((factor) => factor * powerOfTen >= roughStep)!;
+  const roughTickStep = Math.max(1, highestValue / 4);
+  const powerOfTen = 10 ** Math.floor(Math.log10(roughTickStep));
+  const tickStep = powerOfTen * [1, 2, 5, 10].find((factor) => factor * powerOfTen >= roughTickStep)!;
   const ticks = Array.from(
-    { length: Math.max(2, Math.ceil(highestValue / step)) + 1 },
-    (_, index) => index * step,
+    { length: Math.max(2, Math.ceil(highestValue / tickStep)) + 1 },
+    (_, index) => index * tickStep,
   );
   return { isLogarithmic: false, heightOf: (value) => value, ticks };
 }

@@ -17,12 +17,14 @@ export interface ReadableValue {
   readonly hasHidden: boolean;
 }
 
+/** Where a value comes from, and whether the data of a Kubernetes Secret may be shown. */
 export interface ValueContext {
   readonly key: string;
   readonly revision?: number | undefined;
   readonly showSecrets?: boolean | undefined;
 }
 
+/** A larger value is previewed only by its size. */
 const PREVIEW_BYTES_MAX = 1024;
 const HEX_DUMP_BYTES_MAX = 16 * 1024;
 const HEX_DUMP_LINE_BYTES = 16;
@@ -30,7 +32,8 @@ const HEX_DUMP_LINE_BYTES = 16;
  * The maximum indentation depth of pretty-printed JSON. Without a limit, a megabyte of nested brackets would
  * become terabytes of spaces.
  */
-const INDENT_MAX = 20;
+const INDENT_DEPTH_MAX = 20;
+/** Matches the parts of JSON that affect indentation: a string, an empty object or array, a punctuation character, or white space. */
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g;
 
 export function readableValue(value: Uint8Array, { key, ...options }: ValueContext): ReadableValue {
@@ -92,7 +95,7 @@ function indentJson(json: string): string {
   let depth = 0;
   const newLine = (depthChange: number): string => {
     depth += depthChange;
-    return `\n${"  ".repeat(Math.min(depth, INDENT_MAX))}`;
+    return `\n${"  ".repeat(Math.min(depth, INDENT_DEPTH_MAX))}`;
   };
   return json.replace(JSON_TOKEN, (token) => {
     if (token === "{" || token === "[") return token + newLine(1);

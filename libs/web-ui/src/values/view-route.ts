@@ -8,10 +8,7 @@ export interface ViewRoute {
   readonly key?: string | undefined;
   /** The expanded directories of the key tree. Default: those that contain `key`. */
   readonly open?: readonly string[] | undefined;
-  /**
-   * The pagination state of all lists in the view. For each list, it holds the start of every page from the
-   * second up to the current page. See {@link pageStarts}.
-   */
+  /** The pagination state of all lists in the view. For each list, it holds the keys at which the visited pages begin, from the second page up to the current one. See {@link pageStarts}. */
   readonly page?: readonly string[] | undefined;
   /** The revision of `key` whose value is shown. Default: the current one. */
   readonly revision?: number | undefined;
@@ -21,6 +18,7 @@ export interface ViewRoute {
   readonly whole?: boolean | undefined;
   /** If true, the routine changes that Kubernetes' controllers make all the time are shown too. */
   readonly noise?: boolean | undefined;
+  /** The Kubernetes namespace whose changes are shown. */
   readonly namespace?: string | undefined;
   /** The filter of a list: which kind of timeline events, or which kind of key changes, is shown. */
   readonly show?: string | undefined;
@@ -31,10 +29,13 @@ export interface ViewRoute {
   readonly since?: string | undefined;
   /** The revision at which a list of changes begins. */
   readonly from?: number | undefined;
+  /** What a table is sorted by. */
   readonly order?: string | undefined;
   /** How many rows are shown. */
   readonly rows?: number | undefined;
+  /** The name of the work queue that is open. */
   readonly queue?: string | undefined;
+  /** The job state, such as "dead", whose jobs are listed. */
   readonly state?: string | undefined;
   /** The unique id of a job. */
   readonly job?: string | undefined;
@@ -50,7 +51,7 @@ const TEXT_CODEC: QueryParameterCodec<string> = {
   read: ([text]) => text || undefined,
   write: (text) => (text === "" ? [] : [text]),
 };
-const COUNT_CODEC: QueryParameterCodec<number> = {
+const POSITIVE_INTEGER_CODEC: QueryParameterCodec<number> = {
   read: ([text = ""]) => (/^[1-9]\d{0,15}$/.test(text) ? Number(text) : undefined),
   write: (count) => [`${count}`],
 };
@@ -74,16 +75,16 @@ const CODECS: { readonly [Name in RouteField]: QueryParameterCodec<NonNullable<V
   key: TEXT_CODEC,
   open: LIST_CODEC,
   page: LIST_CODEC,
-  revision: COUNT_CODEC,
+  revision: POSITIVE_INTEGER_CODEC,
   expanded: LIST_CODEC,
   whole: FLAG_CODEC,
   noise: FLAG_CODEC,
   namespace: TEXT_CODEC,
   show: TEXT_CODEC,
   since: TEXT_CODEC,
-  from: COUNT_CODEC,
+  from: POSITIVE_INTEGER_CODEC,
   order: TEXT_CODEC,
-  rows: COUNT_CODEC,
+  rows: POSITIVE_INTEGER_CODEC,
   queue: TEXT_CODEC,
   state: TEXT_CODEC,
   job: TEXT_CODEC,
@@ -105,10 +106,10 @@ export function linkTo(route: ViewRoute): string {
 /** Parses a URL hash that {@link linkTo} has created. A malformed field counts as missing. */
 export function parseRoute(hash: string): ViewRoute {
   const [, view = "", query] = /^#?([^?]*)\??(.*)$/s.exec(hash)!;
-  const values = new URLSearchParams(query);
+  const queryParameters = new URLSearchParams(query);
   return {
     view,
-    ...Object.fromEntries(ROUTE_FIELDS.map((name) => [name, CODECS[name].read(values.getAll(name))])),
+    ...Object.fromEntries(ROUTE_FIELDS.map((name) => [name, CODECS[name].read(queryParameters.getAll(name))])),
   };
 }
 
@@ -121,7 +122,7 @@ export function choiceOrFirst<Choice extends string>(
 }
 
 /**
- * Returns where the second and later pages of a list begin.
+ * Returns where each visited page of a list begins, from the second page up to the current one.
  *
  * @param list The list's name, which has no line feed.
  */

@@ -139,11 +139,11 @@ function memberCells(
   if (state === undefined) return [<b>{name}</b>, ...unresponsiveCells(member, address, overview, events)];
   const { machine } = state;
   const problemLabel = state.fault !== undefined ? "faulty" : member.absence && "out of sync";
-  const standbyOrRole = member.isStandby ? "standby" : role;
+  const roleLabel = member.isStandby ? "standby" : role;
   return [
     <b>{name}</b>,
     <span class={problemLabel === undefined ? `badge ${role}` : "badge error"}>
-      {problemLabel ?? (member.isSpare ? "spare" : standbyOrRole)}
+      {problemLabel ?? (member.isSpare ? "spare" : roleLabel)}
     </span>,
     address,
     uptimeText(machine?.process.startedAt, overview.time),
@@ -186,14 +186,14 @@ function unresponsiveCells(
 
 function serviceCells(
   { kind, name, address, work, startedAt, version, silentSince }: ServiceOverview,
-  time: number,
+  now: number,
 ): ComponentChildren[] {
   const title = (
     <span>
       <span class="quiet">{kind}</span> <b>{name}</b>
     </span>
   );
-  if (silentSince === undefined) return [title, address, work, uptimeText(startedAt, time), version];
+  if (silentSince === undefined) return [title, address, work, uptimeText(startedAt, now), version];
   return [
     title,
     address,

@@ -11,13 +11,13 @@ import { linkTo, routeToKey } from "../values/view-route";
 export function KeysView({ isEditing }: { readonly isEditing: boolean }): VNode {
   const route = useRoute();
   const { prefix = "", key } = route;
-  const search = submitHandler((field) =>
+  const onSearch = submitHandler((field) =>
     goTo(field("as") === "key" ? routeToKey(route, field("name")) : { view: "keys", prefix: field("name") }),
   );
   return (
     <div class="browser">
       <Card title="Keys">
-        <form onSubmit={search}>
+        <form onSubmit={onSearch}>
           <Field label="Prefix or key" name="name" value={prefix} />
           <button name="as" value="prefix">
             List prefix

@@ -37,12 +37,12 @@ export function KubernetesView(): VNode {
   const route = useRoute();
   const { namespace, prefix = REGISTRY_PREFIX, noise = false } = route;
   const since = choiceOrFirst(PERIODS, route.since);
-  const search = submitHandler((field) =>
+  const onSearch = submitHandler((field) =>
     goTo({ view: "kubernetes", namespace: field("namespace").trim(), prefix: field("prefix"), since, noise }),
   );
   return (
     <Card title="Changes in a namespace">
-      <form onSubmit={search}>
+      <form onSubmit={onSearch}>
         <Field label="Namespace" name="namespace" value={namespace} />
         <Field
           label="Prefix of the API server"
@@ -116,19 +116,19 @@ function Changes({
     if (registryKey === undefined || !isInNamespace(registryKey, namespace)) return undefined;
     return describeEvent(event, options).noise === undefined ? event : "noise";
   };
-  const live = useLive(changeList({ key: prefix, from, withPrevious: true }, toItem), [
+  const liveChanges = useLive(changeList({ key: prefix, from, withPrevious: true }, toItem), [
     namespace,
     prefix,
     from,
     showNoise,
   ]);
-  const times = useRevisionTimes(live.value?.items.map(({ revision }) => revision) ?? []);
+  const writeTimes = useRevisionTimes(liveChanges.value?.items.map(({ revision }) => revision) ?? []);
   return (
-    <Loaded live={live} to="follow this namespace">
+    <Loaded live={liveChanges} to="follow this namespace">
       {(list) => (
         <>
           <ChangeListNotices {...list} />
-          {/** A watch over HTTP can't report that it has caught up. Only a later change shows that. */}
+          {/** A watch over HTTP can't report that it has caught up. So this notice stays until a change arrives that shows it. */}
           {list.nextRevision <= list.firstRevision && (
             <p class="notice">
               The history is read up to revision {list.nextRevision - 1} of {list.firstRevision}. Further
@@ -140,7 +140,7 @@ function Changes({
             <ObjectChange
               key={`${event.revision} ${event.key}`}
               event={event}
-              time={times.get(event.revision)}
+              time={writeTimes.get(event.revision)}
               options={options}
             />
           ))}
@@ -180,7 +180,7 @@ function ObjectChange({
         <span class="when">
           {time && <WrittenAt {...time} />} revision {revision}
         </span>{" "}
-        {/* A deleted object is shown as it was just before. */}
+        {/** For a deleted object, link to the revision just before its deletion. */}
         <a
           href={linkTo({
             view: "keys",

@@ -14,7 +14,7 @@ import { goTo, useRoute } from "../router";
 import { linkTo } from "../values/view-route";
 import { previewOf } from "../values/readable-value";
 
-const POLL_MS = 3000;
+const LOCKS_POLL_INTERVAL_MS = 3000;
 
 export function LocksView(): VNode {
   const { prefix = "" } = useRoute();
@@ -32,26 +32,25 @@ export function LocksView(): VNode {
 function Locks({ prefix, rights }: { readonly prefix: string; readonly rights: Rights }): VNode {
   const search = useMemo(() => new LockSearch(prefix, rights), [prefix, JSON.stringify(rights.readable)]);
   const load = async (signal: AbortSignal): Promise<{ queues: LockQueue[]; isWhole: boolean }> => {
-    const { names, isComplete: isWhole } = await search.run(signal);
-    return { queues: await readQueues(names, rights.readable, signal), isWhole };
+    const { names, isComplete: isListComplete } = await search.run(signal);
+    return { queues: await readQueues(names, rights.readable, signal), isWhole: isListComplete };
   };
-  // Without a leader, these serializable reads are still served from one member's replica, but the result may
-  // be stale.
-  const live = useLive(polled(load, { everyMs: POLL_MS }), [search]);
-  const times = useRevisionTimes(
-    live.value?.queues.map(({ contenders }) => contenders[0]!.createRevision) ?? [],
+  // The locks are read with serializable reads. These work without a leader, from one member's replica, but the result may then be stale.
+  const liveLocks = useLive(polled(load, { everyMs: LOCKS_POLL_INTERVAL_MS }), [search]);
+  const writeTimes = useRevisionTimes(
+    liveLocks.value?.queues.map(({ contenders }) => contenders[0]!.createRevision) ?? [],
   );
   return (
-    <Loaded live={live} to="confirm the locks">
-      {({ queues, isWhole }) => (
+    <Loaded live={liveLocks} to="confirm the locks">
+      {({ queues, isWhole: isListComplete }) => (
         <>
           <Table
             head={["Name", "Holder", "Requested at", "Waiting", "Queue"]}
             numeric={[3]}
-            rows={queues.map((queue) => lockCells(queue, times))}
+            rows={queues.map((queue) => lockCells(queue, writeTimes))}
             empty="No lock or election was found."
           />
-          {!isWhole && (
+          {!isListComplete && (
             <p class="quiet">There may be more than a search looks at. A longer prefix finds them.</p>
           )}
         </>
@@ -62,10 +61,10 @@ function Locks({ prefix, rights }: { readonly prefix: string; readonly rights: R
 
 function lockCells(
   { name, contenders, length }: LockQueue,
-  times: ReadonlyMap<number, RevisionTime>,
+  writeTimes: ReadonlyMap<number, RevisionTime>,
 ): ComponentChildren[] {
   const [holder, ...waiters] = contenders as [Contender, ...Contender[]];
-  const requestedAt = times.get(holder.createRevision);
+  const requestedAt = writeTimes.get(holder.createRevision);
   return [
     <>
       <b>{keyLabel(name)}</b> <small>{holder.value.length > 0 ? "election" : "lock"}</small>
@@ -88,10 +87,7 @@ function lockCells(
   ];
 }
 
-/**
- * Links to the key of a contender for a lock or election. An election candidate is labelled with its value,
- * in which it names itself. A lock contender has no value, so it is labelled with its lease id.
- */
+/** Links to the key of a contender for a lock or election. An election candidate stores its name in the key's value, so the link shows that value. A lock contender has no value, so the link shows its lease id. */
 function ContenderLink({ contender: { key, lease, value } }: { readonly contender: Contender }): VNode {
   return (
     <a href={linkTo({ view: "keys", key })}>

@@ -24,10 +24,10 @@ import { choiceOrFirst, linkTo, pageStarts } from "../values/view-route";
 import { previewOf } from "../values/readable-value";
 import { useWrite } from "../writing";
 
-const POLL_MS = 2000;
+const JOBS_POLL_INTERVAL_MS = 2000;
 const JOBS_PER_PAGE = 20;
 /** The name of the job list in the URL. */
-const JOB_LIST = "jobs";
+const JOB_LIST_NAME = "jobs";
 
 export function QueuesView({
   overview,
@@ -37,11 +37,11 @@ export function QueuesView({
   readonly isEditing: boolean;
 }): VNode {
   const { queue, job } = useRoute();
-  const search = submitHandler((field) => goTo({ view: "queues", queue: field("queue"), job: field("job") }));
+  const onSearch = submitHandler((field) => goTo({ view: "queues", queue: field("queue"), job: field("job") }));
   return (
     <>
       <Card title="Work queues">
-        <form onSubmit={search}>
+        <form onSubmit={onSearch}>
           <Field label="Queue" name="queue" value={queue} />
           <Field label="Job id" name="job" value={job} placeholder="optional" />
           <button>Open</button>
@@ -87,17 +87,17 @@ function AllQueues({ queues }: { readonly queues: readonly QueueFacts[] }): VNod
 
 function Queue({ name, isEditing }: { readonly name: string; readonly isEditing: boolean }): VNode {
   const route = useRoute();
-  const state = choiceOrFirst(JOB_STATES, route.state);
-  const pageStart = pageStarts(route, JOB_LIST).at(-1);
+  const shownJobState = choiceOrFirst(JOB_STATES, route.state);
+  const pageStart = pageStarts(route, JOB_LIST_NAME).at(-1);
   const summary = useLive(
-    polled((signal) => queueNamed(name, signal).summary(), { everyMs: POLL_MS }),
+    polled((signal) => queueNamed(name, signal).summary(), { everyMs: JOBS_POLL_INTERVAL_MS }),
     [name],
   );
-  const page = useLive(
-    polled((signal) => queueNamed(name, signal).list(state, { after: pageStart, limit: JOBS_PER_PAGE }), {
-      everyMs: POLL_MS,
+  const liveJobPage = useLive(
+    polled((signal) => queueNamed(name, signal).list(shownJobState, { after: pageStart, limit: JOBS_PER_PAGE }), {
+      everyMs: JOBS_POLL_INTERVAL_MS,
     }),
-    [name, state, pageStart],
+    [name, shownJobState, pageStart],
   );
   const jobCells = (job: JobRecord): ComponentChildren[] => [
     <a href={linkTo({ ...route, job: job.uniqueId })} aria-current={job.uniqueId === route.job}>
@@ -106,28 +106,28 @@ function Queue({ name, isEditing }: { readonly name: string; readonly isEditing:
     job.attempts,
     <code>{previewOf("", job.value)}</code>,
     ...(job.dueTime ? [<Time time={job.dueTime.getTime()} />] : []),
-    ...(state === "dead" ? [truncateText(printable(job.reason ?? ""))] : []),
+    ...(shownJobState === "dead" ? [truncateText(printable(job.reason ?? ""))] : []),
   ];
   return (
     <Card title="Jobs">
       <h3>{keyLabel(name)}</h3>
       <Loaded live={summary} to="count the jobs">
-        {(counts) => <Summary name={name} summary={counts} state={state} isEditing={isEditing} />}
+        {(counts) => <Summary name={name} summary={counts} state={shownJobState} isEditing={isEditing} />}
       </Loaded>
       <div class="list">
-        <Pager key={state} list={JOB_LIST} itemsLabel="jobs" next={page.value?.next} />
-        <Loaded live={page} to="list the jobs">
+        <Pager key={shownJobState} list={JOB_LIST_NAME} itemsLabel="jobs" next={liveJobPage.value?.next} />
+        <Loaded live={liveJobPage} to="list the jobs">
           {({ jobs }) => (
             <Table
               head={[
                 "Job",
                 "Attempts",
                 "Payload",
-                ...(state === "delayed" ? ["Due"] : state === "dead" ? ["Reason"] : []),
+                ...(shownJobState === "delayed" ? ["Due"] : shownJobState === "dead" ? ["Reason"] : []),
               ]}
               numeric={[1]}
               rows={jobs.map(jobCells)}
-              empty={`No ${pageStart === undefined ? "" : "further "}job is ${state}.`}
+              empty={`No ${pageStart === undefined ? "" : "further "}job is ${shownJobState}.`}
             />
           )}
         </Loaded>

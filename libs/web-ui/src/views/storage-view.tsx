@@ -52,7 +52,7 @@ export function StorageView({ overview }: { readonly overview: Overview }): VNod
   return (
     <>
       <div class="columns">
-        <Space overview={overview} />
+        <SpaceCard overview={overview} />
         <Card title="Backups">
           {overview.details ? (
             <Backups details={overview.details} time={overview.time} />
@@ -87,7 +87,7 @@ export function StorageView({ overview }: { readonly overview: Overview }): VNod
   );
 }
 
-function Space({ overview }: { readonly overview: Overview }): VNode {
+function SpaceCard({ overview }: { readonly overview: Overview }): VNode {
   const { members, alarms } = overview;
   const [largestMemberState] = members
     .flatMap(({ state }) => state ?? [])
@@ -164,9 +164,9 @@ function Prefixes({ prefix, order }: { readonly prefix: string; readonly order: 
     usageTree(prefix, { depthMax: 3, entriesMax: 10, order }, (childPrefix) =>
       readUsage(childPrefix, "", signal),
     );
-  const live = useLive(polled(measurePrefixes, { everyMs: PREFIXES_POLL_MS }), [prefix, order]);
+  const livePrefixSizes = useLive(polled(measurePrefixes, { everyMs: PREFIXES_POLL_MS }), [prefix, order]);
   return (
-    <Loaded live={live} to="measure the keys">
+    <Loaded live={livePrefixSizes} to="measure the keys">
       {(rows) => (
         <Table
           head={["Prefix or key", "Size", "Share", "Keys", "Growth"]}
@@ -199,7 +199,7 @@ function prefixCells(row: UsageRow, totalBytes: number): ComponentChildren[] {
 
 interface OldestLeases {
   readonly leases: readonly Lease[];
-  /** The result of the last listing of all leases. */
+  /** The result of the last listing of all leases: their number, the ids of the oldest, and the time of the listing. */
   readonly listing: { readonly count: number; readonly oldest: readonly string[]; readonly listedAt: number };
 }
 
@@ -217,9 +217,9 @@ async function readOldestLeases(
 }
 
 function Leases(): VNode {
-  const live = useLive(polled(readOldestLeases, { everyMs: LEASES_POLL_MS }), []);
+  const liveLeases = useLive(polled(readOldestLeases, { everyMs: LEASES_POLL_MS }), []);
   return (
-    <Loaded live={live} to="list the leases">
+    <Loaded live={liveLeases} to="list the leases">
       {({ leases, listing }) => (
         <>
           <Table

@@ -10,7 +10,7 @@ import { choiceOrFirst } from "../values/view-route";
 
 const EVENTS_PER_PAGE = 100;
 
-const FILTERS: Readonly<Record<string, (event: ClusterEvent) => boolean>> = {
+const EVENT_FILTERS: Readonly<Record<string, (event: ClusterEvent) => boolean>> = {
   everything: () => true,
   warnings: ({ level }) => level === "warning",
   elections: ({ kind }) => kind.startsWith("leader"),
@@ -24,25 +24,25 @@ const FILTERS: Readonly<Record<string, (event: ClusterEvent) => boolean>> = {
 
 export function TimelineView(): VNode {
   const route = useRoute();
-  const { rows = EVENTS_PER_PAGE } = route;
-  const filter = choiceOrFirst(Object.keys(FILTERS), route.show);
+  const { rows: shownEventCount = EVENTS_PER_PAGE } = route;
+  const filterName = choiceOrFirst(Object.keys(EVENT_FILTERS), route.show);
   return (
     <Card title="Timeline">
       <Choice
         label="Show"
-        choices={Object.keys(FILTERS)}
-        chosen={filter}
+        choices={Object.keys(EVENT_FILTERS)}
+        chosen={filterName}
         choose={(show) => goTo({ view: "timeline", show })}
       />
       <Loaded live={useEvents()} to="read the timeline">
         {(allEvents) => {
-          const events = allEvents.filter(FILTERS[filter]!).reverse();
+          const events = allEvents.filter(EVENT_FILTERS[filterName]!).reverse();
           return (
             <>
-              <Events events={events.slice(0, rows)} />
+              <Events events={events.slice(0, shownEventCount)} />
               {events.length === 0 && <p class="quiet">The timeline has no such event.</p>}
-              {events.length > rows && (
-                <button onClick={() => replaceRoute({ ...route, rows: rows + EVENTS_PER_PAGE })}>
+              {events.length > shownEventCount && (
+                <button onClick={() => replaceRoute({ ...route, rows: shownEventCount + EVENTS_PER_PAGE })}>
                   Show earlier events
                 </button>
               )}

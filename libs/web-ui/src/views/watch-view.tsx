@@ -38,7 +38,7 @@ export function WatchView(): VNode {
           show: show ?? "changes",
         })}
       >
-        {/** No watch starts until the user asks for it, because all changes of a busy store are a lot of work for a gateway. */}
+        {/** No watch starts until the user asks for it. In a busy store, watching all changes puts a heavy load on the gateway. */}
         {show !== undefined && (
           <FromRevision prefix={prefix} agoMs={onlyDeletes ? Infinity : 0}>
             {(from) => <Changes prefix={prefix} from={from} onlyDeletes={onlyDeletes} />}
@@ -58,7 +58,7 @@ function Changes({
   readonly from: number;
   readonly onlyDeletes: boolean;
 }): VNode {
-  const live = useLive(
+  const liveChanges = useLive(
     changeList({ key: prefix, from, onlyDeletes }, (event: KeyEvent) => event),
     [prefix, from, onlyDeletes],
   );
@@ -67,7 +67,7 @@ function Changes({
     ? `The history is searched from its beginning. So far it has no deletion of ${watchedKeysText}.`
     : "Watching. Nothing so far.";
   return (
-    <Loaded live={live} to="watch">
+    <Loaded live={liveChanges} to="watch">
       {(list) => (
         <>
           <Table
